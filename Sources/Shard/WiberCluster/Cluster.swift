@@ -18,6 +18,7 @@ package final class Cluster {
     package let levels: FeatureLevels
     package let handshake: Handshake
     package let readiness: Readiness
+    package let contact: ClusterContact
     package let lookups: TopicLookups
     package let leadership: Leadership
     package let firstElection: FirstElection
@@ -55,6 +56,7 @@ package final class Cluster {
         levels = FeatureLevels(lower, meta)
         handshake = Handshake(lower, meta, membership, formation, levels)
         readiness = Readiness(lower, meta, topicSync, discovery, membership, formation, handshake)
+        contact = ClusterContact(lower, meta)
         lookups = TopicLookups(lower, readiness)
         leadership = Leadership(lower, meta)
         firstElection = FirstElection(lower, topicSync)

@@ -22,6 +22,8 @@ final class LeafDialer {
         /// The time of the next attempt; `nil` during an attempt and while connected.
         fileprivate var nextDial: Instant? = .zero
         fileprivate var failureCount = 0
+        /// The number of times that a better node of the hub was looked for.
+        fileprivate var searchCount = 0
 
         fileprivate init(_ settings: LeafSettings.Remote) { self.settings = settings }
     }
@@ -33,6 +35,8 @@ final class LeafDialer {
     private let reconnectWait: Instant.Span
     private let remotes: [Remote]
     private var attempts: [ConnectionID: Remote] = [:]
+    /// The attempts that look for a better node of a hub that is still connected.
+    private var searches: [ConnectionID: (remote: Remote, url: LeafSettings.URL)] = [:]
 
     init(_ shard: ShardContext, _ settings: LeafSettings) {
         self.shard = shard
@@ -58,6 +62,30 @@ final class LeafDialer {
 
     /// Returns the hub to which a connection was dialed, and forgets the attempt.
     func take(_ connection: ConnectionID) -> Remote? { attempts.removeValue(forKey: connection) }
+
+    /// Dials the next address of a hub; the one in use comes last, because it may be a load balancer.
+    func search(_ remote: Remote) {
+        let others = knownURLs(of: remote).filter { $0.address != remote.current?.address }
+        let urls = others + [remote.current].compactMap(\.self)
+        guard !urls.isEmpty else { return }
+        let url = urls[remote.searchCount % urls.count]
+        let connection = shard.newDialedConnection()
+        remote.searchCount += 1
+        searches[connection] = (remote, url)
+        shard.emit(.dialHub(connection, remote.settings, url: url))
+    }
+
+    /// Returns what a search has dialed, and forgets the search.
+    func takeSearch(_ connection: ConnectionID) -> (remote: Remote, url: LeafSettings.URL)? {
+        searches.removeValue(forKey: connection)
+    }
+
+    /// Lets the connection of a search take the place of the next attempt.
+    func adopt(_ url: LeafSettings.URL, for remote: Remote) {
+        remote.current = url
+        remote.nextDial = nil
+        remote.searchCount = 0
+    }
 
     /// Replaces the addresses that a hub has listed.
     func learn(_ urls: [String], for remote: Remote) {
@@ -92,15 +120,20 @@ final class LeafDialer {
         shard.trace(.warning, "cannot connect to the hub", facts)
     }
 
-    /// The addresses for one round; learned ones use the scheme and the login of a configured one.
+    /// The addresses for one round.
     private func urls(of remote: Remote) -> [LeafSettings.URL] {
+        let urls = knownURLs(of: remote)
+        return remote.settings.keepsOrder ? urls : urls.shuffled(using: &shard.random)
+    }
+
+    /// All addresses; learned ones use the scheme and the login of a configured one.
+    private func knownURLs(of remote: Remote) -> [LeafSettings.URL] {
         var urls = remote.settings.urls
         for address in remote.learned where !urls.contains(where: { $0.address == address }) {
             guard var url = urls.first else { break }
             url.address = address
             urls.append(url)
         }
-        if !remote.settings.keepsOrder { urls.shuffle(using: &shard.random) }
         return urls
     }
 }

@@ -42,6 +42,9 @@ final class LeafLink {
     var problem: String?
     /// The last addresses of this cluster that the other server was sent.
     var sentURLs: [String] = []
+    /// Whether the other server was last told that this node is cut off.
+    var sentCutOff = false
+    var watch = HubWatch()
     let marks = RouteMarks()
     /// The queue groups that the message being received is for; `nil` for all.
     var addressedQueues: Set<[UInt8]>?

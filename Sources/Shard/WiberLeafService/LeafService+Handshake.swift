@@ -90,6 +90,8 @@ extension LeafService {
         var own = greeting
         (own.clientID, own.urls, own.announcesAnswer) = (session.connection.rawValue, urls, true)
         own.payloadMax = session.limits.payloadMax(within: shard.limits.clients)
+        own.isCutOff = frontend.announcer.isCutOff
+        own.lostServers = frontend.announcer.lostServers
         var extra = ServerInfo()
         (extra.version, extra.apiLevel) = (shard.configuration.version, APIResponse.level)
         (extra.host, extra.port) = (ownAddress?.host ?? "", ownAddress?.port ?? 0)
@@ -125,6 +127,7 @@ extension LeafService {
         replaceStale(by: link)
         own.isAnswer = true
         link.sentURLs = urls
+        link.sentCutOff = frontend.announcer.isCutOff
         link.routed.write { $0 += info(own, to: link.routed.session, nonce: nil) }
         establish(link)
     }
@@ -168,6 +171,7 @@ extension LeafService {
     private func update(_ info: LeafGreeting, on link: LeafLink, isAnswer: Bool = false) {
         guard let remote = link.remote else { return }
         dialer.learn(info.urls, for: remote)
+        link.peer.isCutOff = info.isCutOff
         guard isAnswer || info.isAnswer else { return }
         guard link.state == .awaitsAnswer else {
             guard info.imports != link.peer.imports || info.exports != link.peer.exports else {

@@ -54,8 +54,8 @@ package final class LeafService {
 
     /// Takes over a connection that the host has opened to a hub, and sends CONNECT.
     package func dialed(_ connection: ConnectionID, _ greeting: HubGreeting) {
-        guard let remote = dialer.take(connection) else {
-            return shard.emit(.close(connection, reason: "no such remote"))
+        guard let remote = dialer.take(connection) ?? move(to: connection, greeting) else {
+            return shard.emit(.close(connection, reason: "not needed"))
         }
         var account = remote.settings.account
         if Mutant.leafAccountLost.isOn, !account.isGlobal {
@@ -68,9 +68,40 @@ package final class LeafService {
 
     /// Handles a failed attempt to connect, and returns whether it was to a hub.
     package func dialFailed(_ connection: ConnectionID, _ reason: String) -> Bool {
-        guard let remote = dialer.take(connection) else { return false }
+        guard let remote = dialer.take(connection) else { return dialer.takeSearch(connection) != nil }
         dialer.retry(remote, reason)
         return true
+    }
+
+    /// Looks for a better node of a Wiber cluster, while a connection's node is cut off or silent.
+    private func watch(_ link: LeafLink) {
+        guard let remote = link.remote, link.isEstablished, link.peer.isWiber,
+            link.peer.cluster != link.peer.serverID  // A single node gives its ID as its cluster.
+        else { return }
+        let isCutOff = link.peer.isCutOff
+        let silence = link.routed.silence
+        switch link.watch.step(isCutOff: isCutOff, silence: silence, at: shard.now) {
+        case .ping: link.routed.write { $0.appendLiteral("PING\r\n") }
+        case .search: dialer.search(remote)
+        case nil: break
+        }
+    }
+
+    /// Closes the connection to a hub and returns that hub, if a search has found a better node.
+    ///
+    /// That node must have lost the old one too, because silence may only mean a slow link.
+    private func move(to connection: ConnectionID, _ greeting: HubGreeting) -> LeafDialer.Remote? {
+        shard.work.charge(formatted: greeting.info.count)
+        guard let (remote, url) = dialer.takeSearch(connection),
+            let old = links.first(where: { $0.remote === remote }), old.isEstablished, old.watch.isSuspect,
+            let info = greeting.info.withUnsafeBytes({ LeafGreeting($0) }), !info.isCutOff,
+            info.lostServers.contains(old.peer.serverID)
+        else { return nil }
+        old.problem = "The hub's node is cut off from its cluster, so this node moves to another."
+        old.routed.close(.clientClosed)
+        release(old)
+        dialer.adopt(url, for: remote)
+        return remote
     }
 
     private func attach(_ session: Session, remote: LeafDialer.Remote?) {
@@ -196,6 +227,7 @@ package final class LeafService {
                 in: .global
             )
         }
+        for link in links { watch(link) }
         // A node that has just started knows neither the topics nor the other nodes' claims.
         if !routing.holdsRequests { dialer.dial() }
     }
@@ -292,9 +324,11 @@ extension LeafService: RoutedAdapter {
 
     package func sweep() {
         let urls = urls
+        let isCutOff = frontend.announcer.isCutOff
         for link in links {
-            if link.isEstablished, link.remote == nil, link.sentURLs != urls {
+            if link.isEstablished, link.remote == nil, link.sentURLs != urls || link.sentCutOff != isCutOff {
                 link.sentURLs = urls
+                link.sentCutOff = isCutOff
                 link.routed.write {
                     $0 += info(greeting(for: nil), to: link.routed.session, nonce: nil)
                 }

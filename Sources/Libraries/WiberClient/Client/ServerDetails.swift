@@ -14,6 +14,8 @@ public struct ServerDetails: Sendable, Equatable {
     /// The `host:port` of the cluster's servers.
     package let cluster: [String]
     let isLameDuck: Bool
+    /// Whether the server has lost contact with the majority of its cluster.
+    let isCutOff: Bool
     let hasHeaders: Bool
     let hasJetStream: Bool
     let demands: ServerDemands
@@ -30,6 +32,7 @@ public struct ServerDetails: Sendable, Equatable {
         payloadMax = min(info["max_payload"].count ?? 1 << 20, 64 << 20)
         cluster = info["connect_urls"].elements.prefix(256).compactMap(\.text)
         isLameDuck = info["ldm"].flag ?? false
+        isCutOff = info["wiber_cut_off"].flag ?? false
         hasHeaders = info["headers"].flag ?? false
         hasJetStream = info["jetstream"].flag ?? false
         demands = ServerDemands(info)

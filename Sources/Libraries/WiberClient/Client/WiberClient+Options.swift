@@ -53,6 +53,8 @@ extension WiberClient {
         package var connectedSocket: (@Sendable () throws -> CInt)?
         /// Is called on the event loop, at most once a second, when a part of a message has arrived.
         package var onPartialMessage: (@Sendable () -> Void)?
+        /// Whether the client leaves a server that is cut off or silent, once a better one answers.
+        package var seeksHealthyServer = false
 
         /// Creates the default settings.
         public init(name: String? = nil) { self.name = name }

@@ -4,6 +4,9 @@ import NIOCore
 /// Keeps a client connected: pings its server, follows its announcements, and replaces it.
 struct Supervisor {
     private static let unansweredPingsMax = 2
+    /// The silent intervals after which a client that seeks a healthy server tries the others, and
+    /// those that it tolerates if none answers.
+    private static let seekerPings = (move: 3, max: 7)
     /// The number of rounds of reconnecting that may end with rejected credentials.
     private static let rejectionsMax = 3
     /// How long a move to another server waits for the replies from the old one.
@@ -77,7 +80,7 @@ struct Supervisor {
         return try await reconnect(after: link.endpoint, lostWith: error)
     }
 
-    /// Returns `nil` when the link has failed, or another link when its server is leaving.
+    /// Returns `nil` when the link has failed, or another link when its server must be left.
     private mutating func watch(_ link: Link) async throws -> Link? {
         var (server, wasLameDuck) = (link.server, false)
         var (reads, unanswered) = (link.status.access { $0.reads }, 0)
@@ -86,8 +89,11 @@ struct Supervisor {
             if server.isLameDuck {
                 if !wasLameDuck { connection.events.send(.lameDuck) }
                 wasLameDuck = true
-                if let next = try await move(from: link) { return next }
             }
+            let isUnfit = server.isCutOff || unanswered == Self.seekerPings.move
+            if server.isLameDuck || options.seeksHealthyServer && isUnfit,
+                let next = try await move(from: link)
+            { return next }
             _ = try await link.status.wait(until: tick) { status in
                 status.failure != nil || status.server != server ? true : nil
             }
@@ -99,7 +105,7 @@ struct Supervisor {
             tick = .now + options.pingInterval
             unanswered = status.reads == reads ? unanswered + 1 : 0
             reads = status.reads
-            if unanswered > Self.unansweredPingsMax {
+            if unanswered > (options.seeksHealthyServer ? Self.seekerPings.max : Self.unansweredPingsMax) {
                 link.status.fail(WiberError(.timeout, "The server does not answer pings."))
             } else if unanswered > 0 {
                 connection.ping()
@@ -113,7 +119,7 @@ struct Supervisor {
         guard options.reconnectTimeout != .zero, !others.isEmpty else { return nil }
         try await backoff.pause()
         // If no other server answers, the old one is still the best.
-        guard let next = try? await dial(Array(others), skipsLameDucks: true) else { return nil }
+        guard let next = try? await dial(Array(others), skipsUnfit: true) else { return nil }
         // The move continues if the old server fails meanwhile.
         try? await connection.windDown(link, until: .now + Self.windDownTime)
         return next
@@ -147,14 +153,15 @@ struct Supervisor {
         Set(seeds + discovered).subtracting([last]).shuffled() + [last]
     }
 
-    private func dial(_ endpoints: [Endpoint], skipsLameDucks: Bool = false) async throws -> Link {
+    private func dial(_ endpoints: [Endpoint], skipsUnfit: Bool = false) async throws -> Link {
         var failure = WiberError(.cannotConnect, "")
         var reasons: [String] = []
         for endpoint in endpoints {
             let security = try security(for: endpoint)
             do {
                 let link = try await Link(to: endpoint, security, for: connection)
-                guard skipsLameDucks, link.server.isLameDuck else { return link }
+                let isUnfit = link.server.isLameDuck || options.seeksHealthyServer && link.server.isCutOff
+                guard skipsUnfit, isUnfit else { return link }
                 link.status.fail(.clientClosed)
             } catch let error as WiberError where error.code != .cancelled {
                 reasons.append("Cannot connect to \(endpoint): \(error.message)")

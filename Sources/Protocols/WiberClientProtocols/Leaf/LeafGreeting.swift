@@ -33,6 +33,10 @@ public struct LeafGreeting: Equatable, Sendable {
     public var clientID: UInt64 = 0
     /// The `host:port` of the leaf node port of each server in the cluster.
     public var urls: [String] = []
+    /// Whether the sender has lost contact with the majority of its cluster (`wiber_cut_off`).
+    public var isCutOff = false
+    /// The IDs of the servers of its cluster that the sender no longer hears (`wiber_lost`).
+    public var lostServers: [String] = []
 
     /// Whether a second INFO follows CONNECT (`info_on_connect`).
     public var announcesAnswer = false
@@ -84,6 +88,8 @@ public struct LeafGreeting: Equatable, Sendable {
         case "jetstream": hasJetStream = try reader.flag() ?? false
         case "wiber": isWiber = try reader.flag() ?? false
         case "wiber_version": isWiber = try Self.value(&reader) != nil
+        case "wiber_cut_off": isCutOff = try reader.flag() ?? false
+        case "wiber_lost": lostServers = try Self.texts(&reader) ?? []
         case "client_id": clientID = try reader.unsigned() ?? 0
         case "leafnode_urls": urls = try Self.texts(&reader) ?? []
         case "max_payload": payloadMax = Int(clamping: max(0, try reader.integer() ?? 0))
@@ -159,6 +165,8 @@ public struct LeafGreeting: Equatable, Sendable {
 
             json.field("client_id", clientID)
             json.array("leafnode_urls", urls) { $0.string($1) }
+            if isCutOff { json.field("wiber_cut_off", true) }
+            if !lostServers.isEmpty { json.array("wiber_lost", lostServers) { $0.string($1) } }
             json.field("info_on_connect", announcesAnswer)
             guard isAnswer else { return }
             json.field("connect_info", true)

@@ -35,6 +35,8 @@ public struct ServerInfo: Sendable {
     public var payloadMax = LineLimits.payloadLengthMax
     /// Whether the node is in lame duck mode, so that clients should move to another node.
     public var isLameDuck = false
+    /// Whether the node has lost contact with the majority of its cluster.
+    public var isCutOff = false
     /// Whether a publish to a topic name creates the topic if it is missing.
     public var autoCreatesTopics = true
     /// Whether the node serves the JetStream API.
@@ -96,6 +98,7 @@ public struct ServerInfo: Sendable {
             json.field("cluster", cluster)
             if !urls.isEmpty { json.array("connect_urls", urls) { $0.string($1) } }
             if isSystemAccount { json.field("acc_is_sys", true) }
+            if isCutOff { json.field("wiber_cut_off", true) }
             if isLameDuck { json.field("ldm", true) }
         }
         bytes.appendLiteral("INFO ")

@@ -1,6 +1,7 @@
 package import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberCluster
 import WiberJetStream
 import WiberPeerProtocol
 import WiberShardContext
@@ -11,6 +12,7 @@ package final class InfoAnnouncer {
     private let shard: ShardContext
     private let peers: PeerTable
     private let router: NATSRouter
+    private let contact: ClusterContact
 
     /// The URLs of each port in the current version of the INFO message.
     private var announcedURLs: [[String]] = [[], []]
@@ -23,8 +25,15 @@ package final class InfoAnnouncer {
     init(_ lower: FrontendDependencies, _ router: NATSRouter) {
         shard = lower.shard
         peers = lower.transport.peers
+        contact = lower.cluster.contact
         self.router = router
     }
+
+    /// Whether this node has lost contact with the majority of its cluster.
+    package var isCutOff: Bool { contact.isCutOff }
+
+    /// The server IDs of the nodes that this node no longer hears.
+    package var lostServers: [String] { contact.lostServers }
 
     /// Builds the INFO message for one client.
     func info(
@@ -51,6 +60,7 @@ package final class InfoAnnouncer {
         info.urls = urls(of: port)
         info.payloadMax = shard.limits.clients.payloadBytes
         info.isLameDuck = shard.isLameDuck
+        info.isCutOff = isCutOff
         info.autoCreatesTopics = shard.configuration.autoCreateTopics
         info.hasJetStream = shard.configuration.jetStream.isEnabled
         info.apiLevel = APIResponse.level

@@ -177,6 +177,7 @@ final class Sweeper {
         if let onOversleep { checkSleepingTopics(onOversleep) }
         cluster.reassigner.sweepMembers()
         cluster.controller.sweepTags()
+        if cluster.contact.review() { frontend.announcer.announceNow() }
         frontend.sweepSessions()
         transport.links.expireHandshakes()
         storage.disk.checkQuota()

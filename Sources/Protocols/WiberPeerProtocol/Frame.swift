@@ -67,6 +67,12 @@ public enum Frame: Sendable, Equatable {
     case part(FramePart)
     /// Acknowledges all parts up to this ``FramePart/position``.
     case partsReceived(UInt64)
+    /// Asks for the ends of an account's logs, unless they have the `known` digest; needs level 3.
+    case logEndsRequest(request: UInt64, AccountName, known: UInt64)
+    /// The ends of the sender's logs.
+    case logEndsReply(request: UInt64, LogEnds)
+    /// Tells the leader of a standby topic that its origin has changed; needs level 3.
+    case originChanged(GroupID)
 }
 
 /// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").

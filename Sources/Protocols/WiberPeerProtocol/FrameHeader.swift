@@ -101,6 +101,9 @@ enum FrameKind: UInt8 {
     case tunnel = 34
     case part = 35
     case partsReceived = 36
+    case logEndsRequest = 37
+    case logEndsReply = 38
+    case originChanged = 39
 
     /// Whether the frame belongs to the handshake, which precedes version negotiation.
     var isHandshake: Bool { self == .hello || self == .helloReply }

@@ -64,7 +64,7 @@ extension Frame {
             .readIndexReply, .createTopic, .topicReport, .repairRequest, .lostEntriesRequest,
             .transferLeadership, .commandReply, .topicUse, .catchUpOffer, .interest,
             .routingBacklog, .connectionCounts, .consumerCopies, .originRequest, .appliedRequest,
-            .tunnel, .part,
+            .tunnel, .part, .logEndsRequest, .logEndsReply, .originChanged,
             .partsReceived:
             nil
         }
@@ -96,7 +96,7 @@ extension Frame {
             .readIndexReply, .createTopic, .topicReport, .repairRequest, .lostEntriesRequest,
             .transferLeadership, .commandReply, .topicUse, .catchUpOffer, .interest,
             .routingBacklog, .connectionCounts, .consumerCopies, .originRequest, .appliedRequest,
-            .tunnel, .part,
+            .tunnel, .part, .logEndsRequest, .logEndsReply, .originChanged,
             .partsReceived:
             return nil
         }

@@ -166,6 +166,13 @@ public struct FrameReader: Sendable {
         case .tunnel: return .tunnel(try TunnelFrame.decode(&reader))
         case .part: return .part(try FramePart.decode(&reader))
         case .partsReceived: return .partsReceived(try reader.integer())
+        case .logEndsRequest:
+            let request = try reader.integer(UInt64.self)
+            let account = try AccountName.decode(&reader)
+            return .logEndsRequest(request: request, account, known: try reader.integer())
+        case .logEndsReply:
+            return .logEndsReply(request: try reader.integer(), try LogEnds.decode(&reader))
+        case .originChanged: return .originChanged(try reader.identifier())
         case .appliedRequest:
             return .appliedRequest(request: try reader.integer(), index: try reader.identifier())
         }

@@ -128,6 +128,9 @@ public enum FrameWriter {
         case .tunnel: .tunnel
         case .part: .part
         case .partsReceived: .partsReceived
+        case .logEndsRequest: .logEndsRequest
+        case .logEndsReply: .logEndsReply
+        case .originChanged: .originChanged
         }
     }
 
@@ -166,7 +169,7 @@ public enum FrameWriter {
             bytes.appendInteger(request.node.rawValue)
         case .commandRequest(let request): request.encode(into: &bytes)
         case .commandReply(let reply): reply.encode(into: &bytes)
-        case .topicUse(let group): bytes.appendInteger(group.rawValue)
+        case .topicUse(let group), .originChanged(let group): bytes.appendInteger(group.rawValue)
         case .catchUpOffer(let offer): offer.encode(into: &bytes)
         case .interest(let changes):
             bytes.appendInteger(UInt32(changes.count))
@@ -181,6 +184,13 @@ public enum FrameWriter {
         case .tunnel(let frame): frame.encode(into: &bytes)
         case .part(let part): part.encode(into: &bytes)
         case .partsReceived(let position): bytes.appendInteger(position)
+        case .logEndsRequest(let request, let account, let known):
+            bytes.appendInteger(request)
+            bytes.appendString(account)
+            bytes.appendInteger(known)
+        case .logEndsReply(let request, let ends):
+            bytes.appendInteger(request)
+            ends.encode(into: &bytes)
         case .appliedRequest(let request, let index):
             bytes.appendInteger(request)
             bytes.appendInteger(index.rawValue)

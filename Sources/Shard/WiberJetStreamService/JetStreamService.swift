@@ -18,6 +18,7 @@ package final class JetStreamService {
     package let leader: LeaderRequests
     package let router: RequestRouter
     package let commands: CommandGuard
+    package var survey: LogSurvey { streams.survey }
     /// Deletes the topics of interrupted restores.
     package var restores: any TopicComponent { streams.restores }
 

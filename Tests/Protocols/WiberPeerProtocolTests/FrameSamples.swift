@@ -73,7 +73,16 @@ enum FrameSamples {
         .tunnel(TunnelFrame(tunnel: 25, isFromOpener: false)), .tunnel(tunnel),
         .forwardPublish(requests), .forwardReply(detailed), .heartbeat(strained),
         .interest([leafInterest]), .part(lastPart), .topicReport(troubledReport),
+        .logEndsRequest(request: 26, .system, known: 27), .logEndsReply(request: 26, logEnds),
+        .originChanged(GroupID(9)),
     ]
+
+    private static var logEnds: LogEnds {
+        var ends = LogEnds()
+        ends.digest = 28
+        ends.replicas = [.init(group: GroupID(7), index: LogIndex(4), voterCount: 3)]
+        return ends
+    }
 
     private static var troubledReport: TopicReport {
         var report = report(replicas: 1)

@@ -64,6 +64,12 @@ public struct StreamNames: Equatable, Sendable {
     public var role: AccountRole?
     /// Whether the user may close the account, and the cluster is able to.
     public var mayClose = false
+    /// The version of each name's outline, or 0 if it is unknown; empty below feature level 3.
+    public var versions: [UInt64] = []
+    /// The number with which the next request can ask for the changes; 0 if it cannot.
+    public var cursor: UInt64 = 0
+    /// Whether the account has the same topics as at the request's cursor, and the unchanged ones are left out.
+    public var isChanges = false
 
     /// The response's fields.
     public static let table = FieldTable(
@@ -73,6 +79,8 @@ public struct StreamNames: Equatable, Sendable {
             Field("wiber_identity", \.identity, .unsigned),
             Field("wiber_role", \.role, .optional(.object(AccountRole.table))),
             Field("wiber_may_close", \.mayClose, .flag),
+            Field("wiber_versions", \.versions, .list(.unsigned)),
+            Field("wiber_cursor", \.cursor, .unsigned), Field("wiber_changes", \.isChanges, .flag),
         ]
     )
 }

@@ -10,6 +10,10 @@ public struct StreamListRequest: Equatable, Sendable {
     public var listsHidden = false
     /// The name after which the list starts, which unlike an offset misses nothing after a deletion.
     public var after: ByteString = ""
+    /// Whether a list of names that includes the hidden topics has the versions of their outlines.
+    public var wantsVersions = false
+    /// The cursor of an earlier list with versions, after which only the changes are wanted.
+    public var cursor: UInt64 = 0
 
     /// Creates a request for the first page.
     public init() {}
@@ -20,6 +24,7 @@ public struct StreamListRequest: Equatable, Sendable {
         [
             Field("offset", \.offset, .signed), Field("subject", \.subject, .text),
             Field("wiber_hidden", \.listsHidden, .flag), Field("wiber_after", \.after, .text),
+            Field("wiber_versions", \.wantsVersions, .flag), Field("wiber_cursor", \.cursor, .unsigned),
         ]
     )
 }

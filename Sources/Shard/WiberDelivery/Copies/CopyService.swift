@@ -6,6 +6,7 @@ import WiberMeta
 package import WiberPeerProtocol
 import WiberReplica
 package import WiberShardContext
+import WiberTransport
 
 /// Runs the mirrors and sources of the topics that this node leads, and serves those of others.
 ///
@@ -31,6 +32,8 @@ package final class CopyService: TopicComponent {
 
     /// The number of a topic's copiers that a sweep visits on average; more are visited less often.
     private static let copiersPerSweep = 64
+    /// The number of sweeps after which the copiers that sleep are visited too.
+    private static let sleepSweeps = 10
 
     /// Creates the service beside the consumers, whose scheduler and cache it shares.
     package init(_ consumers: ConsumerService) {
@@ -44,6 +47,7 @@ package final class CopyService: TopicComponent {
         context.lower.broker.republisher.publish = { [output = context.output] in
             output.outlet?.publish($0, hops: $2, in: $1)
         }
+        links.wakeCopier = { [unowned self] in wakeCopier(of: $0) }
         context.lower.cluster.reports.describeOrigins = { [unowned self] slot in
             copiers[slot]?.map(\.target.status) ?? []
         }
@@ -142,7 +146,9 @@ package final class CopyService: TopicComponent {
         links.sweep()
         roles.update()
         sweepCount += 1
-        for slot in copiers.keys.sorted() {
+        let visitsAll = sweepCount.isMultiple(of: Self.sleepSweeps)
+        let due = copiers.compactMap { visitsAll || $1.first?.isAsleep != true ? $0 : nil }
+        for slot in due.sorted() {
             let interval = 1 + (copiers[slot]?.count ?? 0) / Self.copiersPerSweep
             guard sweepCount.isMultiple(of: interval) else { continue }
             if copiers[slot]?.contains(where: \.isMisplaced) == true { didUpdate(slot) }
@@ -184,6 +190,21 @@ package final class CopyService: TopicComponent {
     }
 
     package func receive(_ reply: OriginReply) { client.receive(reply) }
+
+    /// Wakes the copier of a standby topic that this node leads.
+    package func originChanged(of group: GroupID) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        for copier in copiers[slot] ?? [] { copier.originChanged() }
+    }
+
+    private func wakeCopier(of group: GroupID) {
+        let transport = context.lower.transport
+        guard context.lower.cluster.meta.level >= .third, let slot = groups.slotOfGroup[group] else { return }
+        guard let peer = groups[slot].leader.flatMap(transport.peers.index(of:)) else {
+            return originChanged(of: group)
+        }
+        if transport.peers[peer].reach == .good { transport.links.send(.originChanged(group), to: peer) }
+    }
 
     package func handle(_ event: RemoteEvent) { links.handle(event) }
 

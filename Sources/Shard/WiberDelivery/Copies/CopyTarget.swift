@@ -12,6 +12,8 @@ protocol OriginCopier: Job {
     var target: CopyTarget { get }
     /// Whether a change of the imports has moved the origin into this cluster, or out of it.
     var isMisplaced: Bool { get }
+    /// Whether the copier waits for ``originChanged()``, and so needs few sweeps.
+    var isAsleep: Bool { get }
 
     /// Wakes the copier if it may have work.
     func sweep()
@@ -19,6 +21,14 @@ protocol OriginCopier: Job {
     func didCommit()
     /// Ends the copier; if the origin `isRemoved` from the topic, it need not keep messages for it.
     func close(isRemoved: Bool)
+    /// Makes a copier that can sleep ask its origin at least once more.
+    func originChanged()
+}
+
+extension OriginCopier {
+    var isAsleep: Bool { false }
+
+    func originChanged() {}
 }
 
 /// Stores the messages of one origin in a copy, and logs the position with them (decision 40).

@@ -13,6 +13,8 @@ final class OriginLinks {
     let standbyMemory: StandbyMemory
     /// Sends a request to this cluster's own API, which a higher layer answers.
     var submitLocally: CopyService.Submit = { _, _, _, _ in }
+    /// Tells the copier of a standby topic, on any node, that its origin may have changed.
+    var wakeCopier: (GroupID) -> Void = { _ in }
 
     /// The most memory for messages that wait for a log, besides a little for each origin.
     private static let heldBytesMax = 128 << 20

@@ -26,6 +26,8 @@ final class StandbyCopier: Job, OriginCopier {
         /// The node is confirming its metadata, or the primary has yet to answer.
         case waiting
         case storing(Part)
+        /// The origin is idle, and the supervisor will say when it changes (decision 111).
+        case asleep
     }
 
     private let context: DeliveryContext
@@ -46,6 +48,8 @@ final class StandbyCopier: Job, OriginCopier {
     private var isConfirmed = false
     /// Whether the last part has reached the end, so that the next one is probably small.
     private var isCaughtUp = false
+    /// Whether the origin has changed since the last request was sent.
+    private var hasNews = false
     /// Whether the last read of the saved topic has failed, so that the primary is asked next.
     private var skipsSeed = false
 
@@ -67,7 +71,7 @@ final class StandbyCopier: Job, OriginCopier {
         local.run()
         if case .storing(let part) = phase { store(part) }
         if case .pausing(let until) = phase, until <= shard.now { request() }
-        context.scheduler.wake(self, by: shard.now + .seconds(1))
+        if !isAsleep { context.scheduler.wake(self, by: shard.now + .seconds(1)) }
     }
 
     func sweep() {
@@ -75,10 +79,20 @@ final class StandbyCopier: Job, OriginCopier {
         case .pausing(let until): if until <= shard.now { context.scheduler.wake(self) }
         case .storing: context.scheduler.wake(self)
         case .waiting: break
+        case .asleep: if !maySleep { originChanged() }
         }
     }
 
     func didCommit() { sweep() }
+
+    var isAsleep: Bool { if case .asleep = phase { true } else { false } }
+
+    func originChanged() {
+        hasNews = true
+        guard isAsleep else { return }
+        phase = .pausing(until: .zero)
+        context.scheduler.wake(self)
+    }
 
     func close(isRemoved: Bool) {
         client.close()
@@ -88,6 +102,12 @@ final class StandbyCopier: Job, OriginCopier {
     }
 
     private var next: Sequence { groups.withTopic(target.slot) { $0.importNext } }
+
+    /// Whether the account has a supervisor, and that can wake this copier from any node.
+    private var maySleep: Bool {
+        context.lower.cluster.meta.level >= .third
+            && groups.slotOfName[TopicName(TopicConfiguration.supervisorName, in: owner)] != nil
+    }
 
     private func request() {
         guard isConfirmed else {
@@ -99,7 +119,12 @@ final class StandbyCopier: Job, OriginCopier {
                 sweep()
             }
         }
+        if isCaughtUp, !hasNews, maySleep {
+            phase = .asleep
+            return
+        }
         guard isCaughtUp || client.takeTurn() else { return }
+        hasNews = false
         var query = ExportRequest()
         (query.from, query.waits, phase) = (next.rawValue, isCaughtUp, .waiting)
         if !skipsSeed, let seed { return read(seed.name, before: seed.end) }
@@ -163,6 +188,7 @@ final class StandbyCopier: Job, OriginCopier {
         let unread =
             read.topic.nextSequence.rawValue - min(read.end, read.topic.nextSequence).rawValue
         isCaughtUp = unread == 0
+        if end > next { hasNews = true }
         let remaining = min(unread, max(1, read.topic.totals.messages))
         do {
             let messages = try context.lower.broker.validator.validate(

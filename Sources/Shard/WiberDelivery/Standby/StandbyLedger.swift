@@ -33,6 +33,8 @@ struct StandbyLedger {
         /// The version of the last outline, and a checksum of what clients can change in it.
         var version: UInt64 = 0
         var activity: UInt32?
+        /// The end of the last outline whose messages have arrived.
+        fileprivate var reachedEnd = Sequence.zero
         /// The reason why the topic's outline or messages do not arrive, if there is one.
         var problem: String?
         /// The reason why this cluster has refused the last command for the topic, if it has.
@@ -120,11 +122,44 @@ struct StandbyLedger {
     mutating func didReach(_ name: ByteString, before round: Round) {
         guard var topic = topics[name], var outline = topic.pending.take() else { return }
         (outline.reached, topic.reachedRound) = (round, outline.round.number)
+        topic.reachedEnd = outline.end
         if topic.ready.count == 2, let replaced = topic.ready.popLast(), outline.pages.isEmpty {
             outline.pages = replaced.pages
         }
         topic.ready.append(outline)
         topics[name] = topic
+    }
+
+    /// Repeats a topic's last outline for `round`, and returns `false` unless it has that `version`.
+    mutating func repeatOutline(of name: ByteString, version: UInt64, in round: Round) -> Bool {
+        guard let topic = topics[name], version != 0, topic.version == version, topic.problem == nil
+        else { return false }
+        var outline = Outline(round)
+        outline.end = topic.reachedEnd
+        topics[name]?.pending = outline
+        return true
+    }
+
+    /// Whether nothing is left to copy or to apply; it is valid between a list and its fetches.
+    var isIdle: Bool {
+        topics.values.allSatisfy { topic in
+            topic.pending?.round.number == listed.number && !topic.isDeleted
+                && topic.ready.allSatisfy(\.pages.isEmpty)
+        }
+    }
+
+    /// Completes a round at once, because nothing has changed since the ledger was ``isIdle``.
+    mutating func skip(_ round: Round) {
+        listed = round
+        topics = topics.mapValues { old in
+            var topic = old
+            topic.pending = nil
+            topic.ready = []
+            topic.reachedRound = round.number
+            topic.completeRound = round.number
+            topic.completeUntil = round.start
+            return topic
+        }
     }
 
     /// Returns the outlines that may be applied now.

@@ -47,6 +47,10 @@ final class StandbyTopics {
     /// Whether an earlier supervisor has logged a problem, and the primary has not answered since.
     private var hadProblems: Bool
 
+    /// Makes the copier of a standby topic ask the primary, if it has stopped doing so.
+    private let wakeCopier: (GroupID) -> Void
+    private var nextWakeOfAll = Instant.zero
+
     /// The last time at which a topic's messages or consumers were seen to have changed.
     private(set) var lastWrite: (time: Timestamp, topic: ByteString)?
 
@@ -54,8 +58,10 @@ final class StandbyTopics {
         _ target: CopyTarget,
         _ context: DeliveryContext,
         _ client: PrimaryClient,
-        _ local: LocalClient
+        _ local: LocalClient,
+        wakeCopier: @escaping (GroupID) -> Void
     ) {
+        self.wakeCopier = wakeCopier
         self.local = local
         failback = Failback(target.account, context, local)
         (self.context, self.client, shard) = (context, client, context.shard)
@@ -68,6 +74,7 @@ final class StandbyTopics {
     }
 
     var count: Int { ledger.count }
+    var isIdle: Bool { ledger.isIdle }
     var completeUntil: Timestamp { ledger.completeUntil }
 
     /// The topics that have a problem, or are behind the others.
@@ -123,7 +130,9 @@ final class StandbyTopics {
     }
 
     /// Takes the primary's list, and returns the topics whose next outline is needed.
-    func didList(_ all: [ByteString], in round: StandbyLedger.Round) -> [ByteString] {
+    ///
+    /// A topic needs none if `versions` has that of its last one.
+    func didList(_ all: [ByteString], versions: [ByteString: UInt64], in round: StandbyLedger.Round) -> [ByteString] {
         let listed = Set(all).subtracting([TopicConfiguration.supervisorName])
         shard.work.charge(steps: 32 * all.count)
         // A primary that lists other topics in each round must not fill the ledger.
@@ -145,10 +154,29 @@ final class StandbyTopics {
                 ledger[name]?.version = 0
                 continue
             }
-            if ledger[name]?.pending == nil { needed.append(name) }
+            guard ledger[name]?.pending == nil else { continue }
+            let version = hasSettled ? versions[name] ?? 0 : 0
+            if !ledger.repeatOutline(of: name, version: version, in: round) { needed.append(name) }
         }
         return needed
     }
+
+    /// Completes a round at once, because nothing has changed since the topics were ``isIdle``.
+    func skip(_ round: StandbyLedger.Round) {
+        shard.work.charge(steps: ledger.count)
+        starts = starts.suffix(3) + [round.start]
+        ledger.skip(round)
+    }
+
+    /// Lets all copiers ask for themselves, while failures keep the rounds from noticing changes.
+    func wakeAllCopiers() {
+        guard nextWakeOfAll <= shard.now else { return }
+        // The primary holds their requests for a little longer.
+        nextWakeOfAll = shard.now + .seconds(4)
+        for group in own { wakeCopier(group.id) }
+    }
+
+    private var hasSettled: Bool { shard.now.since(startedAt) > Self.settlingTime }
 
     private func standby(_ name: ByteString) -> Group? {
         groups.slotOfName[TopicName(name, in: account)].map { groups[$0] }.flatMap {
@@ -170,7 +198,7 @@ final class StandbyTopics {
         var query = ExportRequest()
         query.wantsFork = true
         query.frozenSince = frozenSince
-        if shard.now.since(startedAt) > Self.settlingTime {
+        if hasSettled {
             query.known = ledger[name]?.version ?? 0
         }
         client.fetchOutline(of: name, query, shard.work) { [unowned self] result in
@@ -179,6 +207,7 @@ final class StandbyTopics {
                 // The next list tells whether the topic is deleted, and why the primary is silent.
                 let isTold = failure.problem == .missing || failure.problem == .unreachable
                 if !isTold { ledger[name]?.problem = failure.text }
+                if failure.problem == .unavailable { wakeAllCopiers() }
                 completion(failure)
             case .success(let outline):
                 guard outline.head.identity.low == identity else {
@@ -208,6 +237,8 @@ final class StandbyTopics {
         {
             return replace(slot, with: fetched, completion: completion)
         }
+        // Even without new messages, a new leader of the origin must learn that it has a standby.
+        if head.version != ledger[name]?.version, let group = ledger[name]?.group { wakeCopier(group) }
         outline.pages = fetched.payloads
         let isPartial = fetched.pages.contains { $0.consumers?.isPartial == true }
         ledger[name]?.omission = isPartial ? Self.partialText : nil
@@ -329,6 +360,7 @@ final class StandbyTopics {
         let local = group.raft == nil ? Sequence(1) : group.topic.appliedNextSequence
         let problem = report?.origins.first?.problem
         if max(local, report?.next ?? .zero) >= end, problem != .behind { return true }
+        wakeCopier(group.id)
         // The origin may have been deleted or replaced, which only a new outline shows.
         ledger[name]?.hasDiverged = problem == .diverged
         if problem == .missing || problem == .recreated || problem == .diverged {

@@ -11,10 +11,12 @@ import WiberTopic
 
 /// Makes an account follow all topics of a primary, as the leader of `$STANDBY` (decision 94).
 ///
-/// Each round applies the outlines that are due, lists the primary's topics, and fetches their next
+/// Each round applies the outlines that are due, lists the primary's topics, and fetches the changed
 /// outlines. It logs only the time up to which the standby is complete, and whether it has problems.
 final class Supervisor: Job, OriginCopier {
     private static let pause = Instant.Span.milliseconds(250)
+    /// The pause before a round that skips the topics unless something has changed.
+    private static let quietPause = Instant.Span.milliseconds(500)
 
     /// The lag from which the standby reports a problem, in nanoseconds.
     private static let lagMax: UInt64 = 60_000_000_000
@@ -36,7 +38,7 @@ final class Supervisor: Job, OriginCopier {
         context.scheduler.wake(self)
     }
     private lazy var steps = StepQueue(context) { [unowned self] in context.scheduler.wake(self) }
-    private lazy var topics = StandbyTopics(target, context, client, local)
+    private lazy var topics = StandbyTopics(target, context, client, local, wakeCopier: links.wakeCopier)
     private var round = StandbyLedger.Round()
     private var roundStart = Instant.zero
     /// The start of the next round; `nil` during one.
@@ -46,8 +48,8 @@ final class Supervisor: Job, OriginCopier {
     /// The first round in which the primary was closed for this switchover, and its role's version.
     private var closure: (round: UInt64, version: UInt64)?
     private var failure: PrimaryFailure?
-    /// The memory for the names of this round's list, and for their entries in the ledger.
-    private var listLeases: [StandbyMemory.Lease] = []
+    private var primaryList = PrimaryList()
+    private var quiet = QuietRounds()
     private var loggedAt = Instant.zero
 
     init(
@@ -81,13 +83,14 @@ final class Supervisor: Job, OriginCopier {
         client.close()
         local.close()
         steps.close()
-        listLeases = []
+        primaryList = PrimaryList()
         context.scheduler.cancel(self)
     }
 
     // MARK: Rounds
 
     private var meta: MetaStore { context.lower.cluster.meta }
+    private var metaIndex: LogIndex { context.lower.replicas.groups.meta.applied }
 
     private func beginRound() {
         (nextRound, roundStart) = (nil, shard.now)
@@ -101,22 +104,21 @@ final class Supervisor: Job, OriginCopier {
                 return
             }
             round = StandbyLedger.Round(number: round.number + 1, start: shard.clock.estimate)
+            primaryList.beginRound()
+            if quiet.maySkip(at: metaIndex) { return list() }
             let due = topics.due(before: round)
             // A restart must not forget a deleted topic, however long the primary takes to answer.
             if topics.completeUntil < target.position.lastTime { logProgress() }
             steps.perform(
                 due.map { name, outline in { [topics] in topics.apply(outline, to: name, $0) } }
             ) {
-                [unowned self] in list(after: [])
+                [unowned self] in list()
             }
         }
     }
 
-    private func list(after names: [ByteString]) {
-        if names.isEmpty { listLeases = [] }
-        var query = StreamListRequest()
-        (query.listsHidden, query.after) = (true, names.last ?? "")
-        client.ask("STREAM.NAMES", StreamListRequest.table.encode(query)) {
+    private func list() {
+        client.ask("STREAM.NAMES", StreamListRequest.table.encode(primaryList.query)) {
             [unowned self] response in
             do throws(PrimaryFailure) {
                 let payload = try response.get()
@@ -127,19 +129,15 @@ final class Supervisor: Job, OriginCopier {
                     throw PrimaryFailure(.outdated)
                 }
                 target.status.lastContact = shard.clock.estimate
-                guard names.isEmpty || primary.identity == remote.identity else {
+                guard !primaryList.isPartial || primary.identity == remote.identity else {
                     throw PrimaryFailure(.unavailable)
                 }
                 remote = (primary.identity, page.mayClose)
                 guard try settleRole(with: primary) else { return }
-                try check(page.names, after: names)
+                try check(page.names, after: primaryList.isPartial ? primaryList.names : [])
                 payload.lease.add(page.names.count * Self.bytesPerTopic)
-                listLeases.append(payload.lease)
-                let all = names + page.names
-                guard page.names.isEmpty || page.names.count >= page.total else {
-                    return list(after: all)
-                }
-                fetch(all)
+                try primaryList.add(page, payload.lease)
+                if primaryList.isPartial { list() } else { fetch() }
             } catch {
                 endRound(error)
             }
@@ -195,9 +193,20 @@ final class Supervisor: Job, OriginCopier {
         }
     }
 
-    private func fetch(_ names: [ByteString]) {
+    private func fetch() {
+        let isUnchanged = primaryList.isUnchanged && closure == nil
+        if isUnchanged, quiet.maySkip(at: metaIndex) {
+            topics.skip(round)
+            quiet.add(isQuiet: true, at: metaIndex)
+            return endRound(nil)
+        }
+        // Only its leader can say that a topic's outline is final.
+        let versions = closure == nil ? primaryList.versions : [:]
+        let needed = topics.didList(primaryList.names, versions: versions, in: round)
+        let leftovers = topics.leftovers(besides: primaryList.names)
+        quiet.add(isQuiet: isUnchanged && leftovers.isEmpty && topics.isIdle, at: metaIndex)
         var lost: PrimaryFailure?
-        let fetches: [StepQueue.Step] = topics.didList(names, in: round).map { name in
+        let fetches: [StepQueue.Step] = needed.map { name in
             { [unowned self] done in
                 guard lost == nil else { return done() }
                 topics.fetch(name, in: round, frozenSince: closure?.version ?? 0) { failure in
@@ -206,8 +215,7 @@ final class Supervisor: Job, OriginCopier {
                 }
             }
         }
-        steps.perform(fetches + topics.leftovers(besides: names)) { [unowned self] in endRound(lost)
-        }
+        steps.perform(fetches + leftovers) { [unowned self] in endRound(lost) }
     }
 
     private func endRound(_ new: PrimaryFailure?) {
@@ -215,6 +223,10 @@ final class Supervisor: Job, OriginCopier {
             target.warn("the primary has refused a request", reason: new.text)
         }
         failure = new
+        if new != nil {
+            quiet.add(isQuiet: false, at: metaIndex)
+            topics.wakeAllCopiers()
+        }
         let (current, now) = (status, shard.clock.estimate)
         let isFirstCopy = topics.completeUntil == .zero
         let isLate = !isFirstCopy && now.rawValue > topics.completeUntil.rawValue &+ Self.lagMax
@@ -226,7 +238,8 @@ final class Supervisor: Job, OriginCopier {
         let length = min(shard.now.since(roundStart), .seconds(new == nil ? 10 : 1))
         // Clients have no primary during a switchover, so its first rounds follow each other closely.
         let isUrgent = new == nil && closure.map { round.number < $0.round + 50 } == true
-        nextRound = shard.now + (isUrgent ? .milliseconds(20) : max(Self.pause, length))
+        let pause = quiet.maySkip(at: metaIndex) ? Self.quietPause : Self.pause
+        nextRound = shard.now + (isUrgent ? .milliseconds(20) : max(pause, length))
         context.scheduler.wake(self)
     }
 

@@ -93,9 +93,8 @@ final class StreamExporter {
         page.identity = meta.identity(of: group.id)
         var settings = group.configuration.portable
         if query.wantsFork { settings.fork = group.configuration.fork }
-        var state = MetaCommand.encode(settings)
-        for number in [page.identity.high, group.applied.rawValue] { state.appendInteger(number) }
-        page.version = state.withUnsafeBytes(shard.digester).low >> 1 | 1
+        let digest = TopicVersions.digest(of: settings, page.identity, shard)
+        page.version = TopicVersions.version(digest, at: group.applied)
         guard page.version != query.known else { return page.encoded }
         if !query.isContinuation { page.configuration = settings }
         if !query.isContinuation || query.removedFrom > 0 {

@@ -105,9 +105,12 @@ final class StreamAPI {
         scans.sweep()
         getter.sweep()
         exports.sweep()
+        catalog.versions.sweep()
         snapshots.sweep()
         restores.sweep()
     }
+
+    var survey: LogSurvey { catalog.versions.survey }
 
     /// Whether any request waits for a sweep.
     var isBusy: Bool { scans.isBusy || getter.isBusy || snapshots.isBusy }

@@ -21,6 +21,7 @@ final class StreamCatalog {
     private let quotas: AccountQuotas
     private let responder: Responder
     private let describer: StreamDescriber
+    let versions: TopicVersions
 
     init(_ lower: JetStreamDependencies, _ responder: Responder, _ describer: StreamDescriber) {
         shard = lower.shard
@@ -30,6 +31,7 @@ final class StreamCatalog {
         quotas = lower.cluster.quotas
         self.responder = responder
         self.describer = describer
+        versions = TopicVersions(lower)
     }
 
     func describeAccount(_ request: APIRequest) {
@@ -48,21 +50,15 @@ final class StreamCatalog {
     /// Answers `STREAM.NAMES` or `STREAM.LIST`.
     func list(_ request: APIRequest, _ query: StreamListRequest, mayClose: Bool) throws(APIError) {
         guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
+        if query.wantsVersions, query.listsHidden, request.endpoint == .streamNames, meta.level >= .third {
+            return listVersions(request, query, mayClose: mayClose)
+        }
         respond(to: request) { [unowned self] json in
             let slots = sortedSlots(of: request.account, capturing: query.subject).filter { slot in
                 (query.listsHidden || !groups[slot].configuration.isHidden)
                     && query.after.utf8.lexicographicallyPrecedes(groups[slot].nameBytes)
             }
-            if query.listsHidden {
-                let role = meta.state.role(of: request.account)
-                // A standby of release 0.2 knows no roles, and must not take another standby for its primary.
-                json.field(
-                    "wiber_identity",
-                    role.state == .primary || role.state == .closed ? role.identity : 0
-                )
-                json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
-                json.field("wiber_may_close", mayClose && meta.level >= .third)
-            }
+            if query.listsHidden { writeRole(of: request.account, mayClose: mayClose, into: &json) }
             let offset = min(max(0, Int(query.offset)), slots.count)
             let isNames = request.endpoint == .streamNames
             let limit = isNames ? Self.namesPerPage : Self.streamsPerPage
@@ -70,6 +66,27 @@ final class StreamCatalog {
             StreamResponse.writePage(total: slots.count, offset: offset, limit: limit, into: &json)
             if isNames { writeNames(page, into: &json) } else { writeInfos(page, into: &json) }
         }
+    }
+
+    private func listVersions(_ request: APIRequest, _ query: StreamListRequest, mayClose: Bool) {
+        versions.prepare(request.account) { [unowned self] replies in
+            respond(to: request) { [unowned self] json in
+                writeRole(of: request.account, mayClose: mayClose, into: &json)
+                let page = versions.page(for: query, in: request.account, replies, limit: Self.namesPerPage)
+                StreamNames.table.write(page, into: &json)
+            }
+        }
+    }
+
+    private func writeRole(of account: AccountName, mayClose: Bool, into json: inout JSONWriter) {
+                let role = meta.state.role(of: account)
+                // A standby of release 0.2 knows no roles, and must not take another standby for its primary.
+                json.field(
+                    "wiber_identity",
+                    role.state == .primary || role.state == .closed ? role.identity : 0
+                )
+                json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
+                json.field("wiber_may_close", mayClose && meta.level >= .third)
     }
 
     private func writeNames(_ page: ArraySlice<GroupSlot>, into json: inout JSONWriter) {

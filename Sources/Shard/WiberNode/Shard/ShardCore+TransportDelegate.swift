@@ -65,6 +65,11 @@ extension ShardCore: TransportDelegate {
         case .consumerCopies(let copies): consumers.receive(copies)
         case .originRequest(let request): copies.receive(request, from: node)
         case .originReply(let reply): copies.receive(reply)
+        case .originChanged(let group): copies.originChanged(of: group)
+        case .logEndsRequest(let request, let account, let known):
+            jetStream.survey.answer(request, about: account, known: known, to: node)
+        case .logEndsReply(let request, let ends):
+            jetStream.survey.receive(ends, for: request, from: node)
         case .gatewayResponse(let response): jetStream.gateway.receive(response)
         case .tunnel(let frame): transport.tunnels.receive(frame, from: node)
         case .routed(let messages): frontend.router.receiveRouted(messages, from: node)

@@ -14,6 +14,8 @@ public import WiberTopic
 package final class Group {
     package let id: GroupID
     package internal(set) var configuration: TopicConfiguration
+    /// A digest of ``configuration`` for standbys; `nil` until one needs it, and after a change.
+    package internal(set) var settingsDigest: UInt64?
     /// The account that owns the topic.
     package let account: AccountName
     /// The topic's name in UTF-8.
@@ -178,6 +180,18 @@ package final class Group {
     ///
     /// It is `false` without an active replica.
     package var hasOtherVoters: Bool { raft.map { $0.configuration.voters.count > 1 } ?? false }
+
+    /// The number of voters, if this replica is one, has applied its whole log, and none is changing.
+    package var settledVoterCount: Int? {
+        // Reading through `inout` avoids a copy of the whole state.
+        func count(_ raft: inout Raft?, _ applied: LogIndex) -> Int? {
+            guard raft?.lastIndex == applied, let id = raft?.id, let members = raft?.configuration,
+                !members.isJoint, members.isVoter(id)
+            else { return nil }
+            return members.voters.count
+        }
+        return count(&raft, applied)
+    }
 
     /// Whether the local replica may serve reads.
     ///

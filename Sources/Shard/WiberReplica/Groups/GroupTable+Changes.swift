@@ -15,6 +15,7 @@ extension GroupTable {
         effective: TopicConfiguration
     ) {
         groups[slot].configuration = configuration
+        groups[slot].settingsDigest = nil
         groups[slot].topic.configure(effective)
         markActive(slot)
     }
@@ -24,6 +25,12 @@ extension GroupTable {
         markActive(slot)
         groups[slot].replicas = replicas
         groups[slot].configuration.replicas = count
+        groups[slot].settingsDigest = nil
+    }
+
+    /// Keeps the digest of a topic's settings until they change.
+    package func keepSettingsDigest(_ digest: UInt64, _ slot: GroupSlot) {
+        groups[slot].settingsDigest = digest
     }
 
     /// Records the nodes of the cluster, all of which have a replica of the meta group.

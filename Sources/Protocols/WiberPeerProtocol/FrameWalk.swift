@@ -55,7 +55,8 @@ package enum FrameWalk {
             .repairReply, .lostEntriesRequest, .interest, .routed, .routingBacklog,
             .connectionCounts,
             .originRequest, .originReply, .transferLeadership, .commandRequest, .commandReply,
-            .topicUse, .tunnel, .part, .partsReceived, .logEndsRequest, .logEndsReply, .originChanged,
+            .topicUse, .tunnel, .part, .partsReceived, .logEndsRequest, .logEndsReply,
+            .originChanged,
             .catchUpOffer, .forwardRequests, .consumerCopies, .gatewayResponse, .appliedRequest:
             .other
         }

@@ -65,7 +65,11 @@ public struct LogEnds: Sendable, Equatable {
         guard count <= replicasMax else { throw .invalid(field: "replicas", value: UInt64(count)) }
         for _ in 0..<count {
             ends.replicas.append(
-                Replica(group: try reader.identifier(), index: try reader.identifier(), voterCount: try reader.integer())
+                Replica(
+                    group: try reader.identifier(),
+                    index: try reader.identifier(),
+                    voterCount: try reader.integer()
+                )
             )
         }
         return ends

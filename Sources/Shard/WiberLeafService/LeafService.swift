@@ -68,7 +68,9 @@ package final class LeafService {
 
     /// Handles a failed attempt to connect, and returns whether it was to a hub.
     package func dialFailed(_ connection: ConnectionID, _ reason: String) -> Bool {
-        guard let remote = dialer.take(connection) else { return dialer.takeSearch(connection) != nil }
+        guard let remote = dialer.take(connection) else {
+            return dialer.takeSearch(connection) != nil
+        }
         dialer.retry(remote, reason)
         return true
     }
@@ -93,7 +95,8 @@ package final class LeafService {
     private func move(to connection: ConnectionID, _ greeting: HubGreeting) -> LeafDialer.Remote? {
         shard.work.charge(formatted: greeting.info.count)
         guard let (remote, url) = dialer.takeSearch(connection),
-            let old = links.first(where: { $0.remote === remote }), old.isEstablished, old.watch.isSuspect,
+            let old = links.first(where: { $0.remote === remote }), old.isEstablished,
+            old.watch.isSuspect,
             let info = greeting.info.withUnsafeBytes({ LeafGreeting($0) }), !info.isCutOff,
             info.lostServers.contains(old.peer.serverID)
         else { return nil }
@@ -326,7 +329,9 @@ extension LeafService: RoutedAdapter {
         let urls = urls
         let isCutOff = frontend.announcer.isCutOff
         for link in links {
-            if link.isEstablished, link.remote == nil, link.sentURLs != urls || link.sentCutOff != isCutOff {
+            if link.isEstablished, link.remote == nil,
+                link.sentURLs != urls || link.sentCutOff != isCutOff
+            {
                 link.sentURLs = urls
                 link.sentCutOff = isCutOff
                 link.routed.write {

@@ -78,7 +78,9 @@ final class LinkHandler: ChannelInboundHandler {
     }
 
     private func notePartialMessage() {
-        guard let notify = connection.options.onPartialMessage, nextPartialNotice <= .now() else { return }
+        guard let notify = connection.options.onPartialMessage, nextPartialNotice <= .now() else {
+            return
+        }
         nextPartialNotice = .now() + .seconds(1)
         notify()
     }

@@ -93,7 +93,9 @@ struct Supervisor {
             let isUnfit = server.isCutOff || unanswered == Self.seekerPings.move
             if server.isLameDuck || options.seeksHealthyServer && isUnfit,
                 let next = try await move(from: link)
-            { return next }
+            {
+                return next
+            }
             _ = try await link.status.wait(until: tick) { status in
                 status.failure != nil || status.server != server ? true : nil
             }
@@ -105,7 +107,9 @@ struct Supervisor {
             tick = .now + options.pingInterval
             unanswered = status.reads == reads ? unanswered + 1 : 0
             reads = status.reads
-            if unanswered > (options.seeksHealthyServer ? Self.seekerPings.max : Self.unansweredPingsMax) {
+            if unanswered
+                > (options.seeksHealthyServer ? Self.seekerPings.max : Self.unansweredPingsMax)
+            {
                 link.status.fail(WiberError(.timeout, "The server does not answer pings."))
             } else if unanswered > 0 {
                 connection.ping()
@@ -160,7 +164,8 @@ struct Supervisor {
             let security = try security(for: endpoint)
             do {
                 let link = try await Link(to: endpoint, security, for: connection)
-                let isUnfit = link.server.isLameDuck || options.seeksHealthyServer && link.server.isCutOff
+                let isUnfit =
+                    link.server.isLameDuck || options.seeksHealthyServer && link.server.isCutOff
                 guard skipsUnfit, isUnfit else { return link }
                 link.status.fail(.clientClosed)
             } catch let error as WiberError where error.code != .cancelled {

@@ -24,7 +24,8 @@ public struct StreamListRequest: Equatable, Sendable {
         [
             Field("offset", \.offset, .signed), Field("subject", \.subject, .text),
             Field("wiber_hidden", \.listsHidden, .flag), Field("wiber_after", \.after, .text),
-            Field("wiber_versions", \.wantsVersions, .flag), Field("wiber_cursor", \.cursor, .unsigned),
+            Field("wiber_versions", \.wantsVersions, .flag),
+            Field("wiber_cursor", \.cursor, .unsigned),
         ]
     )
 }

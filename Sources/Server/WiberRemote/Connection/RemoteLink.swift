@@ -44,7 +44,8 @@ actor RemoteLink {
     func connection(reportingTo sink: @escaping RemotePool.Sink) async throws -> JetStream {
         if attempt == nil || failedAt.map({ $0 + Self.retryPause <= .now }) == true {
             let task = Task { [settings, clientName] in
-                try await settings.connect(as: clientName, reconnectTimeout: Self.reconnectTimeout) { options in
+                try await settings.connect(as: clientName, reconnectTimeout: Self.reconnectTimeout)
+                { options in
                     options.seeksHealthyServer = true
                     options.pingInterval = .seconds(2)
                     options.onPartialMessage = { Task { await sink(.progressed(settings.route)) } }

@@ -8,7 +8,11 @@ extension RemoteSettings {
     /// Reads the remote's files, and connects to it.
     ///
     /// The client gives up reconnecting after `reconnectTimeout`.
-    package func connect(as name: String, reconnectTimeout: Duration, adjust: @Sendable (inout WiberClient.Options) -> Void = { _ in }) async throws -> JetStream {
+    package func connect(
+        as name: String,
+        reconnectTimeout: Duration,
+        adjust: @Sendable (inout WiberClient.Options) -> Void = { _ in }
+    ) async throws -> JetStream {
         var options = WiberClient.Options(name: name)
         options.reconnectTimeout = reconnectTimeout
         options.logger = Logger(label: "wiber.remote") { _ in SwiftLogNoOpLogHandler() }

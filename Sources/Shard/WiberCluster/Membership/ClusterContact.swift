@@ -41,7 +41,9 @@ package final class ClusterContact {
     }
 
     private var hasContact: Bool {
-        guard peers.contains(where: { !peers.isUp($0.id) }), !shard.configuration.isMesh else { return true }
+        guard peers.contains(where: { !peers.isUp($0.id) }), !shard.configuration.isMesh else {
+            return true
+        }
         return groups.meta.leader.map(peers.isUp) == true
             && groups.meta.raft?.configuration.isQuorum(peers.isUp) == true
     }

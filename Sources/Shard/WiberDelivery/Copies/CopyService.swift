@@ -199,11 +199,14 @@ package final class CopyService: TopicComponent {
 
     private func wakeCopier(of group: GroupID) {
         let transport = context.lower.transport
-        guard context.lower.cluster.meta.level >= .third, let slot = groups.slotOfGroup[group] else { return }
+        guard context.lower.cluster.meta.level >= .third, let slot = groups.slotOfGroup[group]
+        else { return }
         guard let peer = groups[slot].leader.flatMap(transport.peers.index(of:)) else {
             return originChanged(of: group)
         }
-        if transport.peers[peer].reach == .good { transport.links.send(.originChanged(group), to: peer) }
+        if transport.peers[peer].reach == .good {
+            transport.links.send(.originChanged(group), to: peer)
+        }
     }
 
     package func handle(_ event: RemoteEvent) { links.handle(event) }

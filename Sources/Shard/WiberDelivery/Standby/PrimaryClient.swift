@@ -171,7 +171,10 @@ final class PrimaryClient: ExportClient {
         if link.takeProbe(forRequestOf: oldest, at: shard.now) {
             probes = probes.suffix(Self.probesMax - 1) + [(channel.nextRequest, shard.now)]
             // Every release refuses this at once, and it needs no further permission.
-            _ = channel.request("STREAM.EXPORT.\(TopicConfiguration.supervisorName)", Array("{}".utf8))
+            _ = channel.request(
+                "STREAM.EXPORT.\(TopicConfiguration.supervisorName)",
+                Array("{}".utf8)
+            )
         }
         return true
     }

@@ -55,13 +55,17 @@ final class PrimaryLink {
 
     /// The number of topics that may ask for their backlog at a time.
     var turnCount: Int {
-        min(max(window.bytes / max(1, min(recentSize, BackupPart.sizeMax)), Self.turnsMin), OriginLinks.turnsMax)
+        min(
+            max(window.bytes / max(1, min(recentSize, BackupPart.sizeMax)), Self.turnsMin),
+            OriginLinks.turnsMax
+        )
     }
 
     /// Adapts the window to a part that the primary has not held, at most once in a round trip.
     ///
     /// A part that `isLast` has not filled its share, and so cannot justify a larger window.
-    func didReceivePart(ofSize size: Int, isLast: Bool, requestedAt sent: Instant, at now: Instant) {
+    func didReceivePart(ofSize size: Int, isLast: Bool, requestedAt sent: Instant, at now: Instant)
+    {
         recentSize = max(size, recentSize / 2)
         var next = window
         next.adapt(to: now.since(sent))

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJetStream
+import WiberPeerProtocol
 
 /// The primary's topics and the versions of their outlines, as of its last list (decision 111).
 struct PrimaryList {

@@ -136,7 +136,12 @@ final class StandbyCopier: Job, OriginCopier {
                 let payload = try response.get()
                 phase = .storing(try part(in: payload))
                 if !wasHeld {
-                    client.link.didReceivePart(ofSize: payload.bytes.count, isLast: isCaughtUp, requestedAt: sent, at: shard.now)
+                    client.link.didReceivePart(
+                        ofSize: payload.bytes.count,
+                        isLast: isCaughtUp,
+                        requestedAt: sent,
+                        at: shard.now
+                    )
                 }
                 target.status.lastContact = shard.clock.estimate
             } catch {

@@ -132,7 +132,11 @@ final class StandbyTopics {
     /// Takes the primary's list, and returns the topics whose next outline is needed.
     ///
     /// A topic needs none if `versions` has that of its last one.
-    func didList(_ all: [ByteString], versions: [ByteString: UInt64], in round: StandbyLedger.Round) -> [ByteString] {
+    func didList(
+        _ all: [ByteString],
+        versions: [ByteString: UInt64],
+        in round: StandbyLedger.Round
+    ) -> [ByteString] {
         let listed = Set(all).subtracting([TopicConfiguration.supervisorName])
         shard.work.charge(steps: 32 * all.count)
         // A primary that lists other topics in each round must not fill the ledger.
@@ -238,7 +242,9 @@ final class StandbyTopics {
             return replace(slot, with: fetched, completion: completion)
         }
         // Even without new messages, a new leader of the origin must learn that it has a standby.
-        if head.version != ledger[name]?.version, let group = ledger[name]?.group { wakeCopier(group) }
+        if head.version != ledger[name]?.version, let group = ledger[name]?.group {
+            wakeCopier(group)
+        }
         outline.pages = fetched.payloads
         let isPartial = fetched.pages.contains { $0.consumers?.isPartial == true }
         ledger[name]?.omission = isPartial ? Self.partialText : nil

@@ -38,7 +38,13 @@ final class Supervisor: Job, OriginCopier {
         context.scheduler.wake(self)
     }
     private lazy var steps = StepQueue(context) { [unowned self] in context.scheduler.wake(self) }
-    private lazy var topics = StandbyTopics(target, context, client, local, wakeCopier: links.wakeCopier)
+    private lazy var topics = StandbyTopics(
+        target,
+        context,
+        client,
+        local,
+        wakeCopier: links.wakeCopier
+    )
     private var round = StandbyLedger.Round()
     private var roundStart = Instant.zero
     /// The start of the next round; `nil` during one.

@@ -39,7 +39,11 @@ package final class LogSurvey {
     /// Calls `completion` once, with the replies that other nodes have given after this call.
     ///
     /// The cluster must have feature level 3. A node does not repeat its `earlier` reply.
-    func ask(about account: AccountName, after earlier: Replies, completion: @escaping (Replies) -> Void) {
+    func ask(
+        about account: AccountName,
+        after earlier: Replies,
+        completion: @escaping (Replies) -> Void
+    ) {
         guard waits.values.count(where: { $0.account == account }) < Self.waitsMax else {
             return completion([:])
         }
@@ -62,7 +66,9 @@ package final class LogSurvey {
         var ends = LogEnds()
         for group in groups where group.account == account && group.id != .meta {
             guard let count = group.settledVoterCount else { continue }
-            ends.append(.init(group: group.id, index: group.applied, voterCount: UInt8(clamping: count)))
+            ends.append(
+                .init(group: group.id, index: group.applied, voterCount: UInt8(clamping: count))
+            )
         }
         return ends
     }

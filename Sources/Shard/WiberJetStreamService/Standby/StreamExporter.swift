@@ -71,7 +71,11 @@ final class StreamExporter {
 
     private func answer(_ request: APIRequest, _ query: ExportRequest, _ slot: GroupSlot) {
         guard query.isOutline else {
-            let part = Backups.Part(from: Sequence(query.from), hasDeleted: !query.omitsDeleted, size: query.size)
+            let part = Backups.Part(
+                from: Sequence(query.from),
+                hasDeleted: !query.omitsDeleted,
+                size: query.size
+            )
             return backups.beginPart(collect(for: request, after: []), part, slot)
         }
         guard isReady(query, slot), let page = try? outline(query, slot) else {

@@ -5,6 +5,7 @@ import WiberMeta
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
+import WiberTopic
 
 /// Tells a standby the versions of the outlines that have changed since its last list (decision 111).
 final class TopicVersions {
@@ -51,7 +52,11 @@ final class TopicVersions {
     }
 
     /// Returns the part of an outline's version that does not depend on the log.
-    static func digest(of settings: TopicConfiguration, _ identity: UniqueID, _ shard: ShardContext) -> UInt64 {
+    static func digest(
+        of settings: TopicConfiguration,
+        _ identity: UniqueID,
+        _ shard: ShardContext
+    ) -> UInt64 {
         var state = MetaCommand.encode(settings)
         state.appendInteger(identity.high)
         return state.withUnsafeBytes(shard.digester).low
@@ -70,7 +75,12 @@ final class TopicVersions {
     /// Returns the changes since the query's cursor if they fit a page, and otherwise a page of all topics.
     ///
     /// The metadata and the `replies` must be newer than the request.
-    func page(for query: StreamListRequest, in account: AccountName, _ replies: LogSurvey.Replies, limit: Int) -> StreamNames {
+    func page(
+        for query: StreamListRequest,
+        in account: AccountName,
+        _ replies: LogSurvey.Replies,
+        limit: Int
+    ) -> StreamNames {
         // The random start keeps the cursor of another node or process from being valid here.
         let table = tables[account] ?? Table(cursor: shard.random.next() >> 2 | 1)
         tables[account] = table
@@ -98,8 +108,9 @@ final class TopicVersions {
         var replies = others
         replies[shard.selfID] = survey.localEnds(in: account)
         let metadata = (index: groups.meta.visible, topics: groups.topicsVersion)
-        guard metadata != table.metadata || table.lacksDigests
-            || replies.mapValues(\.digest) != table.replies.mapValues(\.digest)
+        guard
+            metadata != table.metadata || table.lacksDigests
+                || replies.mapValues(\.digest) != table.replies.mapValues(\.digest)
         else { return }
         let cursor = table.cursors.upperBound + 1
         table.cursors = table.cursors.lowerBound...cursor
@@ -122,7 +133,9 @@ final class TopicVersions {
 
     private func listTopics(of account: AccountName, in table: Table) {
         shard.work.charge(steps: 8 * groups.count)
-        let topics = groups.slotOfName.filter { $0.key.account == account }.sorted { $0.key.name < $1.key.name }
+        let topics = groups.slotOfName.filter { $0.key.account == account }.sorted {
+            $0.key.name < $1.key.name
+        }
         table.slots = topics.map(\.value)
         guard !topics.elementsEqual(table.rows, by: { $0.key.name == $1.name }) else { return }
         table.rows = topics.map { Row(name: $0.key.name) }
@@ -136,7 +149,10 @@ final class TopicVersions {
             var settings = groups[slot].configuration.portable
             settings.fork = groups[slot].configuration.fork
             shard.work.charge(steps: 64)
-            groups.keepSettingsDigest(Self.digest(of: settings, meta.identity(of: groups[slot].id), shard), slot)
+            groups.keepSettingsDigest(
+                Self.digest(of: settings, meta.identity(of: groups[slot].id), shard),
+                slot
+            )
         }
         return missing.count <= Self.digestsMax
     }

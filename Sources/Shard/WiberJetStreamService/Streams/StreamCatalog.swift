@@ -50,7 +50,9 @@ final class StreamCatalog {
     /// Answers `STREAM.NAMES` or `STREAM.LIST`.
     func list(_ request: APIRequest, _ query: StreamListRequest, mayClose: Bool) throws(APIError) {
         guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
-        if query.wantsVersions, query.listsHidden, request.endpoint == .streamNames, meta.level >= .third {
+        if query.wantsVersions, query.listsHidden, request.endpoint == .streamNames,
+            meta.level >= .third
+        {
             return listVersions(request, query, mayClose: mayClose)
         }
         respond(to: request) { [unowned self] json in
@@ -72,21 +74,26 @@ final class StreamCatalog {
         versions.prepare(request.account) { [unowned self] replies in
             respond(to: request) { [unowned self] json in
                 writeRole(of: request.account, mayClose: mayClose, into: &json)
-                let page = versions.page(for: query, in: request.account, replies, limit: Self.namesPerPage)
+                let page = versions.page(
+                    for: query,
+                    in: request.account,
+                    replies,
+                    limit: Self.namesPerPage
+                )
                 StreamNames.table.write(page, into: &json)
             }
         }
     }
 
     private func writeRole(of account: AccountName, mayClose: Bool, into json: inout JSONWriter) {
-                let role = meta.state.role(of: account)
-                // A standby of release 0.2 knows no roles, and must not take another standby for its primary.
-                json.field(
-                    "wiber_identity",
-                    role.state == .primary || role.state == .closed ? role.identity : 0
-                )
-                json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
-                json.field("wiber_may_close", mayClose && meta.level >= .third)
+        let role = meta.state.role(of: account)
+        // A standby of release 0.2 knows no roles, and must not take another standby for its primary.
+        json.field(
+            "wiber_identity",
+            role.state == .primary || role.state == .closed ? role.identity : 0
+        )
+        json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
+        json.field("wiber_may_close", mayClose && meta.level >= .third)
     }
 
     private func writeNames(_ page: ArraySlice<GroupSlot>, into json: inout JSONWriter) {

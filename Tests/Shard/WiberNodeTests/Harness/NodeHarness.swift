@@ -88,6 +88,8 @@ final class NodeHarness {
     var onHubDial: ((_ nodeIndex: Int, ConnectionID, LeafSettings.URL) -> Void)?
     /// Gets the operations on the connections to remotes.
     var onRemote: ((_ channel: UInt64, RemoteOperation) -> Void)?
+    /// The same for a cluster of several nodes.
+    var onRemoteOfNode: ((_ nodeIndex: Int, _ channel: UInt64, RemoteOperation) -> Void)?
     private var events = EventQueue<Action>()
     private var clients = 0
 
@@ -420,7 +422,9 @@ final class NodeHarness {
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
             note(nodeIndex, "\(event.message) \(facts)")
         case .authenticate(let connection, let login): authenticate(nodeIndex, connection, login)
-        case .remote(let channel, let operation): onRemote?(channel, operation)
+        case .remote(let channel, let operation):
+            onRemote?(channel, operation)
+            onRemoteOfNode?(nodeIndex, channel, operation)
         case .stopListening, .resolve: break
         case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:

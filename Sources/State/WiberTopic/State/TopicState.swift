@@ -85,6 +85,8 @@ public struct TopicState {
             deadlines?.skip(to: start)
             resetOpen()
         }
+        // The primary has run the repeating schedules since this node was elected.
+        if configuration.standby != nil { timerEpoch.start = max(timerEpoch.start, tail.lastTime) }
         configuration = new
         if !new.writesDeleteMarkers { markers.releaseAll(into: &removals) }
         if !mayTrim || head.parkedCount > 0 { head.reset() }

@@ -65,7 +65,9 @@ public struct OriginStatus: Sendable, Equatable {
             case .recreated:
                 "The origin was recreated, and its sequences no longer continue the mirror's."
                     + " Recreate the mirror, or run `wiber topic promote`."
-            case .full: "This topic is full. Raise its limits or delete messages."
+            case .full:
+                "This topic is full, or its account is. Raise the topic's limits or the account's"
+                    + " max_disk or max_memory, or delete messages."
             case .tooLarge:
                 "The next message or its subject is too large for this topic, or is invalid. Raise"
                     + " max_msg_size, or delete the message from the origin."

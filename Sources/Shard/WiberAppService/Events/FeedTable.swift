@@ -11,7 +11,9 @@ final class FeedTable {
     private var readCounts: [AccountName: Int] = [:]
 
     func feed(of slot: GroupSlot, _ context: AppContext) -> TopicFeed {
-        let feed = feeds[context.groups[slot].id] ?? TopicFeed(slot, context)
+        let feed =
+            feeds[context.groups[slot].id].flatMap { $0.isOutdated ? nil : $0 }
+            ?? TopicFeed(slot, context)
         feeds[feed.group] = feed
         return feed
     }

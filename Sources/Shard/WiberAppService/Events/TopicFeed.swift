@@ -3,7 +3,6 @@ import WiberBase
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
-import WiberMeta
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -52,8 +51,16 @@ final class TopicFeed {
         self.context = context
         let topic = context.groups[slot]
         (group, account, name) = (topic.id, topic.account, topic.nameBytes)
-        topicID = context.meta.state.topic(group)?.created.rawValue ?? 0
+        topicID = context.meta.identity(of: group).high
         selections = Selections(seed: context.shard.random.next())
+    }
+
+    /// Whether a failover has renamed the topic, or lets it use sequences again (decision 110).
+    var isOutdated: Bool {
+        guard let slot = context.groups.slotOfGroup[group],
+            case let id = context.meta.identity(of: group).high, id != 0
+        else { return false }
+        return context.groups[slot].nameBytes != name || id != topicID
     }
 
     var hasStreams: Bool { streams.contains { !$0.isOver } }
@@ -94,6 +101,15 @@ final class TopicFeed {
     }
 
     private func advance() {
+        if isOutdated {
+            var ended = opening + streams
+            while let arrival = arrivals.popFirst() {
+                if case .end(_, let waiting) = arrival { ended += waiting }
+            }
+            servedCount = 0
+            let text = "A failover has replaced the topic. Connect again."
+            for stream in ended { stream.fail(.unavailable(text)) }
+        }
         guard distribute() else { return }
         let slot = context.groups.slotOfGroup[group]
         if slot == nil { for stream in opening + streams { stream.fail(.noTopic(name)) } }

@@ -3,6 +3,7 @@ import WiberBase
 import WiberCluster
 import WiberConsumer
 import WiberLog
+import WiberMeta
 import WiberPeerProtocol
 import WiberRaft
 import WiberReplica
@@ -34,6 +35,8 @@ final class OutlineImporter: TopicComponent {
     private let consumerLog: ConsumerLog
     private let retention: Retention
     private let validator: ImportValidator
+    private let consensus: RaftDriver
+    private let finisher: OutlineFinisher
 
     /// The maximum number of chunks in memory whose messages one turn deletes.
     private static let chunksPerTurn = 256
@@ -49,6 +52,8 @@ final class OutlineImporter: TopicComponent {
     ) {
         self.validator = validator
         meta = lower.cluster.meta
+        consensus = lower.replicas.consensus
+        finisher = OutlineFinisher(lower, consumerLog, retention)
         (shard, diskReads, groups) = (lower.shard, lower.storage.diskReads, lower.replicas.groups)
         (topics, commands) = (lower.topics, lower.cluster.commands)
         (self.commits, self.consumerLog, self.retention) = (commits, consumerLog, retention)
@@ -71,6 +76,7 @@ final class OutlineImporter: TopicComponent {
             page.identity
                 == (topic.isProvisional ? topic.restoredFrom : meta.identity(of: groups[slot].id)),
             page.sequences.upperBound <= groups.withTopic(slot, { $0.appliedNextSequence })
+                || topic.isFrozen && meta.state.role(of: topic.account).state == .promoting
         else {
             return refuse("The standby does not have the messages that this outline describes.")
         }
@@ -85,6 +91,10 @@ final class OutlineImporter: TopicComponent {
         if let records = page.consumers?.records {
             task.consumers = ConsumerState()
             try? records.withUnsafeBytes { try task.consumers?.apply($0) }
+        }
+        commits.finishChunk(slot)
+        guard finisher.begin(page, positions: task.consumers?.positions, slot) else {
+            return refuse("Its leader has changed between two pages of its outline.")
         }
         tasks[slot] = task
         groups.markDirty(slot)
@@ -101,18 +111,42 @@ final class OutlineImporter: TopicComponent {
         }
         if consumerLog.mayAppend(slot) {
             commits.finishChunk(slot)
+            guard skip(to: task.page.value.sequences.upperBound, slot) else {
+                return commands.answer(
+                    task.origin,
+                    .refused,
+                    text: "A mirror is too far ahead of it."
+                )
+            }
             logConsumers(&task, slot)
             let first = topics[slot].purge(.purge(before: task.page.value.sequences.lowerBound))
             removeMessages(&task, slot)
             retention.logPurge(slot)
             retention.logRemovals(slot)
             if task.removed.isEmpty, groups.withTopic(slot, { $0.tail.firstSequence }) >= first {
+                finisher.finish(task.page.value, slot)
                 commits.wait(for: groups[slot].lastEntry.index, slot, answering: task.origin)
                 return commits.answerWaiters(slot)
             }
         }
         tasks[slot] = task
         groups.retryLater(slot)
+    }
+
+    /// Logs a gap for the sequences that a mirror has passed, or returns `false` if it is too large.
+    private func skip(to end: Sequence, _ slot: GroupSlot) -> Bool {
+        while groups.withTopic(slot, { $0.importNext }) < end {
+            let id = groups[slot].id
+            guard let next = try? validator.validate(next: end, slot),
+                let entry = groups[slot].nextEntry,
+                let gap = groups.withTopic(
+                    slot,
+                    { try? $0.importGap(to: next.value, group: id, entry: entry) }
+                )
+            else { return false }
+            consensus.propose(slot, gap)
+        }
+        return true
     }
 
     private func logConsumers(_ task: inout PageImport, _ slot: GroupSlot) {
@@ -123,7 +157,7 @@ final class OutlineImporter: TopicComponent {
         let records = present.changes(to: new, from: page.start, to: page.end)
         if !records.isEmpty { consumerLog.append(StatePiece(records: records), slot) }
         let own = groups[slot].configuration.stream.copying.mirror?.key
-        for key in new.positions.keys where key != own {
+        for key in new.positions.originKeys where key != own {
             guard let position = new.positions[key],
                 position != consumerLog.appendedPositions(slot)[key]
             else { continue }
@@ -173,5 +207,8 @@ final class OutlineImporter: TopicComponent {
         commands.answer(task.origin, .unknown)
     }
 
-    func reset(_ slot: GroupSlot) { fail(slot) }
+    func reset(_ slot: GroupSlot) {
+        fail(slot)
+        finisher.reset(slot)
+    }
 }

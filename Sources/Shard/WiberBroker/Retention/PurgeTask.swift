@@ -20,12 +20,14 @@ struct PurgeTask {
     }
 
     /// The progress of an erasure.
-    enum ErasureStage {
+    enum ErasureStage: Equatable {
         case waiting
         /// A disk read is determining the size of the message.
         case reading
         /// The erasure is queued for the next chunk, or is already in the log.
         case decided
+        /// The erasure is committed, and this entry lists it for standbys.
+        case listed(LogIndex)
     }
 
     let origin: CommandOrigin

@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberCluster
+import WiberConsumer
 import WiberLog
 import WiberPeerProtocol
 import WiberRaft
@@ -23,6 +24,8 @@ package final class Purger: TopicComponent {
     private let topicSync: TopicSync
     private let commands: CommandRouter
     private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
+    private let meta: MetaStore
 
     /// The maximum number of commands in progress for one topic.
     private static let purgesMax = 64
@@ -37,7 +40,7 @@ package final class Purger: TopicComponent {
         var purges: [PurgeTask] = []
     }
 
-    init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ consumerLog: ConsumerLog) {
         shard = lower.shard
         topics = lower.topics
         disk = lower.storage.disk
@@ -47,6 +50,8 @@ package final class Purger: TopicComponent {
         topicSync = lower.cluster.topicSync
         commands = lower.cluster.commands
         self.commits = commits
+        self.consumerLog = consumerLog
+        meta = lower.cluster.meta
     }
 
     // MARK: - Accepting commands
@@ -102,7 +107,7 @@ package final class Purger: TopicComponent {
             return groups[slot].configuration.inertText
         }
         if groups[slot].configuration.isSupervised {
-            // The primary's erasures arrive as plain deletions.
+            // Below feature level 3, the primary's erasures arrive as plain deletions.
             guard case .erase(let sequence) = command, !groups[slot].topic.isLive(sequence) else {
                 return "Topic \(groups[slot].configuration.name) is a standby. Delete its messages"
                     + " on the primary."
@@ -332,7 +337,8 @@ package final class Purger: TopicComponent {
             case .message(let sequence, _):
                 return topic.isLive(sequence) && topic.reachesFloor(.remove(sequence))
             case .erasure(let sequence, let stage):
-                return stage != .decided && topic.reachesFloor(.erase(sequence))
+                return (stage == .waiting || stage == .reading)
+                    && topic.reachesFloor(.erase(sequence))
             case .subject: return false  // A subject purge stops at the retention hold.
             case .refused: return false
             }
@@ -348,12 +354,46 @@ package final class Purger: TopicComponent {
         for task in held { commands.answer(task.origin, .refused, text: retentionHoldText(slot)) }
     }
 
+    // MARK: - Listing erasures
+
+    /// Adds the committed erasures to the list from which a standby repeats them (decision 112).
+    func endTurn(of slot: GroupSlot) {
+        for index in states[slot].purges.indices.reversed() {
+            guard index < states[slot].purges.count,
+                let sequence = unlisted(states[slot].purges[index], slot)
+            else { continue }
+            // The standby of a closed topic may already have its last outline.
+            guard !groups[slot].configuration.isFrozen else { return failPurges(slot) }
+            guard consumerLog.mayAppend(slot) else { return groups.retryLater(slot) }
+            guard groups.withTopic(slot, { $0.isBuilderEmpty }) else {
+                commits.finishChunk(slot)
+                return groups.markDirty(slot)
+            }
+            let changes = ErasureList(consumerLog.appendedPositions(slot)).changes(
+                erasing: sequence,
+                at: shard.clock.estimate
+            )
+            let last = LogIndex(groups[slot].lastEntry.index.rawValue + UInt64(changes.count))
+            states[slot].purges[index].work = .erasure(sequence, .listed(last))
+            for (key, position) in changes { consumerLog.append(position, for: key, slot) }
+        }
+    }
+
+    /// Returns the message of an erasure that is committed, and has yet to be listed.
+    private func unlisted(_ task: PurgeTask, _ slot: GroupSlot) -> Sequence? {
+        guard case .erasure(let sequence, .decided) = task.work, meta.level >= .third,
+            !groups[slot].configuration.isSupervised, !groups[slot].topic.isErasureOpen(sequence)
+        else { return nil }
+        return sequence
+    }
+
     // MARK: - Replying
 
     /// Replies to the commands that are finished or refused.
     func answerPurges(_ slot: GroupSlot) {
         guard !states[slot].purges.isEmpty, groups[slot].isLeader else { return }
         let tasks = states[slot].purges
+        if tasks.contains(where: { unlisted($0, slot) != nil }) { groups.markDirty(slot) }
         let done = tasks.filter { isDone($0, slot) }
         guard !done.isEmpty else { return }
         states[slot].purges = tasks.filter { !isDone($0, slot) }
@@ -390,8 +430,10 @@ package final class Purger: TopicComponent {
         case .head(let target): return target <= topic.firstSequence
         case .message(let sequence, _):
             return topic.isRemoved(sequence)
+        case .erasure(_, .listed(let index)): return index <= groups[slot].applied
         case .erasure(let sequence, let stage):
             return stage == .decided && !topic.isErasureOpen(sequence)
+                && unlisted(purge, slot) == nil
         case .subject(_, let progress): return topic.hasEnded(progress)
         case .refused: return true
         }

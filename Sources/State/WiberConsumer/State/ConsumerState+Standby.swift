@@ -60,3 +60,29 @@ extension ConsumerState {
         stored.portableRecords(runBytesMax: runBytesMax).records
     }
 }
+
+extension StoredConsumer {
+    /// Makes messages done, because the dead-letter topic has their copies (decision 112).
+    ///
+    /// The cursor moves past the last of them. `passed` must have all matching messages from the
+    /// cursor up to there, which then wait for their delivery.
+    public mutating func finish(deadLetters: [Sequence], passing passed: [Range<Sequence>]) {
+        let isOrdered = definition.configuration.reorderWindow > 0
+        for range in passed {
+            let run = ProgressRun(.open, first: range.lowerBound, end: range.upperBound)
+            progress.apply(run, inEventTimeOrder: isOrdered)
+        }
+        for sequence in deadLetters {
+            progress.apply(
+                ProgressRun(.done, first: sequence, end: sequence.next),
+                inEventTimeOrder: isOrdered
+            )
+            progress.marks.cursor = max(progress.marks.cursor, sequence.next)
+            progress.marks.delivered.stream = max(progress.marks.delivered.stream, sequence)
+            progress.deadLetterCounts.copied &+= 1
+        }
+        var tracker = ProgressTracker(progress)
+        tracker.raiseFloor()
+        progress = tracker.progress
+    }
+}

@@ -39,6 +39,11 @@ public struct ConsumerState: Sendable {
         consumers.values.sorted { $0.definition.id < $1.definition.id }
     }
 
+    /// Whether any consumer has a dead-letter topic.
+    public var hasDeadLetterTopics: Bool {
+        consumers.values.contains { $0.definition.configuration.deadLetterTopic != nil }
+    }
+
     /// The names of the consumers, in no order.
     var names: some Collection<ByteString> { idOfName.keys }
 

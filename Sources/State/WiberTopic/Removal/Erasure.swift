@@ -16,6 +16,22 @@ public struct Erasure: Equatable, Sendable {
         self.entry = entry
     }
 
+    /// Returns the last message in `range` whose deletion is in a topic's log.
+    public static func lastDeleted(in range: Range<Sequence>, of topic: TopicState) -> Sequence? {
+        var start = range.lowerBound
+        var end = min(range.upperBound, topic.tail.nextSequence)
+        func hasDeleted(from first: Sequence) -> Bool {
+            first < topic.tail.firstSequence || topic.removals.takenCount(from: first, to: end) > 0
+        }
+        guard start < end else { return nil }
+        if hasDeleted(from: end.previous) { return end.previous }
+        while start.next < end {
+            let middle = Sequence(start.rawValue + (end.rawValue - start.rawValue) / 2)
+            if hasDeleted(from: middle) { start = middle } else { end = middle }
+        }
+        return hasDeleted(from: start) ? start : nil
+    }
+
     /// Widens the range to cover `other` too, at the cost of checking the segments in between.
     public mutating func join(_ other: Erasure) {
         first = min(first, other.first)

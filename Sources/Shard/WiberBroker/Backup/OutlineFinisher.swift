@@ -1,0 +1,126 @@
+import WiberBackup
+import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberLog
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Repeats a primary's erasures and logs the mark, after the last page of an outline (decision 112).
+final class OutlineFinisher {
+    /// The facts that only the first page has.
+    private struct Head {
+        let end: Sequence
+        let erasures: ErasureList
+    }
+
+    /// The number of deleted messages in a range after which one for each segment is erased.
+    ///
+    /// The rewrite of a segment drops all its deleted messages.
+    private static let erasedSinglyMax = 4_096
+
+    private let lower: BrokerDependencies
+    private let groups: GroupTable
+    private let consumerLog: ConsumerLog
+    private let retention: Retention
+
+    private var heads: [GroupSlot: Head] = [:]
+
+    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ retention: Retention) {
+        self.lower = lower
+        self.consumerLog = consumerLog
+        self.retention = retention
+        groups = lower.replicas.groups
+    }
+
+    /// Notes a page before it is logged, and returns `false` if this node lacks the first one.
+    ///
+    /// - Precondition: ``ConsumerLog/mayAppend(_:)``, and no chunk is open.
+    func begin(_ page: OutlineBlock, positions: CopyPositions?, _ slot: GroupSlot) -> Bool {
+        guard groups[slot].configuration.isSupervised else {
+            reset(slot)
+            return true
+        }
+        guard page.configuration != nil else { return heads[slot] != nil }
+        let end = page.sequences.upperBound
+        heads[slot] = Head(end: end, erasures: ErasureList(positions ?? CopyPositions()))
+        // A late page of an earlier supervisor takes the positions back.
+        if end < mark(of: page, slot) ?? .zero { logMark(end, of: page, slot) }
+        return true
+    }
+
+    /// Ends a page whose deletions are in the log, under the same precondition.
+    func finish(_ page: OutlineBlock, _ slot: GroupSlot) {
+        // The primary's erasures never reach a saved topic, so no shared message may stay in its files.
+        if let end = groups[slot].configuration.standby?.successor?.fork.end,
+            end == page.sequences.lowerBound
+        {
+            erase([end.previous..<end], slot)
+        }
+        guard page.nextRemoved == .zero, page.consumers?.end.isEmpty != false,
+            let head = heads.removeValue(forKey: slot), lower.cluster.meta.level >= .third
+        else { return }
+        let own = ErasureList(consumerLog.appendedPositions(slot))
+        erase(own.missing(from: head.erasures), slot)
+        for (key, position) in own.changes(to: head.erasures) {
+            consumerLog.append(position, for: key, slot)
+        }
+        if mark(of: page, slot) != head.end, needsMark(slot) { logMark(head.end, of: page, slot) }
+    }
+
+    func reset(_ slot: GroupSlot) { if !heads.isEmpty { heads[slot] = nil } }
+
+    // MARK: Marks
+
+    /// Returns whether a promotion reads the topic's last messages.
+    private func needsMark(_ slot: GroupSlot) -> Bool {
+        guard let topic = groups[slot].configuration.standby?.settings else { return false }
+        return topic.copiesMessages && !topic.isMirror || topic.firesTimers || topic.allowsRollup
+            || topic.stream.allowsAtomicBatches
+            || consumerLog.consumers(slot)?.hasDeadLetterTopics == true
+    }
+
+    private func mark(of page: OutlineBlock, _ slot: GroupSlot) -> Sequence? {
+        OutlineMark.end(in: consumerLog.appendedPositions(slot), of: page.identity)
+    }
+
+    private func logMark(_ end: Sequence, of page: OutlineBlock, _ slot: GroupSlot) {
+        consumerLog.append(
+            OutlineMark.position(at: end, of: page.identity),
+            for: OutlineMark.key,
+            slot
+        )
+    }
+
+    // MARK: Erasures
+
+    /// Erases the messages in the ranges that are already deleted.
+    private func erase(_ ranges: [Range<Sequence>], _ slot: GroupSlot) {
+        for sequence in ranges.flatMap({ deleted(in: $0, slot) }).sorted() {
+            lower.topics[slot].erase(sequence, length: 0)
+        }
+        retention.logRemovals(slot)
+    }
+
+    private func deleted(in range: Range<Sequence>, _ slot: GroupSlot) -> [Sequence] {
+        let start = range.lowerBound
+        var boundaries = lower.storage.log.groups.closedSegments(
+            groups[slot].id,
+            from: start,
+            to: range.upperBound
+        )
+        .flatMap { [$0.baseSequence, $0.nextSequence] }
+        let topic = groups[slot].topic
+        var found: [Sequence] = []
+        var end = range.upperBound
+        while start < end, let last = Erasure.lastDeleted(in: start..<end, of: topic) {
+            found.append(last)
+            while let boundary = boundaries.last, boundary > last { boundaries.removeLast() }
+            end = found.count < Self.erasedSinglyMax ? last : boundaries.last ?? start
+        }
+        lower.shard.work.charge(steps: 32 * found.count)
+        return found
+    }
+}

@@ -1,0 +1,90 @@
+public import WiberBase
+
+/// The latest erasures of a topic, from which a standby repeats them (decision 112).
+///
+/// They are stored as positions with the highest keys, so checkpoints and outlines carry them.
+///
+///     key                origin                  next            lastTime
+///     max-129 ... max-2  time of one erasure     its sequence    the same
+///     max-1              time of the last older  lowest of them  highest of them
+public struct ErasureList: Sendable {
+    /// A position to log.
+    public typealias Change = (key: UInt64, position: CopyPosition)
+
+    /// The number of erasures that are listed one by one.
+    public static let countMax: UInt64 = 128
+    private static let olderKey = UInt64.max - 1
+    fileprivate static let singleKeys = olderKey - countMax..<olderKey
+
+    /// The positions, sorted by key.
+    private let entries: [Change]
+
+    /// Reads the list among a topic's positions.
+    public init(_ positions: CopyPositions) {
+        entries = positions.keys.filter { Self.singleKeys.contains($0) || $0 == Self.olderKey }
+            .compactMap { key in positions[key].map { (key, $0) } }
+    }
+
+    /// Returns the positions that add an erasure, in the order in which they must be logged.
+    public func changes(erasing sequence: Sequence, at time: Timestamp) -> [Change] {
+        let unique = entries.reduce(time) { max($0, Timestamp($1.position.origin.rawValue &+ 1)) }
+        let new = CopyPosition(
+            origin: unique,
+            next: sequence,
+            lastTime: Timestamp(sequence.rawValue)
+        )
+        let used = Set(entries.map(\.key))
+        if let free = Self.singleKeys.first(where: { !used.contains($0) }) { return [(free, new)] }
+        let singles = entries.filter { $0.key != Self.olderKey }
+        guard let oldest = singles.min(by: { $0.position.origin < $1.position.origin }) else {
+            return []
+        }
+        var older = oldest.position
+        if let last = entries.last, last.key == Self.olderKey {
+            older.next = min(older.next, last.position.next)
+            older.lastTime = max(older.lastTime, last.position.lastTime)
+        }
+        return [(Self.olderKey, older), (oldest.key, new)]
+    }
+
+    /// Returns the positions that make this list equal to a primary's.
+    public func changes(to primary: ErasureList) -> [Change] {
+        let own = Dictionary(entries.map { ($0.key, $0.position) }) { first, _ in first }
+        return primary.entries.reversed().filter { own[$0.key] != $0.position }
+    }
+
+    /// Returns ranges that contain each erasure of a primary that this list lacks.
+    ///
+    /// At most one range has several sequences, of which any number may not be erased.
+    public func missing(from primary: ErasureList) -> [Range<Sequence>] {
+        let known = Set(entries.map(\.position.origin))
+        return primary.entries.filter { !known.contains($0.position.origin) }.map { key, position in
+            let last = key == Self.olderKey ? min(position.lastTime.rawValue, .max / 2) : 0
+            return position.next..<max(position.next, Sequence(last)).next
+        }
+    }
+}
+
+/// The end of the last outline that a standby topic has applied completely (decision 112).
+///
+/// The topic's positions and deletions include the effects of all earlier messages. The mark is
+/// stored as a position whose origin stands for the primary's log.
+public enum OutlineMark {
+    /// The key of the position.
+    public static let key = UInt64.max
+
+    /// Returns the position that stores a mark.
+    public static func position(at end: Sequence, of history: UniqueID) -> CopyPosition {
+        CopyPosition(origin: Timestamp(history.high ^ history.low), next: end)
+    }
+
+    /// Returns the mark among a topic's positions, unless it belongs to another log.
+    public static func end(in positions: CopyPositions, of history: UniqueID) -> Sequence? {
+        positions[key].flatMap { $0 == position(at: $0.next, of: history) ? $0.next : nil }
+    }
+}
+
+extension CopyPositions {
+    /// The sorted keys, without those of the ``ErasureList`` and the ``OutlineMark``.
+    public var originKeys: [UInt64] { keys.filter { $0 < ErasureList.singleKeys.lowerBound } }
+}

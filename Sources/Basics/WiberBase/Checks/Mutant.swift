@@ -413,6 +413,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case divergedMessagesDropped
     /// The way back continues a log that has diverged from the primary's.
     case divergedLogContinued
+    /// A promotion activates the topics without making them agree with each other.
+    case promotionSkipsRepairs
+    /// A promoted copy has messages that its origin lacks.
+    case copyAheadOfOrigin
 
     // MARK: The application port
 

@@ -99,14 +99,17 @@ package final class CopyWriter {
     /// Appends the next chunk of a primary's messages to its standby, exactly as they are.
     package func restore(
         _ messages: inout Validated<ArraySlice<ImportedMessage>>,
+        before limit: Sequence,
         _ slot: GroupSlot
     ) -> Outcome {
         if let outcome = obstacle(slot) { return outcome }
         guard groups.withTopic(slot, { $0.hasSpaceForIDs }) else { return .later }
         let (id, last) = (groups[slot].id, groups[slot].lastEntry)
         let entry = EntryID(index: last.index.next, term: last.term)
-        let next = groups.withTopic(slot) { [messages] in
-            try? $0.importChunk(messages.value, group: id, entry: entry)
+        let all = messages.value
+        let allowed = all.last?.sequence ?? .zero < limit ? all : all.prefix { $0.sequence < limit }
+        let next = groups.withTopic(slot) {
+            try? $0.importChunk(allowed, group: id, entry: entry)
         }
         guard let (chunk, count) = next else {
             // Only a log that was active in this cluster has a fence, and can be ahead in time.

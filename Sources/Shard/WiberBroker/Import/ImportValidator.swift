@@ -18,7 +18,7 @@ package struct Validated<Value> {
 }
 
 extension Validated<ArraySlice<ImportedMessage>> {
-    static var empty: Self { Self([]) }
+    package static var empty: Self { Self([]) }
 
     /// Drops the messages that are in the log.
     mutating func removeFirst(_ count: Int) { value.removeFirst(count) }

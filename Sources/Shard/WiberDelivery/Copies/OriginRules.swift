@@ -33,6 +33,9 @@ struct OriginRules {
         self.isSource = isSource
     }
 
+    /// The name, the filters and the destinations that `Nats-Stream-Source` has, between spaces.
+    var label: [UInt8] { name + description.dropFirst().dropLast() }
+
     /// Whether every subject matches.
     var copiesAll: Bool { filters.contains(">") }
 

@@ -43,6 +43,7 @@ final class StandbyCopier: Job, OriginCopier {
     private lazy var local = LocalClient(owner, context, links) { [unowned self] in
         context.scheduler.wake(self)
     }
+    private lazy var order = CopyOrder(target.slot, context)
     private var phase = Phase.pausing(until: .zero)
     /// Whether the topic is known not to be promoted.
     private var isConfirmed = false
@@ -218,26 +219,44 @@ final class StandbyCopier: Job, OriginCopier {
     private func store(_ given: Part) {
         var (part, outcome) = (given, CopyWriter.Outcome.done)
         let (writer, slot) = (context.lower.broker.copies, target.slot)
-        while !part.messages.value.isEmpty, case .done = outcome, context.scheduler.hasBudget {
+        let limit = order.limit(for: part.messages.value)
+        var hasStorable: Bool { part.messages.value.first?.sequence ?? limit < limit }
+        while hasStorable, case .done = outcome, context.scheduler.hasBudget {
             let before = part.messages.value
-            outcome = writer.restore(&part.messages, slot)
+            outcome = writer.restore(&part.messages, before: limit, slot)
             let stored = before.dropLast(part.messages.value.count)
             context.scheduler.charge(bytes: stored.reduce(1_024) { $0 + 64 + $1.body.count })
             context.counters.copies += UInt64(stored.count)
         }
-        if part.messages.value.isEmpty { outcome = writer.skip(to: part.end, slot) }
+        if !hasStorable { outcome = writer.skip(to: min(part.end, limit), slot) }
         target.status.lag = part.remaining + UInt64(part.messages.value.count)
         target.status.sequence = next.previous
         phase = .storing(part)
         switch outcome {
         case .refused(let problem): pause(problem)
         case .later, .chunkFull: break
-        case .done where !part.messages.value.isEmpty: context.scheduler.requeue(self)
+        case .done where hasStorable: context.scheduler.requeue(self)
+        case .done where order.waitingTime != nil: awaitOrigin(with: part)
         case .done:
             client.endTurn()
             target.report(nil)
             phase = .pausing(until: .zero)
         }
+    }
+
+    /// Gives up the turn and the memory that the standby of an origin may need to catch up.
+    private func awaitOrigin(with part: Part) {
+        client.endTurn()
+        target.report(nil)
+        guard let time = order.waitingTime, time > .seconds(1) else {
+            return context.scheduler.wake(self, by: shard.now + .milliseconds(20))
+        }
+        guard part.lease.isScarce else { return }
+        part.lease.release()
+        isCaughtUp = false
+        phase = .storing(
+            Part(messages: .empty, end: next, remaining: target.status.lag, lease: part.lease)
+        )
     }
 
     private func pause(_ problem: OriginStatus.Problem) {

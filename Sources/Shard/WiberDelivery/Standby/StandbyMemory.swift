@@ -16,6 +16,15 @@ final class StandbyMemory {
 
         deinit { memory.budget.charge(-bytes, to: account) }
 
+        /// Whether half of the memory is in use that any account may have, or that all share.
+        var isScarce: Bool {
+            memory.budget.use(of: account) > accountBytesMin / 2
+                || memory.budget.used > bytesMax / 2
+        }
+
+        /// Gives the bytes back before the last reference is gone.
+        func release() { add(-bytes) }
+
         /// Adds memory that is already in use, such as the decoded form of a response.
         func add(_ more: Int) {
             bytes += more

@@ -11,6 +11,29 @@ public import WiberConsumer
 /// If the message was itself a dead letter, that letter's ID follows after a space. It can
 /// therefore still be redriven after it has come back. Names contain no dots or spaces.
 public enum DeadLetterID {
+    /// The message and the consumer that the ID of a letter names.
+    public struct Death {
+        /// The names of the topic and the consumer, with a dot between them.
+        public let sender: ByteString
+        /// The message's sequence in that topic.
+        public let sequence: Sequence
+        private let consumer: (created: UInt64, id: UInt64)
+
+        /// Reads the ID of a message, or returns `nil` unless it was stored as a dead letter.
+        public init?(_ body: MessageBody) {
+            guard let (sender, numbers) = fields(of: body, after: "dead."), numbers.count == 4
+            else { return nil }
+            self.sender = sender
+            consumer = (numbers[1], numbers[2])
+            sequence = Sequence(numbers[3])
+        }
+
+        /// Returns whether the letter is from this consumer, and not from another of its name.
+        public func isOf(_ definition: ConsumerDefinition) -> Bool {
+            consumer == (definition.created.rawValue, definition.id)
+        }
+    }
+
     private static let separator = UInt8(ascii: " ")
     /// The length beyond which the IDs of earlier letters are left out, in bytes.
     private static let earlierLengthMax = 4_096
@@ -68,6 +91,28 @@ public enum DeadLetterID {
         guard let id = body.internalID else { return false }
         let start = "\(redriveStart)\(topic)."
         return id.starts(with: start.utf8) && !id.starts(with: "\(start)\(consumer).".utf8)
+    }
+
+    /// Returns the letter from which a redrive has made a message, if it has.
+    public static func letter(
+        redrivenAs body: MessageBody
+    ) -> (sequence: Sequence, time: Timestamp)? {
+        guard let numbers = fields(of: body, after: redriveStart)?.numbers, numbers.count == 3
+        else { return nil }
+        return (Sequence(numbers[1]), Timestamp(numbers[2]))
+    }
+
+    /// Splits a message's own ID into its two names and its numbers.
+    private static func fields(
+        of body: MessageBody,
+        after start: String
+    ) -> (names: ByteString, numbers: [UInt64])? {
+        guard let id = body.internalID, id.starts(with: start.utf8) else { return nil }
+        let words = id.prefix { $0 != separator }.split(separator: UInt8(ascii: ".")).dropFirst()
+        return (
+            ByteString(bytes: Array(words.prefix(2).joined(separator: ".".utf8))),
+            words.dropFirst(2).compactMap { UInt64(String(decoding: $0, as: UTF8.self)) }
+        )
     }
 
     private static func letterStart(_ topic: ByteString, _ consumer: ByteString) -> String {

@@ -1,7 +1,7 @@
-import WiberBase
+package import WiberBase
 import WiberPeerProtocol
 import WiberSubject
-import WiberTopic
+package import WiberTopic
 
 /// The settings of a topic that admission needs, which are read once for each run.
 struct PublishRules {
@@ -114,5 +114,5 @@ extension PublishOptions {
 
 extension MessageBody {
     /// The scope of the message's `Nats-Rollup` header, or `nil` if it is absent or invalid.
-    var rollup: PublishConditions.Rollup? { PublishOptions(headers).rollup(in: headers) }
+    package var rollup: PublishConditions.Rollup? { PublishOptions(headers).rollup(in: headers) }
 }

@@ -52,13 +52,21 @@ struct DelayRules {
     }
 
     /// Gives a replacement the `Nats-Msg-Id` of the old message; its own only detects retries.
-    static func keepID(of old: MessageBody, in rewrite: inout Rewrite) throws(PublishRefusal) {
+    ///
+    /// The old `sequence` stays in a header until the release, for a standby (decision 112).
+    static func keepID(
+        of old: MessageBody,
+        at sequence: Sequence?,
+        in rewrite: inout Rewrite
+    ) throws(PublishRefusal) {
         let id = NATSHeaders.bytes(of: "Nats-Msg-Id", in: old.headers)
+        var fields = id.map { [("Nats-Msg-Id", $0)] } ?? []
+        if let sequence { fields.append(("Wiber-Replaces", Array("\(sequence)".utf8))) }
         let headers = (rewrite.headers ?? []).withUnsafeBytes { headers in
             NATSHeaders.rewritten(
                 headers,
                 dropping: { $0.starts(with: "Nats-Msg-Id:".utf8) },
-                adding: id.map { [("Nats-Msg-Id", $0)] } ?? []
+                adding: fields
             )
         }
         guard headers.count <= Self.headersMax else { throw PublishRefusal(.tooLarge) }

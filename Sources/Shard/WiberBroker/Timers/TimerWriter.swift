@@ -174,7 +174,7 @@ package final class TimerWriter: TopicComponent {
             subject: Array(DelayQueue.duePrefix.utf8) + subject,
             headers: NATSHeaders.rewritten(
                 waiting.headers,
-                dropping: { _ in false },
+                dropping: { $0.starts(with: "Wiber-Replaces:".utf8) },
                 adding: [field]
             )
         )

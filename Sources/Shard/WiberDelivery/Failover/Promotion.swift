@@ -7,8 +7,8 @@ import WiberShardContext
 
 /// Turns the frozen topics of an account into those of a primary (decision 110).
 ///
-/// It waits until each topic has stopped copying, and records where its log ends. One command then
-/// activates all topics.
+/// It waits until each topic has stopped copying, and records where its log ends. After a
+/// ``Reconciliation``, one command activates all topics.
 final class Promotion: RoleTask {
     /// The time after which a forced promotion goes on without the topics that do not answer.
     private static let patience = Instant.Span.seconds(15)
@@ -35,19 +35,26 @@ final class Promotion: RoleTask {
         var ends: [(GroupID, Sequence)] = []
         var query = ExportRequest()
         query.frozenSince = initial.version
-        let reads: [StepQueue.Step] = frozen.filter { $0.configuration.fork == nil }.map { record in
+        let repairs = Reconciliation(context, local, isPlanned: initial.isPlanned) {
+            [unowned self] name, reason in failures[name] = reason
+        }
+        let reads: [StepQueue.Step] = frozen.map { record in
             { [unowned self] done in
                 local.fetchOutline(of: record.configuration.name, query, context.shard.work) {
                     [unowned self] result in
                     switch result {
-                    case .success(let outline): ends.append((record.group, outline.end))
+                    case .success(let outline):
+                        if record.configuration.fork == nil {
+                            ends.append((record.group, outline.end))
+                        }
+                        repairs.add(FrozenTopic(record, outline, in: initial))
                     case .failure(let failure): failures[record.configuration.name] = failure.text
                     }
                     done()
                 }
             }
         }
-        steps.perform(reads) { [unowned self] in record(ends[...]) }
+        steps.perform(reads) { [unowned self] in record(ends[...], before: repairs) }
     }
 
     private var frozen: [TopicRecord] {
@@ -56,13 +63,15 @@ final class Promotion: RoleTask {
         }
     }
 
-    private func record(_ ends: ArraySlice<(GroupID, Sequence)>) {
+    private func record(_ ends: ArraySlice<(GroupID, Sequence)>, before repairs: Reconciliation) {
         guard isCurrent else { return }
-        guard !ends.isEmpty else { return finish() }
+        guard !ends.isEmpty else {
+            return repairs.perform(on: steps) { [unowned self] in finish() }
+        }
         let batch = Dictionary(ends.prefix(Self.endsPerCommand)) { first, _ in first }
         local.commit(.noteEnds(batch), after: role) { [unowned self] failure in
             if let failure { return retry(because: failure.text) }
-            record(ends.dropFirst(Self.endsPerCommand))
+            record(ends.dropFirst(Self.endsPerCommand), before: repairs)
         }
     }
 

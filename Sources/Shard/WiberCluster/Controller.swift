@@ -160,12 +160,13 @@ package final class Controller {
     ///
     /// A configured topic of the same name overrides the requested settings.
     ///
-    /// - Returns: `false` if the topic cannot be placed yet, or waits for a feature level.
+    /// - Returns: `false` if the topic cannot be placed yet, or waits for a level or a promotion.
     @discardableResult
     private func create(_ requested: TopicConfiguration) -> Bool {
         var topic =
             shard.configuration.topics.first { $0.qualifiedName == requested.qualifiedName }
             ?? requested
+        guard meta.state.refusal(byRoleOfImplicit: topic) == nil else { return false }
         let replicas = placement.place(replicas: topic.replicas, on: topic.placement)
         if let reason = placement.refusal(ofNew: topic, on: replicas) {
             placement.noteUnplaced(topic, reason)

@@ -391,9 +391,11 @@ final class LineRequests {
     ) -> GroupSlot? {
         guard let account = sessions[connection]?.account else { return nil }
         if let slot = groups.slot(named: name, in: account) { return slot }
-        return meta.state.group(capturing: text(name), in: account).flatMap {
-            groups.slotOfGroup[$0]
-        }
+        // The leader of an inert topic tells a publisher why it stores nothing.
+        let group =
+            meta.state.group(capturing: text(name), in: account)
+            ?? meta.state.inertGroup(for: text(name), in: account)
+        return group.flatMap { groups.slotOfGroup[$0] }
     }
 
     private func account(of connection: ConnectionID) -> AccountName {

@@ -47,7 +47,7 @@ extension TopicConfiguration {
 
     /// The origin from which the topic copies its delayed messages, if it has a queue.
     public var delayOrigin: Origin? {
-        guard stream.hasDelayQueue else { return nil }
+        guard stream.hasDelayQueue, standby == nil else { return nil }
         var origin = Origin(name: DelayQueue.name(for: name))
         origin.transforms = [Transform(source: "\(DelayQueue.duePrefix)>", destination: ">")]
         return origin

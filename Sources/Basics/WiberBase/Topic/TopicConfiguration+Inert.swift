@@ -62,11 +62,27 @@ extension TopicConfiguration {
         if isRestoring {
             return "Topic \(name) is being restored. Wait for `wiber restore` to finish."
         }
+        if standby?.successor != nil {
+            return "Topic \(name) is being saved. Wait until the standby has caught up."
+        }
         if awaitsActivation {
-            return "Topic \(name) is inert. To use it, run `wiber topic activate \(name)`."
+            return "Topic \(name) is inert. To use it, run `wiber topic activate \(owner ?? name)`."
         }
         return
             "Topic \(name) is \(isFrozen ? "closed" : "a standby") in this cluster. Connect to the primary."
+    }
+
+    /// The settings that the topic has while it is active.
+    public var intended: TopicConfiguration { standby?.settings ?? self }
+
+    /// The name with which the topic was created, and which its files still have.
+    public var originalName: TopicName { TopicName(saved?.name ?? name, in: account) }
+
+    /// An active topic that only stores the same messages, and so can stand in for a parked one.
+    public var bare: TopicConfiguration {
+        var topic = inert
+        topic.standby = nil
+        return topic
     }
 
     /// The same topic with its settings stored away, and without a remote.
@@ -74,6 +90,23 @@ extension TopicConfiguration {
         var topic = TopicConfiguration(Standby(portable, on: ""), identity: .zero, in: account)
         topic.keepLocalState(of: self)
         return topic
+    }
+
+    /// Returns the renamed and parked form of this topic, which has the ID `group`.
+    public func asSaved(_ group: GroupID) -> TopicConfiguration {
+        // Even after an activation, the topic only stores its messages.
+        var plain = bare
+        plain.keepFrom = intended.keepFrom
+        plain.stream.deniesDelete = intended.stream.deniesDelete
+        plain.stream.deniesPurge = intended.stream.deniesPurge
+        plain.stream.isSealed = intended.stream.isSealed
+        plain.name = "SAVED_\(Self.pathComponent(for: name))_\(group)"
+        plain.description = "Messages of topic \(name) that existed only in this cluster."
+        plain.ownSubject = defaultSubject
+        plain.isParked = true
+        plain.fork = nil
+        plain.saved = Saved(name: saved?.name ?? name)
+        return plain.inert
     }
 
     /// Copies the fields that describe the topic's data in this cluster.

@@ -106,6 +106,7 @@ extension StreamConfiguration {
                 "a delay queue follows the settings of its stream, and cannot be updated"
             )
         }
+        if topic.standby?.remote.isEmpty == true { throw .invalidStream(topic.inertText) }
         guard topic.standby == nil else {
             throw .invalidStream(
                 "a standby follows the settings of its origin, and cannot be updated before its promotion"

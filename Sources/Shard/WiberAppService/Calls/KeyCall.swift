@@ -100,6 +100,9 @@ final class KeyCall {
             settings.allowsDirectGet
             && (exchange.mayPublish(readSubject(isDirect: true))
                 || !exchange.mayPublish(readSubject(isDirect: false)))
+        if route != .getKey, exchange.context.groups[slot].configuration.standby != nil {
+            throw Problem(.copy, exchange.context.groups[slot].configuration.inertText)
+        }
         guard let origin = settings.copying.mirror else { return }
         guard route == .getKey else {
             throw Problem(.copy, "Bucket \(bucket[...].shown) is a mirror. Write to its origin.")

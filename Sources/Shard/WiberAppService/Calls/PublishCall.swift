@@ -33,7 +33,7 @@ enum PublishCall {
             let text =
                 "No topic of this cluster captures the subject \(subject[...].shown), so the message"
                 + " was not published. Create a topic for it, or check the subject."
-            throw Problem(.noTopic, text)
+            throw exchange.inertRefusal(ofSubject: subject) ?? Problem(.noTopic, text)
         }
     }
 

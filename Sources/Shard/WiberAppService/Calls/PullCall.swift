@@ -134,7 +134,7 @@ final class PullCall {
 
     private var noConsumer: Problem {
         let text = "Topic \(topic[...].shown) has no consumer \(consumer[...].shown). Create it."
-        return Problem(404, "no_consumer", text)
+        return exchange.inertRefusal(ofConsumersIn: topic) ?? Problem(404, "no_consumer", text)
     }
 
     /// Answers with the messages so far, or with `problem` if there are none.

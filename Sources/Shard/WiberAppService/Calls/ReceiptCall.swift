@@ -60,6 +60,7 @@ enum ReceiptCall {
         guard !exchange.needsNoTopic(receipt.subject) else { return try send() }
         exchange.withTopic(receipt.topic) { slot throws(Problem) in
             guard slot != nil else { throw .noTopic(receipt.topic) }
+            if let problem = exchange.inertRefusal(ofConsumersIn: receipt.topic) { throw problem }
             try send()
         }
     }

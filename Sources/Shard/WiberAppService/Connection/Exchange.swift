@@ -3,6 +3,7 @@ import WiberAuth
 import WiberBase
 import WiberCluster
 import WiberFrontend
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberTransport
@@ -144,6 +145,21 @@ final class Exchange {
             }
         }
         attempt { () throws(Problem) in try body(slot) }
+    }
+
+    /// The refusal of a message whose topic is closed or a standby; `nil` if there is no such topic.
+    func inertRefusal(ofSubject subject: [UInt8]) -> Problem? {
+        let state = context.meta.state
+        return state.inertGroup(for: ByteString(bytes: subject), in: client.account)
+            .flatMap(state.topic).map { Problem(.copy, $0.configuration.inertText) }
+    }
+
+    /// The reason why the consumers of a topic do not run; `nil` if it is active or missing.
+    func inertRefusal(ofConsumersIn topic: [UInt8]) -> Problem? {
+        guard let slot = context.groups.slot(named: topic, in: client.account),
+            context.groups[slot].configuration.isInert
+        else { return nil }
+        return .unavailable(context.groups[slot].configuration.inertText)
     }
 
     /// Whether a request to `subject` gets an answer although the account has no such topic.

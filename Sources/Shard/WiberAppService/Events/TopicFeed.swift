@@ -111,7 +111,10 @@ final class TopicFeed {
             for stream in ended { stream.fail(.unavailable(text)) }
         }
         guard distribute() else { return }
-        let slot = context.groups.slotOfGroup[group]
+        // A saved topic has given its name to another one.
+        let slot = context.groups.slotOfGroup[group].flatMap {
+            context.groups[$0].nameBytes == name ? $0 : nil
+        }
         if slot == nil { for stream in opening + streams { stream.fail(.noTopic(name)) } }
         context.shard.work.charge(steps: streams.count / 4)
         for stream in streams where stream.isOver { selections.remove(stream) }

@@ -286,7 +286,7 @@ package final class Backups {
             part: part,
             finished: finished
         )
-        let topic = TopicBlock(
+        var topic = TopicBlock(
             backup: part == nil
                 ? UniqueID(high: shard.random.next(), low: shard.random.next() | 1)
                 : meta.identity(of: groups[slot].id),
@@ -296,6 +296,8 @@ package final class Backups {
             totals: BackupTotals(messages: contents.liveMessages, bytes: contents.liveBytes),
             configuration: groups[slot].configuration
         )
+        // A standby takes the settings from outlines, and release 0.2 cannot read the flag.
+        if part != nil { topic.configuration.isParked = false }
         let block = cursor.topicBlock(topic)
         sessions[session]?.cursor = cursor
         sessions[session]?.pendingToken = nil

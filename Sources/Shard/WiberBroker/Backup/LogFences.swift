@@ -31,6 +31,8 @@ package final class LogFences {
     package func settle(_ slot: GroupSlot) -> Bool {
         guard consumerLog.mayAppend(slot) else { return false }
         commits.finishChunk(slot)
+        // The next sweep logs them. They may belong to a rollup that has been acknowledged.
+        guard groups.withTopic(slot, { $0.removalQueueCount }) == 0 else { return false }
         if !groups.withTopic(slot, { $0.tail.isFenced }) { append(isFenced: true, slot) }
         return groups[slot].applied == groups[slot].lastEntry.index
     }

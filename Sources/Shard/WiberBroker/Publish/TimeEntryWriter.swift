@@ -47,7 +47,7 @@ package final class TimeEntryWriter: TopicComponent {
 
     private func isTimeEntryDue(_ slot: GroupSlot) -> Bool {
         guard let since = groups[slot].topic.awaitsTimeEntrySince, groups[slot].isLeader,
-            groups[slot].raft?.refusal == nil, !groups[slot].configuration.isRestoring,
+            groups[slot].raft?.refusal == nil, !groups[slot].configuration.isInert,
             !shard.isStopping
         else { return false }
         return clocks.logTime(slot).rawValue >= since.rawValue

@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberCluster
+import WiberMeta
 import WiberReplica
 package import WiberShardContext
 import WiberTransport
@@ -70,8 +71,8 @@ package final class TopicAutoCreation {
                 + "Create it with `wiber topic add \(topic)`."
             return clients.fail(connection, ticket, .noTopic, text)
         }
-        if let text = refusal(of: name, configuration) {
-            return clients.fail(connection, ticket, .limit, text)
+        if let (code, text) = refusal(of: name, configuration) {
+            return clients.fail(connection, ticket, code, text)
         }
         guard pendingTopics[name] != nil || budget.admits(1, in: name.account) else {
             return clients.fail(
@@ -134,8 +135,8 @@ package final class TopicAutoCreation {
             let failure: (code: ErrorCode, text: String)
             if publisher.refusesForFullDisk(GroupSlot.meta) {
                 failure = (.diskFull, publisher.fullDiskText(GroupSlot.meta))
-            } else if let text = refusal(of: name, pending.configuration) {
-                failure = (.limit, text)
+            } else if let refusal = refusal(of: name, pending.configuration) {
+                failure = refusal
             } else if shard.now.since(pending.since) > peers.leaderWait {
                 failure = (.noLeader, timeoutText)
             } else {
@@ -177,14 +178,22 @@ package final class TopicAutoCreation {
         return topic
     }
 
-    /// The reason why the limits of the cluster or of the account forbid a new topic, or `nil`.
-    private func refusal(of name: TopicName, _ configuration: TopicConfiguration?) -> String? {
-        if let text = placement.refusal(ofAnotherTopic: name) { return text }
+    /// The reason why a limit or the account's role forbids a new topic, or `nil`.
+    private func refusal(
+        of name: TopicName,
+        _ configuration: TopicConfiguration?
+    ) -> (code: ErrorCode, text: String)? {
+        if !meta.state.roles.isEmpty,
+            let text = meta.state.refusal(byRoleOfImplicit: configuration ?? implicitTopic(name))
+        {
+            return (.copy, text)
+        }
+        if let text = placement.refusal(ofAnotherTopic: name) { return (.limit, text) }
         guard shard.tenancy.isEnabled,
             let cause = quotas.refusal(ofImplicit: configuration ?? implicitTopic(name))
         else { return nil }
         shard.tenancy.noteRefusal(by: cause.limit, in: name.account)
-        return "Cannot create topic \(name.name). \(cause.text)"
+        return (.limit, "Cannot create topic \(name.name). \(cause.text)")
     }
 
     private var timeoutText: String {

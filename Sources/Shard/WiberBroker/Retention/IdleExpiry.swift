@@ -63,7 +63,7 @@ package final class IdleExpiry: TopicComponent {
     /// Reports the use of a topic to its leader, and on the leader deletes the topic if it is idle.
     package func sweep(_ slot: GroupSlot) {
         guard let timeout = groups[slot].configuration.deleteAfterIdle, groups[slot].id != .meta,
-            !shard.isStopping, !groups[slot].configuration.isRestoring
+            !shard.isStopping, !groups[slot].configuration.isInert
         else { return }
         if hasSubscribers(slot) { reportUse(slot) }
         guard groups[slot].isLeader, !commits.hasWaiters(slot), !hasQueuedPublishes(slot),

@@ -64,7 +64,7 @@ final class MarkerWriter {
     /// Returns the next expired message, if this node could append its marker now.
     private func nextExpired(_ slot: GroupSlot) -> Sequence? {
         let group = groups[slot]
-        guard group.acceptsProposals, !shard.isStopping, !group.configuration.isRestoring,
+        guard group.acceptsProposals, !shard.isStopping, !group.configuration.isInert,
             !log.groups.mustWait(group.id),
             shard.clock.isReady(electedAt: group.electedAt),
             !shard.clock.refusesPublishes(as: shard.selfID),

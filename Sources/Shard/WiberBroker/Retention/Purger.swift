@@ -100,11 +100,13 @@ package final class Purger: TopicComponent {
                 "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
                 + " restore` to finish, or delete the topic."
         }
-        if let text = Self.protectionText(command, groups[slot].configuration) { return text }
-        if groups[slot].configuration.isFrozen
-            || groups[slot].configuration.standby?.successor != nil
+        let topic = groups[slot].configuration
+        let protected = topic.awaitsActivation ? topic.intended : topic
+        if let text = Self.protectionText(command, protected) { return text }
+        // The state of a parked topic does not know its retention hold.
+        if topic.isFrozen || topic.standby?.successor != nil || protected.keepFrom != topic.keepFrom
         {
-            return groups[slot].configuration.inertText
+            return topic.inertText
         }
         if groups[slot].configuration.isSupervised {
             // Below feature level 3, the primary's erasures arrive as plain deletions.
@@ -406,8 +408,8 @@ package final class Purger: TopicComponent {
         }
     }
 
-    /// Reports an unknown outcome for all purges, because this node may no longer be the leader.
-    func failPurges(_ slot: GroupSlot) {
+    /// Reports an unknown outcome for all purges, because this node may not finish them.
+    package func failPurges(_ slot: GroupSlot) {
         topics[slot].endPurge()
         let waiting = states[slot].purges
         states[slot].purges = []

@@ -48,5 +48,10 @@ package struct AccountUsage: Equatable {
 
 extension TopicConfiguration {
     /// The `max_bytes` of the JetStream API, which a topic reserves in its account.
-    var reservedBytes: UInt64? { stream.discardsNew ? quota.bytes : retention.maxBytes }
+    ///
+    /// A parked or frozen topic keeps its reservation, because nothing checks it at the activation.
+    var reservedBytes: UInt64? {
+        if let standby, standby.remote.isEmpty { return standby.settings.reservedBytes }
+        return stream.discardsNew ? quota.bytes : retention.maxBytes
+    }
 }

@@ -136,7 +136,7 @@ final class CopyConsumers {
                 let copy = settings.metadata[Self.copyKey]
             else { return false }
             let origins = groups.slotOfName[TopicName(qualified: copy, default: topic.account)].map
-            { groups[$0].configuration.allOrigins }
+            { groups[$0].configuration.intended.allOrigins }
             return origins?.contains { Self.name(copy: copy, key: $0.key) == settings.name } != true
         }
     }

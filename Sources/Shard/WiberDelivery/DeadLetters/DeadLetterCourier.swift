@@ -172,6 +172,8 @@ final class DeadLetterCourier: Job {
             if slot == topic.slot {
                 // A restore under another name can cause this.
                 text = "Topic \(name) cannot be its own dead-letter topic. Choose another one."
+            } else if groups[slot].configuration.isInert {
+                text = groups[slot].configuration.inertText
             } else if groups[slot].configuration.stream.retentionPolicy == .interest {
                 text =
                     "Topic \(name) has interest retention, which would discard dead letters."

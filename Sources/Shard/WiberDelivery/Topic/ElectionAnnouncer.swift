@@ -21,7 +21,7 @@ struct ElectionAnnouncer {
         let (shard, peers) = (context.shard, context.lower.transport.peers)
         let group = context.lower.replicas.groups[slot]
         guard shard.configuration.jetStream.isEnabled, group.hasOtherVoters,
-            !group.configuration.isHidden
+            !group.configuration.isHidden, !group.configuration.isInert
         else { return nil }
         let report = context.lower.cluster.reports.current(slot)
         let others = group.members.map(\.node).filter { $0 != shard.selfID }

@@ -63,9 +63,10 @@ package struct TopicAccess {
         guard !patterns.isEmpty else { return [] }
         groups.work.charge(steps: groups.count)
         var republishers = groups.filter { $0.account == account }.compactMap { group in
-            group.configuration.stream.copying.republish.map {
-                (group.configuration.name, $0.transform)
-            }
+            (group.configuration.standby?.settings.stream.copying.republish
+                ?? group.configuration.stream.copying.republish).map {
+                    (group.configuration.name, $0.transform)
+                }
         }
         var added = patterns
         // Republished messages may be captured and republished again.
@@ -94,7 +95,11 @@ package struct TopicAccess {
         guard !denied.isEmpty else { return [] }
         guard !comparisons.isExhausted else { return [Self.everything] }
         // The subjects in a delay queue have prefixes, so no filter can exclude a denied one.
-        if let target = configuration(of: topic)?.delayTarget {
+        let settings = configuration(of: topic)
+        if settings?.saved?.name.starts(with: DelayQueue.namePrefix) == true {
+            return [Self.everything]
+        }
+        if let target = settings?.owner {
             return hidden(among: denied, in: target).isEmpty ? [] : [Self.everything]
         }
         let stored = storedSubjects(of: topic, withNames: true)
@@ -276,7 +281,9 @@ package struct TopicAccess {
     /// Refuses to set up or promote a standby, which brings any settings, messages and consumers.
     func checkStandby() throws(Forbidden) {
         guard permissions.mayPublish(toAll: Self.everything), permissions.unreadable.isEmpty else {
-            throw Forbidden("a standby or a migration needs a user without `permissions`.")
+            throw Forbidden(
+                "a standby, a migration or an activation needs a user without `permissions`."
+            )
         }
     }
 

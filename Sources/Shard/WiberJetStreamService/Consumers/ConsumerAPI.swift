@@ -182,7 +182,7 @@ final class ConsumerAPI {
             throw APIError(400, 10_003, "a delay queue has no consumers: consume from its topic")
         }
         guard !topic.isStandby || configuration.isVolatile else {
-            throw APIError(400, 10_003, "a standby has only ordered consumers until it is promoted")
+            throw APIError(400, 10_003, groups[slot].configuration.inertText)
         }
         let most = groups[slot].configuration.stream.consumersMax
         guard most == 0 || topic.count < most, quotas.admits(consumers: topic.count + 1, slot)

@@ -65,6 +65,7 @@ final class Redriver {
     func begin(_ request: APIRequest, _ query: RedriveRequest, _ slot: GroupSlot) throws(APIError) {
         let topic = groups[slot].configuration
         guard query.topic != topic.name else { throw .badRequest }
+        guard !topic.isInert else { throw APIError(400, 10_003, topic.inertText) }
         guard !topic.stream.deniesDelete, topic.keepFrom == nil else {
             let text =
                 "topic \(topic.name) is sealed, denies deletes or has a retention hold, so its dead"

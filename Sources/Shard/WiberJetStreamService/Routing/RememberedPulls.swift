@@ -68,6 +68,9 @@ package final class RememberedPulls {
         }
     }
 
+    /// Ends the requests for a topic that has become inert, whose leader has dropped them.
+    package func consumersStopped(_ slot: GroupSlot) { end(slot, with: .leadershipChange) }
+
     package func topicDeleted(_ slot: GroupSlot) { end(slot, with: .consumerDeleted) }
 
     /// Ends all requests, because this node is about to stop.

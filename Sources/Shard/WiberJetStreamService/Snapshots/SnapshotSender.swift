@@ -117,7 +117,9 @@ final class SnapshotSender {
 
     private func refusal(of topic: TopicConfiguration) -> String? {
         if let owner = topic.owner { return "The snapshot of \(owner) has its delayed messages." }
-        if topic.standby != nil { return "The topic is a standby. Use `wiber backup`." }
+        if topic.standby != nil {
+            return "The topic is a standby, closed or inert. Use `wiber backup`."
+        }
         guard topic.stream.hasDelayQueue, lower.cluster.meta.level < .second else { return nil }
         return "The topic has delayed messages. Finish the upgrade to 0.2, or use `wiber backup`."
     }

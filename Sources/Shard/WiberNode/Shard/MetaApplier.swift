@@ -136,10 +136,17 @@ final class MetaApplier {
         replicas.groups.configure(slot, record.configuration, effective: effective)
         consumers.didUpdate(slot)
         copies.didUpdate(slot)
+        if !before.isInert, record.configuration.isInert {
+            broker.purger.failPurges(slot)
+            jetStream.pulls.consumersStopped(slot)
+        }
         if before.isInert, !record.configuration.isInert {
             // The restored messages may be old, so idle time counts from now.
             broker.idle.markUsed(slot)
             shard.trace(.info, "topic restored", [("topic", record.configuration.qualifiedName)])
+        }
+        if before.standby?.settings.subjects != record.configuration.standby?.settings.subjects {
+            replicas.groups.invalidateNameCaches()
         }
         if before.subjects != record.configuration.subjects {
             frontend.router.endCapture(id)

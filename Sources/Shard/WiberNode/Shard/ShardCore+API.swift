@@ -121,6 +121,11 @@ extension ShardCore {
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
     public func topicJSON(_ name: TopicName) -> [UInt8]? { text.listing.topicJSON(name) }
 
+    /// The settings of a topic; `nil` if there is no such topic.
+    public func settings(ofTopic name: TopicName) -> TopicConfiguration? {
+        replicas.groups.slotOfName[name].map { replicas.groups[$0].configuration }
+    }
+
     /// One page of the topics whose names contain `search`, and the total number of matches.
     ///
     /// Without an account, the page has the topics of all accounts.

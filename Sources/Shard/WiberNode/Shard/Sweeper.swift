@@ -214,6 +214,8 @@ final class Sweeper {
             || repair.eraser.isErasing(slot)
         return isAwaited || replicas.groups[slot].configuration.deleteAfterIdle != nil
             || replicas.groups[slot].isLeader
-                && replicas.groups.withTopic(slot) { $0.isBusy || $0.tail.awaitsTimeEntry }
+                && replicas.groups.withTopic(slot) {
+                    $0.isBusy || $0.tail.awaitsTimeEntry && !$0.configuration.isInert
+                }
     }
 }

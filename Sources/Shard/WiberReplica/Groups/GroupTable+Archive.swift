@@ -8,11 +8,10 @@ import WiberTopic
 extension GroupTable {
     /// Returns the topic's folder in the archive.
     package func archiveFolder(_ slot: GroupSlot) -> String {
-        let topic = self[slot].configuration
-        return ArchiveName.folder(
+        ArchiveName.folder(
             cluster: log.superblock.clusterID,
             group: self[slot].id,
-            topic: TopicName(topic.saved?.name ?? topic.name, in: topic.account)
+            topic: self[slot].configuration.originalName
         )
     }
 

@@ -149,7 +149,7 @@ package final class ReplicaLifecycle: TopicComponent {
         let first = LogIndex(groups[slot].id.rawValue)
         return writer.register(
             groups[slot].id,
-            name: groups[slot].qualifiedName.description,
+            name: groups[slot].configuration.originalName.description,
             since: member.since > .zero ? member.since : first
         )
     }

@@ -31,7 +31,7 @@ public struct CheckpointPiece: Sendable {
     /// Some of the doctor's notes.
     var notes: [DoctorNote] = []
     /// Some of the roles.
-    var roles: [(key: AccountName, value: AccountRole)] = []
+    public internal(set) var roles: [(key: AccountName, value: AccountRole)] = []
 }
 
 extension CheckpointPiece {

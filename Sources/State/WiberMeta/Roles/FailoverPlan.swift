@@ -137,20 +137,12 @@ struct FailoverPlan {
                 "It is being restored in this cluster. Finish that, or delete it here."
             )
         }
-        // Even after an activation, the topic only stores its messages.
-        var plain = topic.inert
-        plain.standby = nil
-        plain.name = "SAVED_\(TopicConfiguration.pathComponent(for: topic.name))_\(record.group)"
-        plain.description = "Messages of topic \(topic.name) that existed only in this cluster."
-        plain.ownSubject = topic.defaultSubject
-        plain.isParked = true
-        plain.fork = nil
-        plain.saved = TopicConfiguration.Saved(name: topic.saved?.name ?? topic.name)
+        let plain = topic.asSaved(record.group)
         guard state.group(named: plain.qualifiedName) == nil else {
             throw RoleRefusal("Its messages cannot be saved, because topic \(plain.name) exists.")
         }
         var new = record
-        new.configuration = plain.inert
+        new.configuration = plain
         new.configuration.standby?.successor = successor
         changed.append(new)
         // An active queue would otherwise release its messages into the successor.

@@ -90,6 +90,14 @@ extension MetaState {
         return role.refusesTopics && !isHarmless ? Self.closedText : nil
     }
 
+    /// Refuses a topic that a publish or the configuration file would create outside a primary.
+    ///
+    /// On a standby, such a topic would take writes, and the name of one of the primary's.
+    public func refusal(byRoleOfImplicit new: TopicConfiguration) -> String? {
+        guard let role = roles[new.account], role.state != .primary else { return nil }
+        return new.stream.isDelayQueue ? refusal(byRoleOf: new) : Self.closedText
+    }
+
     /// Refuses to delete a supervisor that a switchover or a promotion needs.
     func refusal(ofStopping group: GroupID) -> String? {
         guard let topic = topic(group)?.configuration, topic.primary != nil else { return nil }

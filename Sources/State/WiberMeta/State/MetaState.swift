@@ -33,6 +33,8 @@ public struct MetaState: Equatable, Sendable {
     private var topics: [GroupID: TopicRecord] = [:]
     private var groupOfName: [TopicName: GroupID] = [:]
     private var subjects: [AccountName: SubjectIndex] = [:]
+    /// The subjects that standby topics and frozen topics will capture once they are active.
+    private var inertSubjects: [AccountName: SubjectIndex] = [:]
     /// The number of replicas on each node.
     private(set) var load: [NodeID: Int] = [:]
     /// Indexes of the topics that are moving, have a placement constraint, or violate theirs.
@@ -83,6 +85,11 @@ public struct MetaState: Equatable, Sendable {
     /// The oldest topic of an account that captures a subject.
     public func group(capturing subject: ByteString, in account: AccountName) -> GroupID? {
         subjects[account]?.group(capturing: subject)
+    }
+
+    /// The oldest standby topic or frozen topic that would capture a subject if it were active.
+    public func inertGroup(for subject: ByteString, in account: AccountName) -> GroupID? {
+        inertSubjects[account]?.group(capturing: subject)
     }
 
     func overlap(
@@ -260,11 +267,17 @@ public struct MetaState: Equatable, Sendable {
         for subject in topic.subjects {
             subjects[topic.account, default: SubjectIndex()].insert(subject, group)
         }
+        for subject in topic.standby?.settings.subjects ?? [] where !topic.awaitsActivation {
+            inertSubjects[topic.account, default: SubjectIndex()].insert(subject, group)
+        }
     }
 
     private mutating func unindex(subjectsOf topic: TopicConfiguration, _ group: GroupID) {
         for subject in topic.subjects { subjects[topic.account]?.remove(subject, group) }
         if subjects[topic.account]?.isEmpty == true { subjects[topic.account] = nil }
+        guard let inert = topic.standby?.settings.subjects else { return }
+        for subject in inert { inertSubjects[topic.account]?.remove(subject, group) }
+        if inertSubjects[topic.account]?.isEmpty == true { inertSubjects[topic.account] = nil }
     }
 
     mutating func delete(_ group: GroupID) -> [MetaChange] {

@@ -24,7 +24,7 @@ public enum NextExpiry {
     /// The time until all message IDs have left the window, by log time.
     public static func ofIDs(in topic: TopicState, at time: Timestamp) -> Instant.Span? {
         // The time of a mirror advances only with its messages.
-        guard !topic.configuration.isMirror,
+        guard !topic.configuration.importsMessages,
             let last = topic.dedup.last?.time ?? topic.spilledIDs.lastTime
         else {
             return nil

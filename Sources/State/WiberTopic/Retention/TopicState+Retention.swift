@@ -51,7 +51,7 @@ extension TopicState {
         expireBehindPermanent(expiry)
         let removals = takeRemovals(&header, most: ChunkHeader.removalsMax)
         trim(&header, next: tail.nextSequence, expiry: expiry)
-        let keepsTime = configuration.isMirror || configuration.standby != nil
+        let keepsTime = configuration.importsMessages || tail.isFenced
         let time = keepsTime ? tail.lastTime : max(wall, tail.lastTime.next)
         guard header.firstSequence > before || !removals.isEmpty || areIDsDue(min(wall, time))
         else { return nil }

@@ -88,6 +88,8 @@ public struct TopicState {
         // The primary has run the repeating schedules since this node was elected.
         if configuration.standby != nil { timerEpoch.start = max(timerEpoch.start, tail.lastTime) }
         configuration = new
+        // These messages expire again, with their markers, once the topic is active.
+        if new.isInert { markers = MarkerChecks() }
         if !new.writesDeleteMarkers { markers.releaseAll(into: &removals) }
         if !mayTrim || head.parkedCount > 0 { head.reset() }
         subjects.configure(new)

@@ -1,6 +1,8 @@
 import WiberBase
+import WiberCluster
 import WiberFrontend
 import WiberMQTT
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 
@@ -78,11 +80,16 @@ final class PublishBurst {
     /// Continues with the current stage.
     func start() {
         guard let stage = stages.first else { return completion() }
+        // In a closed account, no topic captures a message here. A leader that does not know that yet
+        // would still queue it, and the client would get an acknowledgement.
+        let refusal = context.meta.state.roles.isEmpty ? nil : space.store.inertText(of: .messages)
         while position < messages.count, !messages[position].stopsSender {
             let message = messages[position]
             position += 1
             guard message.failure == nil, let subject = message.subject else { continue }
-            if stage == .retain {
+            if let refusal {
+                fail(message, MQTTError(.serverBusy, refusal))
+            } else if stage == .retain {
                 retain(message, on: subject)
             } else {
                 deliver(message, on: subject, stage)

@@ -55,7 +55,12 @@ final class SessionMonitor {
     var offlineCount: Int { sessions.values.count { $0.holder == nil } }
 
     func sweep() {
-        let slot = space.store.slot(of: .sessions)
+        var slot = space.store.slot(of: .sessions)
+        if let text = space.store.inertText(of: .sessions) {
+            // Wills and expiries wait until the topic is active, and is read again from its start.
+            for lease in space.leases.held { lease.lose(MQTTError(.serverUnavailable, text)) }
+            slot = nil
+        }
         let topic = slot.map { context.groups[$0].id } ?? .zero
         if topic != position.topic, !isReading {
             if position.topic != .zero {

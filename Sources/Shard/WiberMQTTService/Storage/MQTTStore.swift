@@ -79,6 +79,14 @@ final class MQTTStore {
 
     func group(of topic: MQTTTopic) -> GroupID? { slot(of: topic).map { context.groups[$0].id } }
 
+    /// The reason why a topic takes no writes in this cluster; `nil` if it is active or missing.
+    func inertText(of topic: MQTTTopic) -> String? {
+        guard let slot = slot(of: topic), context.groups[slot].configuration.isInert else {
+            return nil
+        }
+        return context.groups[slot].configuration.inertText
+    }
+
     /// Calls `again` after a short random delay, or `fail` if the deadline has passed.
     func retry(
         until deadline: Instant,
@@ -279,6 +287,8 @@ final class MQTTStore {
 
     private static func failure(_ code: ErrorCode, _ text: String) -> Failure {
         if code == .conflict { return .conflict }
+        // This reason ends the connection, so that the client keeps the message for the primary.
+        if code == .copy { return .permanent(MQTTError(.serverBusy, text)) }
         if [.noLeader, .unknown, .overloaded, .noTopic, .clock].contains(code) {
             return .temporary(MQTTError(.serverBusy, text))
         }

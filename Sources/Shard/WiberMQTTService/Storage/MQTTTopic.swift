@@ -78,7 +78,6 @@ enum MQTTTopic: CaseIterable {
         let isExpiring = !topic.retention.isUnlimited || topic.timeToLiveDefault != nil
         let problems: [(isPresent: Bool, text: String)] = [
             (topic.subjects != [subjects], "its only subject must be \(subjects)"),
-            (topic.isRestoring, "it is being restored"),
             (stream.copying.hasOrigins, "it is a mirror or has sources"),
             (stream.copying.transform != nil, "it transforms subjects"),
             (stream.isSealed, "it is sealed"), (stream.isCounter, "it has counters"),

@@ -61,6 +61,9 @@ final class TopicSetup {
 
     private func advance(until deadline: Instant) {
         for topic in MQTTTopic.allCases {
+            if let text = store.inertText(of: topic) {
+                return finish(MQTTError(.serverUnavailable, text))
+            }
             guard let problem = settings(of: topic).flatMap(topic.problem) else { continue }
             let text =
                 "MQTT cannot use the topic \(topic.name), because \(problem). Change that, or delete"

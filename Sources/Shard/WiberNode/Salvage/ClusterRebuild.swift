@@ -14,6 +14,10 @@ public struct ClusterRebuild {
     private let disk: any Disk
     private let store: LogStore
     private var meta = TopicState(configuration: TopicConfiguration(name: "meta", replicas: 1))
+    /// The result of the meta entries so far.
+    private var metadata = MetaState()
+    /// The topic that standby topics name as their supervisor, until all of them are written.
+    private var supervisor = GroupID.zero
     private var pendingBytes = 0
     private let now: Timestamp
 
@@ -42,14 +46,30 @@ public struct ClusterRebuild {
             let group = try appendMeta(.lostTopic(TopicConfiguration(name, replicas: 1)))
             try appendMeta(.deleteTopic(group))
         }
-        for var topic in salvage.lostTopics {
+        if salvage.topics.contains(where: \.configuration.isSupervised)
+            || salvage.lostTopics.contains(where: \.isSupervised)
+        {
+            supervisor = try appendMeta(
+                .lostTopic(TopicConfiguration(name: "recovery-\(clusterID)", replicas: 1))
+            )
+        }
+        // A standby is left stopped, because its supervisor's progress may be ahead of these replicas.
+        for var topic in salvage.lostTopics.map({ detached($0) }) where topic.primary == nil {
             if topic.standby == nil { topic.restoredFrom = nil }
             topic.endRestore()
             topic.replicaGoal = .current
             try appendMeta(.lostTopic(topic))
         }
         for account in salvage.catalog.accounts { try appendMeta(.storeAccount(account)) }
-        for topic in salvage.topics { try copy(topic) }
+        // The metadata accepts a delay queue only after its topic.
+        let topics = salvage.topics.filter { $0.configuration.primary == nil }
+        for topic in topics where topic.configuration.delayTarget == nil { try copy(topic) }
+        for topic in topics where topic.configuration.delayTarget != nil { try copy(topic) }
+        if supervisor != .zero { try appendMeta(.deleteTopic(supervisor)) }
+        for (account, role) in salvage.catalog.roles.sorted(by: { $0.key < $1.key })
+        where role.state != .primary {
+            try keep(role, of: account)
+        }
         try drain()
         store.segments.flushAll()
         try drain()
@@ -86,19 +106,56 @@ public struct ClusterRebuild {
         if let former = salvage.clusterID { try appendMeta(.recovered(from: former)) }
     }
 
+    /// Returns settings without the old cluster's groups, and without a claim about the log's length.
+    private func detached(_ old: TopicConfiguration) -> TopicConfiguration {
+        var topic = old
+        if topic.isSupervised { topic.standby?.supervisor = supervisor }
+        topic.standby?.seed = .zero
+        topic.fork = nil
+        return topic
+    }
+
+    /// Keeps an account from taking writes, under an identity that no other cluster has followed.
+    private mutating func keep(_ old: AccountRole, of account: AccountName) throws {
+        var role = old
+        role.site = metadata.role(of: account).site
+        role.identity = role.site
+        role.note = ""
+        // The recovery may have lost messages, so no switchover can end without loss.
+        role.isPlanned = false
+        if role.isFollowing { role.state = .standby }
+        if metadata.topics(of: account).allSatisfy(\.configuration.isInert) {
+            // A new demotion would freeze the saved topics too.
+            var demoted = metadata.role(of: account)
+            demoted.isDemoted = role.isDemoted
+            try setRole(demoted, of: account)
+        }
+        try setRole(role, of: account)
+    }
+
+    private mutating func setRole(_ role: AccountRole, of account: AccountName) throws {
+        let command = FailoverCommand(
+            .setRole(role),
+            in: account,
+            after: metadata.role(of: account)
+        )
+        try appendMeta(.failover(command))
+    }
+
     /// Appends a command to the meta log, and returns the group of any topic that it creates.
     @discardableResult
     private mutating func appendMeta(_ command: MetaCommand) throws -> GroupID {
         let entry = nextEntry(of: .meta)
         let chunk = meta.control(.meta, command.encoded, group: .meta, entry: entry, wall: now)
         meta.adopt(chunk)
+        _ = metadata.apply(command, at: entry.index)
         try append(chunk)
         return GroupID(entry.index.rawValue)
     }
 
     /// Writes a topic's log as a restore would, with the original sequences and times.
     private mutating func copy(_ topic: TopicSalvage) throws {
-        var configuration = topic.configuration
+        var configuration = detached(topic.configuration)
         // `wiber cluster balance` adds the former replicas once there are nodes for them.
         if configuration.replicaGoal == .current, configuration.replicas > 1 {
             configuration.replicaGoal = .count(configuration.replicas)
@@ -107,7 +164,7 @@ public struct ClusterRebuild {
         let group = try appendMeta(.createTopic(configuration, replicas: [Self.node]))
         store.writer.register(
             group,
-            name: configuration.qualifiedName.description,
+            name: configuration.originalName.description,
             since: LogIndex(group.rawValue)
         )
         store.writer.persist(group, term: Self.term, votedFor: Self.node)

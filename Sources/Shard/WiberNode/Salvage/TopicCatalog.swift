@@ -14,6 +14,8 @@ struct TopicCatalog {
     private(set) var isEndLost = false
     private var configurations: [GroupID: TopicConfiguration] = [:]
     private var accountRecords: [AccountName: AccountRecord] = [:]
+    /// The roles that were stored after a lost entry.
+    private var lateRoles: [AccountName: AccountRole] = [:]
     private var deletedGroups: Set<GroupID> = []
     private var deletedNames: Set<TopicName> = []
     /// The names of the topics that have a replica in the data directory.
@@ -33,6 +35,7 @@ struct TopicCatalog {
                 for topic in piece.topics { configurations[topic.group] = topic.configuration }
                 deletedNames.formUnion(piece.deletedNames)
                 for account in piece.accounts { keep(account) }
+                for (account, role) in piece.roles { lateRoles[account] = role }
             }
         }
         isEndLost = end.isLost
@@ -57,6 +60,9 @@ struct TopicCatalog {
         deletedNames.subtracting(topics.map { $0.configuration.qualifiedName }).sorted()
     }
 
+    /// The newest role of each account that has one.
+    var roles: [AccountName: AccountRole] { state.roles.merging(lateRoles) { $1 } }
+
     /// The newest JWT of each account, ordered by name.
     var accounts: [AccountRecord] { accountRecords.values.sorted { $0.name < $1.name } }
 
@@ -72,6 +78,7 @@ struct TopicCatalog {
         case .topicDeleted(let record): delete(record.group)
         case .accountStored(let record): keep(record)
         case .checkpointLoaded(let names):
+            lateRoles = [:]
             deletedNames.formUnion(names)
             for group in Set(configurations.keys).union(localNames.keys).sorted()
             where group.rawValue <= cursor.index.rawValue && state.topic(group) == nil {
@@ -97,7 +104,17 @@ struct TopicCatalog {
                 }
             if !isRepeated { configurations[group] = topic }
         case .updateTopic(let updated, _, let topic): configurations[updated] = topic
-        case .restored(let restored): configurations[restored]?.endRestore()
+        case .restored(let restored):
+            configurations[restored]?.endRestore()
+            if let topic = configurations[restored], topic.isParked {
+                configurations[restored] = topic.inert
+            }
+        case .failover(let command):
+            if case .setRole(let role) = command.action { lateRoles[command.account] = role }
+            // Under its old name, the topic would count as deleted.
+            if case .save(let saved, _) = command.action, let topic = configurations[saved] {
+                configurations[saved] = topic.asSaved(saved)
+            }
         case .deleteTopic(let deleted): delete(deleted)
         case .storeAccount(let record): keep(record)
         case .expireTopic(let expired, _), .abandonRestore(let expired):

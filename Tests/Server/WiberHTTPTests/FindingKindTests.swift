@@ -62,6 +62,10 @@ struct FindingKindTests {
             (orders.standby, scan.standbys[.global]) = (.supervisor, status)
         }
 
+        mutating func setRole(_ change: (inout AccountRole) -> Void) {
+            change(&state.roles[.global, default: AccountRole(site: 1)])
+        }
+
         mutating func copy(_ change: (inout OriginStatus) -> Void) {
             var origin = OriginStatus(key: 1)
             change(&origin)
@@ -98,6 +102,11 @@ struct FindingKindTests {
             case .standbyStopped: follow(lag: 20, problem: "The primary does not answer. Promote.")
             case .standbyLagging: follow(lag: 90)
             case .standbyOrphaned: orders.standby = .orphan
+            case .accountClosed: setRole { $0.state = .closed }
+            case .failoverUnfinished: setRole { $0.state = .promoting }
+            case .oldPrimaryOpen: setRole { $0.owesNotice = true }
+            case .messagesSaved: orders.standby = .saved
+            case .topicInert: orders.standby = .parked
             case .copyStopped: copy { $0.problem = .missing }
             case .copyLagging: copy { $0.lag = 20_000 }
             case .messagesExpired:
@@ -148,6 +157,17 @@ struct FindingKindTests {
         #expect(
             !text.title.hasSuffix(".") && text.cause.hasSuffix(".") && text.remedy.hasSuffix(".")
         )
+    }
+
+    @Test func `a former primary is healthy only while it follows`() throws {
+        var situation = Situation()
+        try situation.cause(.accountClosed)
+        #expect(situation.diagnosis.status == "degraded")
+        situation.setRole { $0.state = .standby }
+        situation.setRole { $0.isDemoted = true }
+        #expect(situation.diagnosis.status == "degraded")
+        situation.follow(lag: 1)
+        #expect(situation.diagnosis.status == "healthy")
     }
 
     @Test func `a dead node is one finding, whose silence leaves an outage in the list`() throws {

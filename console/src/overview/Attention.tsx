@@ -79,6 +79,7 @@ function Item({ finding }: { finding: Finding }) {
 const pagesOfKinds: Record<string, string | undefined> = {
   clock_wrong: "time", topics_ahead: "time", hub_disconnected: "edge",
   standby_stopped: "topics", standby_lagging: "topics", standby_orphaned: "topics",
+  account_closed: "topics", failover_unfinished: "topics", old_primary_open: "topics",
 };
 
 /** The page on which the user sees the details, and can act. */
@@ -87,6 +88,7 @@ function pageOf({ kind, topic, consumer }: Finding): string[] {
   if (consumer !== undefined) return ["consumers", topic, consumer];
   if (kind.startsWith("archive_")) return ["topics", topic, "archive"];
   if (kind === "consumers_unchecked" || kind === "jobs_unmatched") return ["topics", topic, "consumers"];
+  if (kind === "topic_inert") return ["topics", topic];
   const isAboutReplicas = kind === "zone_majority" || kind.startsWith("topic_") && kind !== "topic_refusing";
   return isAboutReplicas ? ["topics", topic, "replicas"] : ["topics", topic];
 }

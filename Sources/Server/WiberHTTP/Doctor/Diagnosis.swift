@@ -58,6 +58,7 @@ struct Diagnosis {
         found += snapshot.topics.flatMap { TopicFindings.all(of: $0, now: snapshot.clusterTime) }
         found += ConsumerFindings.all(in: snapshot, consumers)
         found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)
+        found += FailoverFindings.all(in: snapshot)
         all = Self.sorted(found)
         let silences = snapshot.notes.silences.filter { $0.until > snapshot.clusterTime }
         if case .hidden = usage { self.silences = [] } else { self.silences = silences }

@@ -27,7 +27,11 @@ struct Finding: Sendable {
         case archiveUnreadable = "archive_unreadable"
         case budgetExhausted = "budget_exhausted"
         case certificateExpired = "certificate_expired"
+        case accountClosed = "account_closed"
+        case failoverUnfinished = "failover_unfinished"
+        case oldPrimaryOpen = "old_primary_open"
         case standbyStopped = "standby_stopped"
+        case messagesSaved = "messages_saved"
         case copyStopped = "copy_stopped"
         case messagesExpired = "messages_expired"
         case messagesGivenUp = "messages_given_up"
@@ -53,6 +57,7 @@ struct Finding: Sendable {
         case certificateExpiring = "certificate_expiring"
         case standbyLagging = "standby_lagging"
         case standbyOrphaned = "standby_orphaned"
+        case topicInert = "topic_inert"
         case copyLagging = "copy_lagging"
         case consumersUnchecked = "consumers_unchecked"
         case nodeUnchecked = "node_unchecked"
@@ -153,6 +158,11 @@ extension Finding.Kind {
         case .topicLeaderless: of("topic", "without a leader")
         case .topicRefusing: of("topic", "refusing publishes")
         case .archiveUnreadable: of("topic", "with an unreadable archive")
+        case .accountClosed: of("closed account")
+        case .failoverUnfinished: of("unfinished failover")
+        case .oldPrimaryOpen: of("account", "whose old primary may be open")
+        case .messagesSaved: of("topic", "with saved messages")
+        case .topicInert: of("inert topic")
         case .standbyStopped: Wording.count(count, "stopped standby", "stopped standbys")
         case .messagesExpired: of("consumer", "losing messages")
         case .messagesGivenUp: of("consumer", "with given-up messages")

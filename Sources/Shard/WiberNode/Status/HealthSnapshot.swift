@@ -41,6 +41,10 @@ public struct HealthSnapshot: Sendable {
         case follower
         /// The topic was left behind by a standby that has been stopped.
         case orphan
+        /// The topic is inert until a user activates it.
+        case parked
+        /// The topic is parked, and has the messages that the new primary has never had.
+        case saved
     }
 
     /// The state of one topic.
@@ -97,6 +101,8 @@ public struct HealthSnapshot: Sendable {
     public var clusterTime: Timestamp
     /// The silences, and the times of backups.
     public var notes = DoctorNotes()
+    /// The roles of the accounts that have been part of a standby.
+    public var roles: [AccountName: AccountRole] = [:]
     /// The zone whose loss would stop the meta group; `nil` also if all nodes are in one zone.
     public var criticalZone: String?
     /// The number of zones that have nodes.

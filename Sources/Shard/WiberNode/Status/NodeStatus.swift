@@ -169,6 +169,7 @@ final class NodeStatus {
             topics: topics
         )
         (snapshot.clusterTime, snapshot.notes) = (shard.clock.estimate, cluster.meta.state.notes)
+        snapshot.roles = cluster.meta.state.roles.filter { account == nil || $0.key == account }
         snapshot.zoneCount = health.zones.names.count
         if withNodeDetails, snapshot.zoneCount > 1 {
             let voters = replicas.groups.meta.raft?.configuration.voters ?? []

@@ -60,6 +60,9 @@ struct TopicHealth {
 
     private func standbyRole(of settings: TopicConfiguration) -> HealthSnapshot.StandbyRole {
         if settings.primary != nil { return .supervisor }
+        if settings.awaitsActivation, settings.standby?.successor == nil {
+            return settings.saved == nil ? .parked : .saved
+        }
         guard settings.isSupervised, let supervisor = settings.standby?.supervisor else {
             return .none
         }

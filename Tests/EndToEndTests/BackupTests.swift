@@ -62,7 +62,10 @@ extension EndToEnd {
                 ("backup jobs --to \(folder)", "jobs: 0 messages, 0 B, 1 consumer\n"),
                 ("backup --verify \(folder)", "jobs: 0 messages, 0 B, 1 consumer\n"),
                 ("\(restore) with", "with: 0 messages, 0 B, 1 consumer\n"),
-                ("\(restore) without --no-consumers", "without: 0 messages, 0 B\n"),
+                ("\(restore) without --no-consumers --active", "without: 0 messages, 0 B\n"),
+                ("topic activate with", "Activated with."),
+                ("topic activate with", "Topic with is already active."),
+                ("topic activate without", "Topic without is already active."),
             ] {
                 let command = try wiber(words, at: cluster.nodes)
                 #expect(command.output.hasPrefix(line), "\(command.output)\(command.errors)")

@@ -176,6 +176,7 @@ struct HTTPRouteCase {
         ),
         Self("DELETE /api/topics/{name}/sources/{source}", name: "extra"),
         Self("POST /api/topics/{name}/promote", name: "extra", status: 400),
+        Self("POST /api/topics/{name}/activate", name: "extra"),
         Self("DELETE /api/topics/{name}", name: "extra"),
         Self("POST /api/kv", body: #"{"name":"extra"}"#),
         Self("PATCH /api/kv/{name}", name: "extra", body: #"{"history":2}"#),

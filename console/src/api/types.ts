@@ -127,6 +127,8 @@ export interface Topic {
   internal?: boolean;
   part_of?: string;
   standby_of?: string;
+  inert?: "standby" | "closed" | "parked" | "saved";
+  inert_reason?: string;
   origins?: Origin[];
   tiering?: Tiering;
 }

@@ -66,14 +66,21 @@ export function TopicTable({ title, columns, pageSize, children }: Props) {
   );
 }
 
+const inertLabels = {
+  closed: "Closed: takes no writes",
+  parked: "Inert until it is activated",
+  saved: "Saved: only this cluster had these messages",
+};
+
 export const nameColumn: Column<Topic> = {
   title: "Topic",
   sortKey: ({ name }) => name,
-  cell: ({ name, tiering, internal, part_of, standby_of }) => (
+  cell: ({ name, tiering, internal, part_of, standby_of, inert, inert_reason }) => (
     <>
       <a className="clipped strong" href={href("topics", name)} title={name}>{name}</a>
       {internal && <small>{part_of ? `Internal: the delayed messages of ${part_of}` : "Internal"}</small>}
       {standby_of && <small>Standby of {standby_of}</small>}
+      {inert && inert !== "standby" && <small title={inert_reason}>{inertLabels[inert]}</small>}
       {tiering && <small>Tiered, {formatBytes(tiering.archived_bytes)} in the archive</small>}
     </>
   ),

@@ -35,7 +35,8 @@ struct ArchiveListing {
                     + topic.borrowers.joined(separator: ", ") + "."
             )
         }
-        for topic in topics.map(\.topic) where topic.manifest.configuration.stream.hasDelayQueue {
+        for topic in topics.map(\.topic)
+        where topic.manifest.configuration.intended.stream.hasDelayQueue {
             notes.append(
                 "The archive lacks the delayed messages of \(topic.name). Use `wiber backup`."
             )

@@ -21,8 +21,10 @@ struct RestoreCommand: AsyncParsableCommand {
             --keep-all.
 
             Only one topic can capture a subject. To restore a copy next to the original, pass \
-            --subject or --no-subjects. Add --no-consumers, or the copy's push consumers deliver \
-            to the subscribers of the original's.
+            --subject or --no-subjects. With --as and --no-subjects, the copy is inert until \
+            `wiber topic activate`: it can be read, but runs no consumers, schedules, delays, \
+            republishing, sources or limits. For an active copy, add --no-consumers, or its push \
+            consumers deliver to the subscribers of the original's.
 
             The topics go into the user's account, or the one in --account, whatever account they \
             had. A backup of several accounts needs --from-account or --all-accounts.
@@ -58,6 +60,7 @@ struct RestoreCommand: AsyncParsableCommand {
     @Option(help: "Capture this subject instead of the saved ones. Can be repeated.")
     var subject: [String] = []
     @Flag(help: "Capture no subjects.") var noSubjects = false
+    @Flag(help: "With --as and --no-subjects, do not leave the copy inert.") var active = false
     @Flag(help: "Restore no consumers.") var noConsumers = false
     @Flag(help: "Remove the local limits of tiered topics, so that all messages stay on disk.")
     var noTiering = false
@@ -92,6 +95,9 @@ struct RestoreCommand: AsyncParsableCommand {
         guard topic != nil || name == nil && subject.isEmpty && !noSubjects else {
             throw ValidationError("--as, --subject and --no-subjects require --topic.")
         }
+        guard !active || name != nil && noSubjects else {
+            throw ValidationError("--active requires --as and --no-subjects.")
+        }
         guard subject.isEmpty || !noSubjects else {
             throw ValidationError("Pass --subject or --no-subjects, not both.")
         }
@@ -108,6 +114,7 @@ struct RestoreCommand: AsyncParsableCommand {
             changes.selection.keepsAccounts = allAccounts
             changes.name = name?.text
             changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
+            changes.parks = name != nil && noSubjects && !active
             changes.replicas = replicas
             changes.keepsAll = keepAll
             changes.omitsConsumers = noConsumers
@@ -148,13 +155,23 @@ struct RestoreCommand: AsyncParsableCommand {
                 )
             }
             switch client.output {
-            case .text: Terminal.say(summary.text)
-            case .json: Terminal.printJSON(summary.fields)
+            case .text: Terminal.say(summary.text + run.parked.map(Self.inertNote).joined())
+            case .json:
+                Terminal.printJSON(
+                    summary.fields.merging(["inert": run.parked.map(\.description)]) { $1 }
+                )
             }
             guard run.refused.isEmpty else {
                 throw ClientError.refused(run.refused.joined(separator: "\n"))
             }
         }
+    }
+
+    private static func inertNote(_ topic: TopicName) -> String {
+        "\n"
+            + Terminal.safe(
+                "Topic \(topic) is inert, and can only be read. To use it, run `wiber topic activate \(topic.name)`."
+            )
     }
 
     /// Reads a backup in advance if that is possible, so that a damaged one creates no topic.

@@ -184,6 +184,7 @@ struct Pub: AsyncParsableCommand {
     /// NATS addresses subjects only, so a topic must capture the name that the user gave.
     private func prepareSubject(_ found: TopicReport?, on node: TopicClient) async throws {
         guard let found else { return try await node.createImplicitTopic(topic.text) }
+        if let reason = found.inertReason { throw ClientError.refused(reason) }
         guard found.name.hasSameBytes(as: topic.text), !found.captures(topic.text) else { return }
         let remedy =
             found.subjects.isEmpty

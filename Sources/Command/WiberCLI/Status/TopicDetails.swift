@@ -138,6 +138,8 @@ struct TopicDetails {
         let first = sequence(topic.firstSequence, at: fields.firstTime)
         return [
             ("Status", topic.status + (hasDetails ? " (see below)" : "")),
+            ("Inert", topic.inertReason),
+            ("Once active", topic.onActivation?.joined(separator: "; ").unlessEmpty),
             ("Messages", count(topic.messages)),
             ("Size", size(topic.bytes)),
             ("First sequence", topic.messages == 0 ? nil : first),

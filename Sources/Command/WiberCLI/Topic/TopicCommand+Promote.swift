@@ -31,6 +31,12 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
+                // The promotion itself reports a failure to connect, or a missing topic.
+                if let found = try? TopicClient(servers: client.server).findTopic(topic.text),
+                    found.standbyOf == "", let reason = found.inertReason
+                {
+                    throw ClientError.refused(reason)
+                }
                 try await client.connected(as: "topic") { server in
                     try await server.jetStream.topic(topic.text).promote(
                         subjects: subjects?.split(separator: ",").map(String.init)

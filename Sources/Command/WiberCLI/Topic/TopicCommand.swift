@@ -22,7 +22,7 @@ struct TopicCommand: ParsableCommand {
             List.self, Info.self, Create.self, Update.self, Delete.self, View.self, Get.self,
             Search.self,
             Purge.self, Remove.self, Removed.self, Move.self, Replicas.self, Source.self,
-            Promote.self,
+            Promote.self, Activate.self,
         ],
         aliases: ["stream"]
     )
@@ -80,7 +80,8 @@ struct TopicCommand: ParsableCommand {
                 Settings that you omit stay as they are. The value `none` removes a setting. A \
                 lower retention limit deletes the messages beyond it immediately. A quota never \
                 deletes messages: it rejects new ones. After a change of --tag or --spread, the \
-                topic moves to matching nodes and stays available.
+                topic moves to matching nodes and stays available. A change to interest retention \
+                needs a confirmation if the topic has messages.
 
                 Examples:
                   wiber topic edit orders --max-age 30d
@@ -94,14 +95,7 @@ struct TopicCommand: ParsableCommand {
         )
         @Argument(help: "The topic.") var topic: ProtocolToken
         @OptionGroup var limits: TopicOptions<Self>
-        @Flag(
-            name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
-            help: ArgumentHelp(
-                "Ignored. `nats stream edit` needs it in scripts.",
-                visibility: .hidden
-            )
-        )
-        var isForced = false
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
@@ -110,7 +104,25 @@ struct TopicCommand: ParsableCommand {
             }
         }
 
+        /// Unlike a limit, the name of this policy does not say that messages are deleted at once.
+        private func confirmInterest() async throws {
+            let api = try ManagementClient(servers: client.serverWithAccount)
+            let report = EncodedObject(
+                Array(try await api.read("/api/topics/\(topic.inPath)").utf8)
+            )
+            guard report?.object("retention")?.text("policy") == "limits",
+                report?.number("messages") != 0
+            else { return }
+            try confirmation.require(
+                to: "permanently delete all messages of topic \(topic) that no consumer needs",
+                output: client.output
+            )
+        }
+
         func run() async throws {
+            if limits.settings["retention.policy"] as? String == "interest", !confirmation.isGiven {
+                try await client.guarded { try await confirmInterest() }
+            }
             try await client.post("/api/topics/\(topic.inPath)", limits.body(), method: "PATCH") {
                 api in
                 await "Updated topic \(topic)." + limits.captureNote(for: topic, api)

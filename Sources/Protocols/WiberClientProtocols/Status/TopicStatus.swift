@@ -99,7 +99,7 @@ public struct TopicStatus: Sendable {
             if configuration.isRestoring { json.field("restoring", true) }
             if configuration.isInternal { json.field("internal", true) }
             if let owner = configuration.owner { json.field("part_of", owner) }
-            if let standby = configuration.standby { json.field("standby_of", standby.remote) }
+            writeInertness(into: &json)
             if configuration.isSupervised { json.field("supervised", true) }
             if !configuration.borrowed.folders.isEmpty {
                 json.field("borrowed_before", configuration.borrowed.end.rawValue)

@@ -15,6 +15,8 @@ package struct RestoreOperation {
         package var name: String?
         /// Replacement subjects; an empty list captures no subjects.
         package var subjects: [String]?
+        /// Whether the topic and its delay queue stay inert until a user activates them.
+        package var parks = false
         /// A replacement replica count.
         package var replicas: Int?
         /// Whether retention deletes nothing after the restore, until `keep_from` is removed.
@@ -60,6 +62,8 @@ package struct RestoreOperation {
     private(set) var done: [ContentsBlock.Entry] = []
     /// The topics that were skipped because they were already restored from this backup.
     package private(set) var alreadyRestored: [String] = []
+    /// The restored topics that wait for `wiber topic activate`.
+    package private(set) var parked: [TopicName] = []
     /// One error message for each topic that the cluster refused, or that the archive cannot supply.
     package internal(set) var refused: [String] = []
     /// The folders of the archive that topics now read in place, each up to a sequence.
@@ -126,6 +130,9 @@ package struct RestoreOperation {
             try await finish(target)
             entry.name = ByteString(TopicName(target, in: account))
             done.append(entry)
+            if !isQueue, try await status(of: target)?.inert == "parked" {
+                parked.append(TopicName(target, in: account))
+            }
         case .contents: break
         }
     }
@@ -144,11 +151,13 @@ package struct RestoreOperation {
 
         guard let name = target else { return }
         if let existing = try await status(of: name),
-            existing.restoredFrom == topic.backup.description,
-            existing.restoring == nil
+            existing.restoredFrom == topic.backup.description
         {
-            target = nil
-            return alreadyRestored.append(existing.qualifiedName.description)
+            try requireSameMode(as: existing, settings)
+            if existing.restoring == nil {
+                target = nil
+                return alreadyRestored.append(existing.qualifiedName.description)
+            }
         }
         do {
             try requireQueue(of: settings)
@@ -158,6 +167,13 @@ package struct RestoreOperation {
                 text += " Use --subject or --no-subjects."
             }
             if text.hasSuffix("request fewer replicas.") { text += " Use --replicas." }
+            if changes.parks, text.contains("feature level 3") || text.contains("parameter 'inert'")
+            {
+                text =
+                    "Cannot restore topic \(name) as an inert copy, because the cluster lacks feature level 3."
+                    + " Finish the upgrade. Or add --active, and the copy runs its schedules, republishing,"
+                    + " sources and consumers."
+            }
             try await discardQueue(of: name, settings)
             guard changes.selection.topic == nil else { throw ClientError.refused(text) }
             // Usually another topic has this name. Continue with the remaining topics.
@@ -185,6 +201,19 @@ package struct RestoreOperation {
             !changes.omissions.contains(.delayedMessages)
         else { return nil }
         return DelayQueue.name(for: ByteString(name)).text
+    }
+
+    /// Refuses to resume a restore that would end active instead of inert, or the other way round.
+    private func requireSameMode(as existing: TopicReport, _ settings: TopicConfiguration) throws {
+        let wasParked = existing.inert == "parked"
+        guard existing.restoring == true || isQueue,
+            wasParked != (changes.parks || settings.isParked)
+        else { return }
+        throw ClientError.refused(
+            "An earlier command has begun to restore \(existing.qualifiedName) as an"
+                + " \(wasParked ? "inert" : "active") topic. Repeat that command, or delete the topic with"
+                + " `wiber topic rm`."
+        )
     }
 
     private func requireQueue(of topic: TopicConfiguration) throws {
@@ -220,6 +249,7 @@ package struct RestoreOperation {
             fields += subjects.isEmpty ? ["no_subjects=1"] : []
             fields += subjects.map { "subject=" + $0.inURL }
         }
+        if changes.parks { fields.append("inert=1") }
         if changes.omitsTiering { fields.append("no_tiering=1") }
         if let replicas = changes.replicas { fields.append("replicas=\(replicas)") }
         return fields.isEmpty ? "" : "?" + fields.joined(separator: "&")

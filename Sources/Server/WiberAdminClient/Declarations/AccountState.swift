@@ -54,6 +54,11 @@ package struct AccountState {
             ]
             var topic = Topic(settings: settings)
             topic.obstacle = obstacles.first { report[$0.0] != nil }?.1
+            if report.text("standby_of") == "" {
+                topic.obstacle =
+                    report.text("inert") == "closed"
+                    ? "its account is closed" : "it is not activated"
+            }
             if topic.obstacle == nil, wanted(settings.name) {
                 topic.consumers = try await Self.consumers(of: settings.name, client)
             }

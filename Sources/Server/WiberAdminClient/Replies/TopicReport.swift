@@ -44,8 +44,12 @@ package struct TopicReport: JSONReply {
     package let restoring, lost, copyingStopped, `internal`, supervised: Bool?
     /// The topic whose delayed messages this one holds.
     package let partOf: String?
-    /// The remote that has the origin, if this is a standby topic.
+    /// The remote that has the origin, if this is a standby topic; empty in other inert topics.
     package let standbyOf: String?
+    /// `standby`, `closed`, `parked` or `saved` if the topic is inert, and the remedy.
+    package let inert, inertReason: String?
+    /// The things that a parked or saved topic does once it is active; `nil` for any other topic.
+    package let onActivation: [String]?
     /// The sequence before which a restore has left the messages in another topic's objects.
     package let borrowedBefore: UInt64?
     /// The ID of the backup from which the topic was restored.

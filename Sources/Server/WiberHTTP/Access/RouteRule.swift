@@ -136,7 +136,7 @@ struct RouteRule: Sendable {
         "POST /api/topics/{name}/delayed/{sequence}",
         "DELETE /api/topics/{name}/delayed/{sequence}",
         "GET /api/topics/{name}/backup", "POST /api/topics/{name}/restore",
-        "POST /api/topics/{name}/restored",
+        "POST /api/topics/{name}/restored", "POST /api/topics/{name}/activate",
         "POST /api/backups", "POST /api/standby", "DELETE /api/standby",
         "POST /api/standby/promote", "POST /api/standby/role",
         "POST /api/topics/{name}/promote", "POST /api/topics/{name}/sources",

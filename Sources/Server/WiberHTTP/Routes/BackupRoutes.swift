@@ -181,6 +181,7 @@ struct BackupRoutes: Sendable {
             switch key {
             case "subject": subjects = (subjects ?? []) + [ByteString(bytes: value.utf8)]
             case "no_subjects": subjects = subjects ?? []
+            case "inert": topic.isParked = true
             case "no_tiering": topic.localRetention = TopicConfiguration.LocalRetention()
             case "borrow", "borrowed_before": try borrow(String(key), String(value), for: &topic)
             case "replicas":
@@ -192,7 +193,8 @@ struct BackupRoutes: Sendable {
                 (topic.replicas, topic.replicaGoal) = (count, .current)
             case _:
                 throw BadParameter(
-                    text: "Unknown parameter '\(key)'. Use subject, no_subjects, no_tiering or"
+                    text:
+                        "Unknown parameter '\(key)'. Use subject, no_subjects, inert, no_tiering or"
                         + " replicas."
                 )
             }

@@ -96,6 +96,7 @@ package struct NodeRoutes: Sendable {
         BucketEditRoutes(calls: clients).add(to: router)
         OriginRoutes(calls: clients, remotes: remotes).add(to: router)
         StandbyRoutes(api: api).add(to: router)
+        ActivationRoutes(host: host, api: api).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
         TopicDataRoutes(host: host).add(to: router)

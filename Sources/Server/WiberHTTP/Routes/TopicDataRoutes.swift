@@ -112,6 +112,11 @@ struct TopicDataRoutes: Sendable {
         }
         guard let subject, SubjectFilter(subject)?.isLiteral == true, subject.utf8.count <= 255
         else {
+            if let settings = try await host.inspect({ $0.settings(ofTopic: name) }),
+                settings.isInert
+            {
+                return .error(.badRequest, settings.inertText)
+            }
             let text =
                 "Give a subject that topic \(topic) captures, without wildcards. If a mapping"
                 + " applies, the topic must capture its results. The message was not stored."

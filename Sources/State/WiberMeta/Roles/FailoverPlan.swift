@@ -44,6 +44,8 @@ struct FailoverPlan {
         role = new
         role?.version = old.version + 1
         guard new.state != old.state || new.followed != old.followed else { return }
+        // The deletion of the supervisor does not change the role's version.
+        if new.state == .switching, state.supervisor(of: account) == nil { throw .stopped }
         let topics = state.topics(of: account)
         if new.state == .closed, !new.isSuperseded,
             let busy = topics.first(where: \.configuration.isProvisional)

@@ -49,13 +49,18 @@ final class RoleMessenger: RoleTask {
             guard isCurrent else { return }
             guard let page = try? StreamNames.table.decode(response.get().bytes),
                 let other = page.primary,
-                !role.remote.isEmpty
-                    || other.family == role.family && other.state == .primary
-                        && other.site != role.site
+                !role.remote.isEmpty || isPartner(other)
             else { return find(among: remotes.dropFirst()) }
             if role.state == .closed { return follow(remote) }
             tell(other, on: remote, mayClose: page.mayClose)
         }
+    }
+
+    /// Returns whether a remote is the other primary, or has given way to this one.
+    private func isPartner(_ other: AccountRole) -> Bool {
+        guard other.family == role.family, other.site != role.site else { return false }
+        let hasGivenWay = other.state == .closed || other.followed == role.identity
+        return other.state == .primary || role.state == .primary && hasGivenWay
     }
 
     private func follow(_ remote: ByteString) {

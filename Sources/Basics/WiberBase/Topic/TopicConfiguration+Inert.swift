@@ -93,14 +93,16 @@ extension TopicConfiguration {
     }
 
     /// Returns the renamed and parked form of this topic, which has the ID `group`.
-    public func asSaved(_ group: GroupID) -> TopicConfiguration {
+    ///
+    /// The name has the epoch, because saved topics reach a cluster whose groups have the same IDs.
+    public func asSaved(_ group: GroupID, epoch: UInt64) -> TopicConfiguration {
         // Even after an activation, the topic only stores its messages.
         var plain = bare
         plain.keepFrom = intended.keepFrom
         plain.stream.deniesDelete = intended.stream.deniesDelete
         plain.stream.deniesPurge = intended.stream.deniesPurge
         plain.stream.isSealed = intended.stream.isSealed
-        plain.name = "SAVED_\(Self.pathComponent(for: name))_\(group)"
+        plain.name = "SAVED_\(Self.pathComponent(for: name))_\(epoch)_\(group)"
         plain.description = "Messages of topic \(name) that existed only in this cluster."
         plain.ownSubject = defaultSubject
         plain.isParked = true

@@ -140,6 +140,13 @@ final class Failback {
         return steps
     }
 
+    /// The saved topics that are not counted yet.
+    var uncounted: [Group] {
+        context.lower.cluster.meta.state.topics(of: account)
+            .filter { $0.configuration.standby?.successor != nil }
+            .compactMap { groups.slotOfGroup[$0.group].map { groups[$0] } }
+    }
+
     /// Deletes the shared messages that the successor has passed, and at last counts the others.
     private func trim(
         _ saved: Group,

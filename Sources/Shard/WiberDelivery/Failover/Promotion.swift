@@ -3,6 +3,7 @@ import WiberBase
 import WiberCluster
 import WiberJetStream
 import WiberMeta
+import WiberReplica
 import WiberShardContext
 
 /// Turns the frozen topics of an account into those of a primary (decision 110).
@@ -16,6 +17,7 @@ final class Promotion: RoleTask {
     private static let endsPerCommand = 4_096
 
     private lazy var steps = StepQueue(context) { [unowned self] in context.scheduler.wake(self) }
+    private lazy var failback = Failback(owner, context, local)
     /// The topics that have failed in this attempt, with the reasons.
     private var failures: [ByteString: String] = [:]
 
@@ -54,7 +56,9 @@ final class Promotion: RoleTask {
                 }
             }
         }
-        steps.perform(reads) { [unowned self] in record(ends[...], before: repairs) }
+        // No supervisor will finish an interrupted way back.
+        let counts = failback.steps(for: failback.uncounted, listed: [])
+        steps.perform(reads + counts) { [unowned self] in record(ends[...], before: repairs) }
     }
 
     private var frozen: [TopicRecord] {
@@ -79,6 +83,9 @@ final class Promotion: RoleTask {
         let maySkip = role.isForced && context.shard.now.since(startedAt) > Self.patience
         if !maySkip, let (name, reason) = failures.min(by: { $0.key < $1.key }) {
             return retry(because: "Topic \(name) is not ready. \(reason)")
+        }
+        if !maySkip, let saved = failback.uncounted.first {
+            return retry(because: "Topic \(saved.configuration.name) is not counted yet.")
         }
         for name in failures.keys.sorted() {
             context.shard.trace(

@@ -113,7 +113,8 @@ struct TopicCatalog {
             if case .setRole(let role) = command.action { lateRoles[command.account] = role }
             // Under its old name, the topic would count as deleted.
             if case .save(let saved, _) = command.action, let topic = configurations[saved] {
-                configurations[saved] = topic.asSaved(saved)
+                let epoch = state.role(of: topic.account).epoch
+                configurations[saved] = topic.asSaved(saved, epoch: epoch)
             }
         case .deleteTopic(let deleted): delete(deleted)
         case .storeAccount(let record): keep(record)

@@ -139,7 +139,7 @@ struct FailoverPlan {
                 "It is being restored in this cluster. Finish that, or delete it here."
             )
         }
-        let plain = topic.asSaved(record.group)
+        let plain = topic.asSaved(record.group, epoch: old.epoch)
         guard state.group(named: plain.qualifiedName) == nil else {
             throw RoleRefusal("Its messages cannot be saved, because topic \(plain.name) exists.")
         }

@@ -123,6 +123,9 @@ extension Mutant {
             .recreatedOriginByTime, .standbyConsumes:
             "invariant: Copies between clusters"
         case .standbyAppliesAtOnce, .standbyLagTooLow: "invariant: A standby"
+        case .switchoverSkipsLastData, .closedTopicsStayActive, .divergedMessagesDropped,
+            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin:
+            "invariant: Failovers"
         case .eventGapHidden, .laggingStreamSkips: "invariant: Event streams"
         case .requestKeepsLogin: "invariant: Isolated accounts"
         case .expiryNotScheduled: "invariant: Idle topics"

@@ -160,6 +160,9 @@ extension Mutant {
             .recreatedOriginByTime, .standbyConsumes, .leafAcksNotAnnounced, .leafAccountLost,
             .standbyAppliesAtOnce, .standbyLagTooLow:
             .nodes(.regions)
+        case .switchoverSkipsLastData, .closedTopicsStayActive, .divergedMessagesDropped,
+            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin:
+            .nodes(.failover)
         case .eventGapHidden, .laggingStreamSkips, .requestKeepsLogin: .nodes(.http)
         default: .nodes(.swarm)
         }

@@ -110,6 +110,8 @@ extension World {
     /// them.
     private func checkMessages(of chunk: Chunk, _ view: GroupView, _ machine: Machine) {
         guard chunk.header.kind == .messages else { return }
+        // A failover gives one name to several logs, and has a checker of its own.
+        if settings.scenario == .failover, StandbyChecker.owns(view.name) { return }
         checkErased(of: chunk, view, machine)
         chunk.forEachMessage { message in
             let text = checker.text(of: message.sequence, in: view.name, self)

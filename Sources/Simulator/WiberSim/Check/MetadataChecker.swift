@@ -10,6 +10,9 @@ struct MetadataChecker {
     /// A replay that began at the newest checkpoint, until it is complete.
     private var replay: (cursor: MetaCursor, state: MetaState)?
 
+    /// The metadata after the last committed entry.
+    var current: MetaState { states[states.count - 1] }
+
     /// Whether a committed entry has deleted the topic.
     func isDeleted(_ group: GroupID) -> Bool {
         group != .meta && group.rawValue < states.count && states.last?.topic(group) == nil
@@ -31,7 +34,7 @@ struct MetadataChecker {
     /// Takes the next committed entry, and describes a checkpoint that differs from the log.
     mutating func problem(with chunk: Chunk, _ statistics: inout Statistics) -> String? {
         let header = chunk.header
-        var state = states[states.count - 1]
+        var state = current
         if let command = MetaCommand(chunk) {
             _ = state.apply(command, at: header.index, time: header.baseTime)
         }

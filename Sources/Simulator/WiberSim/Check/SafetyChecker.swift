@@ -55,6 +55,7 @@ final class SafetyChecker {
     var isolation = IsolationChecker()
     let mqtt = MQTTChecker()
     var regions = RegionChecker()
+    weak var failover: FailoverChecker?
 
     /// Records a violation unless `condition` holds.
     ///
@@ -265,7 +266,8 @@ final class SafetyChecker {
                 continue
             }
             if world.history.restores[view.name] == nil, !CopyChecker.isCopy(view.name),
-                !view.name.hasSuffix("/\(Team.mirror)"), !RegionChecker.isMirror(view.name)
+                !view.name.hasSuffix("/\(Team.mirror)"), !RegionChecker.isMirror(view.name),
+                failover == nil || !StandbyChecker.owns(view.name)
             {
                 causality.applied(chunk, on: machine)
             }
@@ -312,11 +314,13 @@ final class SafetyChecker {
             if let topic = placements.expired { expired(topic, world) }
             let difference = metadata.problem(with: chunk, &world.statistics)
             require(difference == nil, "metadata checkpoints", difference ?? "")
+            failover?.committed(metadata.current, in: world)
         } else if ended.contains(view.id) {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {
             return consumers.deadLetters.committed(chunk, world)
         } else if StandbyChecker.owns(view.name) {
+            if let failover { return failover.committed(chunk, of: view.id, in: world) }
             return regions.standby.committed(chunk, in: view.name, world)
         } else if world.settings.region != nil, RegionChecker.names.contains(view.name) {
             return regions.committed(chunk, in: view.name, world)

@@ -40,7 +40,7 @@ final class EdgeSite {
         settings.clock.offsets = settings.clock.offsets.map { _ in -Int64(lag) }
         let edge = World(settings)
         edge.random = RandomSource(seed: random.next())
-        edge.follow(hub)
+        edge.follow(hub, as: "edge")
         return edge
     }
 
@@ -109,11 +109,7 @@ final class EdgeSite {
             random.index(below: edge.machines.count), random.draw(1...3 * Self.second)
         )
         switch random.draw(0...9) {
-        case 0...3:
-            hub.statistics.regions.outages += 1
-            link.condition = random.chance(perMille: 500) ? .cut : .silent
-            hub.trace.record("wide link", node: "all", [("is", "\(link.condition)")], hub.now)
-            hub.after(length) { [self] _ in link.condition = .up }
+        case 0...3: link.interrupt(random.chance(perMille: 500) ? .cut : .silent, for: length)
         case 4: link.rate = random.chance(perMille: 300) ? nil : random.pick([30_000, 300_000])
         case 5: edge.kill(index)
         case 6: edge.cutPower(index)

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJetStream
+import WiberMeta
 
 /// Runs a job queue on the edge, follows it with a standby on the hub, and promotes that at the end.
 ///
@@ -104,6 +105,8 @@ final class StandbyDrill {
 
     // MARK: The standby
 
+    private var role: AccountRole { hub.checker.metadata.current.role(of: StandbyChecker.account) }
+
     private func watchStandby() {
         let (session, asked) = (sessions.standby, hub.now)
         guard session.isOpen else { return session.connect(hub) }
@@ -122,6 +125,8 @@ final class StandbyDrill {
         checker.willPromote()
         // The response to a promotion may be lost, after which the supervisor is gone.
         _ = ask("$JS.API.STREAM.PROMOTE.\(Self.supervisor)", "", session)
+        let isPromoted = hub.run(within: Simulation.recoveryTimeout) { role.state == .primary }
+        hub.checker.require(isPromoted, StandbyChecker.check, "the promotion does not end: \(role)")
         var open = Set(promised).subtracting(checker.finished)
         for _ in 0..<30 where !open.isEmpty && hub.checker.violation == nil {
             if !session.isOpen { session.connect(hub) }

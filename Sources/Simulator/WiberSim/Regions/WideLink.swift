@@ -3,9 +3,9 @@ import WiberBase
 import WiberPeerProtocol
 import WiberShardContext
 
-/// The network between the two clusters of the scenario `regions`.
+/// The network between the two clusters of the scenarios `regions` and `failover`.
 ///
-/// It carries the edge's leaf node connections, and stands in for the hub's client of its remote.
+/// It carries the edge's leaf node connections, and stands in for the clients of the remotes.
 /// Both share one delay and one rate in each direction.
 final class WideLink {
     enum Condition {
@@ -49,12 +49,15 @@ final class WideLink {
     private final class Channel {
         let id: UInt64
         let owner: Process
-        let edge: World
+        let target: World
         let session: NATSSession
         var isBroken = false
 
-        init(_ id: UInt64, _ owner: Process, _ edge: World, _ session: NATSSession) {
-            (self.id, self.owner, self.edge, self.session) = (id, owner, edge, session)
+        init(_ id: UInt64, _ owner: Process, _ target: World, _ session: NATSSession) {
+            self.id = id
+            self.owner = owner
+            self.target = target
+            self.session = session
         }
     }
 
@@ -72,12 +75,20 @@ final class WideLink {
         didSet { if condition != .silent { reset(all: condition == .cut) } }
     }
 
-    init(_ hub: World) {
+    init(_ hub: World, delays: [UInt64] = [500_000, 25_000_000, 150_000_000]) {
         self.hub = hub
         random = RandomSource(seed: hub.random.next())
-        delay = random.pick([500_000, 25_000_000, 150_000_000]) ?? 0
+        delay = random.pick(delays) ?? 0
         hub.wideLink = self
         watch()
+    }
+
+    /// Starts an outage, whose length is in nanoseconds.
+    func interrupt(_ outage: Condition, for length: UInt64) {
+        hub.statistics.regions.outages += 1
+        condition = outage
+        hub.trace.record("wide link", node: "all", [("is", "\(outage)")], hub.now)
+        hub.after(length) { [self] _ in condition = .up }
     }
 
     /// Performs an effect that concerns this link, and returns whether it was one.
@@ -122,7 +133,7 @@ final class WideLink {
         for channel in channels
         where all || channel.isBroken || !channel.owner.isRunning || !channel.session.isOpen {
             channel.isBroken = true
-            channel.session.disconnect(channel.edge)
+            channel.session.disconnect(channel.target)
             fail(channel.id, of: channel.owner)
         }
         channels.removeAll(where: \.isBroken)
@@ -189,7 +200,7 @@ final class WideLink {
 
     private func fail(_ id: UInt64, of owner: Process) {
         guard owner.isRunning else { return }
-        hub.onMachine(owner.index, after: 2 * delay) { world, _ in
+        owner.world.onMachine(owner.index, after: 2 * delay) { world, _ in
             world.handle(owner.index, .remote(.failed(channel: id, .unreachable)))
         }
     }
@@ -201,17 +212,19 @@ final class WideLink {
                 route.account.isGlobal
                 ? NATSSession(name: "remote", seed: random.next())
                 : StandbyDrill.session("remote", random.next())
-            channels.append(Channel(id, owner, edge, session))
-            channels.last?.session.connect(edge)
+            let target = owner.world === hub ? edge : hub
+            channels.append(Channel(id, owner, target, session))
+            session.connect(target)
         }
-        let found = channels.first { $0.id == id && $0.owner.runs(owner.index, in: hub) }
+        let found = channels.first { $0.id == id && $0.owner.runs(owner.index, in: owner.world) }
         guard let channel = found else { return }
         if case .close = operation { channels.removeAll { $0 === channel } }
-        freeAt[1] = max(freeAt[1], hub.now) + 1
-        channel.edge.at(freeAt[1] + delay) { [unowned self] edge in
+        let direction = channel.target === hub ? 0 : 1
+        freeAt[direction] = max(freeAt[direction], hub.now) + 1
+        channel.target.at(freeAt[direction] + delay) { [unowned self] target in
             if condition == .silent { channel.isBroken = true }
             switch operation {
-            case .close: channel.session.disconnect(edge)
+            case .close: channel.session.disconnect(target)
             case _ where channel.isBroken || !channel.session.isOpen: break
             case .open(_, let replies): subscribe(channel, to: replies, areReplies: true)
             case .listen(let subject): subscribe(channel, to: subject, areReplies: false)
@@ -222,14 +235,14 @@ final class WideLink {
                     message.payload,
                     reply: reply,
                     headers: headers,
-                    edge
+                    target
                 )
             }
         }
     }
 
     private func subscribe(_ channel: Channel, to subject: String, areReplies: Bool) {
-        channel.session.subscribe(subject, channel.edge) {
+        channel.session.subscribe(subject, channel.target) {
             [unowned self, weak channel] message, _ in
             guard let channel else { return }
             var batch = RemoteMessages()

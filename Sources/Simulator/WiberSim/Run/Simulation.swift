@@ -78,10 +78,14 @@ package enum Simulation {
             for number in 1...4 { FeatureClient(name: "f\(number)", in: world).live(world) }
         }
         let apps = settings.scenario.hasApps ? AppWorkload(in: world) : nil
-        let tenants = apps == nil ? world.sharing.map { TenantWorkload($0, in: world) } : nil
+        let failover = settings.scenario == .failover ? FailoverDrill(beside: world, options) : nil
+        let tenants =
+            apps == nil && failover == nil
+            ? world.sharing.map { TenantWorkload($0, in: world) } : nil
         let fleet = settings.scenario.hasDevices ? Fleet(in: world) : nil
         let edge = settings.region == nil ? nil : EdgeSite(beside: world)
         world.run(until: FaultPlan.end)
+        failover?.finish()
         world.checkLiveness()
         consumers?.pause(world)
         world.checkConvergence()
@@ -94,6 +98,7 @@ package enum Simulation {
         world.checker.features.timers.finish(world)
         world.checker.archive.finish(world)
         world.run(until: length)
+        failover?.addSecondCluster()
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
         world.statistics.validatedSteps = world.references.steps
         world.statistics.refusals = world.machines.count { $0.refusal != nil }

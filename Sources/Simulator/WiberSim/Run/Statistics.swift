@@ -30,6 +30,13 @@ package struct Statistics: Sendable {
         package var copies = 0
         package var outages = 0
         package var reinstallations = 0
+        /// The numbers of planned promotions, of undone ones, and of all other promotions.
+        package var switchovers = 0
+        package var undoneSwitchovers = 0
+        package var promotions = 0
+        /// The numbers of logs that a way back has continued, and of topics that it has saved.
+        package var continuedTopics = 0
+        package var savedTopics = 0
     }
 
     /// The numbers of simulator events, of node turns, and of injected faults.

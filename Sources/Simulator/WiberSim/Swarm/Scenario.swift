@@ -76,6 +76,8 @@ package enum Scenario: String, CaseIterable, Sendable {
 
     /// The devices of ``mqtt`` and the clients of ``http`` share a cluster, and exchange messages.
     case mixed
+    /// A careless operator switches an account between two clusters, while clients use both.
+    case failover
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -175,6 +177,11 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
                 .cutAtInstall, .transfer, .transfer, .transfer, .move, .move,
             ]
+        case .failover:
+            [
+                .kill, .kill, .powerCut, .crashAtEffect, .shutdown, .pause, .isolate, .oneWay,
+                .partial, .partial, .reset, .stall, .hungDisk, .transfer, .transfer,
+            ]
         case .mqtt, .mixed:
             [
                 .pause, .pause, .pause, .isolate, .isolate, .oneWay, .partial, .stall, .stall,
@@ -234,6 +241,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
             .regions, .http, .mixed:
             1_000_000_000
+        case .failover: 2_500_000_000
         }
     }
 
@@ -254,7 +262,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage: 500_000_000
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
-            .operations, .clocks, .relocations, .handovers:
+            .operations, .clocks, .relocations, .handovers, .failover:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -321,6 +329,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .queues: settings.drawForQueues(&random)
         case .handovers: settings.drawForHandovers(&random)
         case .features: settings.drawForFeatures(&random)
+        case .failover: settings.drawForFailover(&random)
         case .regions:
             settings.drawForFeatures(&random)
             settings.region = .hub
@@ -379,6 +388,14 @@ extension Settings {
         workload.clients = 2
         // With right clocks, true time shows whether a timer fires early.
         drawRightClocks(&random)
+    }
+
+    /// Keeps the cluster fast, because a run must have time for several changes of the roles.
+    fileprivate mutating func drawForFailover(_ random: inout RandomSource) {
+        network = Network()
+        disk = Storage()
+        drawForFeatures(&random)
+        workload.clients = 1
     }
 
     private mutating func drawRightClocks(_ random: inout RandomSource) {

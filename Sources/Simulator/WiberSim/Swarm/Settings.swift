@@ -91,6 +91,9 @@ package struct Settings {
     }
     /// The topics that faults move, and whose leaders they prefer.
     var faultTopics: [String] {
+        if scenario == .failover {
+            return FailoverClient.topics.map { "\(StandbyChecker.account)/\($0)" }
+        }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
@@ -192,7 +195,7 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        if seed % 3 == 1 { drawForArchive() }
+        if seed % 3 == 1, scenario != .failover { drawForArchive() }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
         if scenario == .metadata || seed % 3 == 2 {
@@ -332,6 +335,7 @@ package struct Settings {
             configuration.mqtt?.ackWait = .seconds(4)
         }
         if scenario.hasApps { configuration.app = AppSettings() }
+        if scenario == .failover { configuration.jetStream.remotes = [FailoverDrill.remote] }
         region?.adjust(&configuration)
         return configuration
     }

@@ -4,10 +4,11 @@ import WiberBase
 extension World {
     /// Gives each machine an old or a new release at random.
     ///
-    /// The scenario `regions` needs level 2, and most runs with consumers use it to log outcomes.
+    /// A standby needs the newest level, and most runs with consumers use it to log outcomes.
     /// The others stay at level 1.
     func drawLevels() {
-        if settings.region != nil || settings.scenario.hasConsumers && random.chance(perMille: 800)
+        if settings.region != nil || settings.scenario == .failover
+            || settings.scenario.hasConsumers && random.chance(perMille: 800)
         {
             for machine in machines { machine.levels = .supported }
         }

@@ -18,6 +18,8 @@ package struct TraceRecorder {
     private(set) var hash: UInt64 = 0xcbf2_9ce4_8422_2325
     /// Receives each line without its newline, or is `nil` if only the hash is needed.
     private let sink: ((String) -> Void)?
+    /// The start of the names of the nodes.
+    private var prefix = ""
 
     /// Creates a recorder.
     ///
@@ -25,6 +27,13 @@ package struct TraceRecorder {
     package init(sink: ((String) -> Void)? = nil) { self.sink = sink }
 
     var isVerbose: Bool { sink != nil }
+
+    /// Returns the recorder for a second cluster, whose lines go to the same sink.
+    func branch(named name: String) -> TraceRecorder {
+        var branch = TraceRecorder(sink: sink)
+        branch.prefix = "\(name)-"
+        return branch
+    }
 
     /// Adds an event to the hash.
     mutating func note(
@@ -56,14 +65,14 @@ package struct TraceRecorder {
             case .error: "error"
             case .audit: "audit"
             }
-        write(time, level, "\(event.message)", [("node_id", node)] + event.metadata)
+        write(time, level, "\(event.message)", [("node_id", prefix + node)] + event.metadata)
     }
 
     /// Writes a line about an action or observation of the simulator.
     func record(_ message: String, node: String, _ facts: [(String, String)], _ now: UInt64) {
         guard sink != nil else { return }
         let time = Timestamp(MachineClock.epoch + now)
-        write(time, "sim", message, [("node_id", node)] + facts)
+        write(time, "sim", message, [("node_id", prefix + node)] + facts)
     }
 
     private func write(

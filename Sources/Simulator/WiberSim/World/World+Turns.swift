@@ -153,12 +153,12 @@ extension World {
     private func record(_ event: TraceEvent, _ machineIndex: Int) {
         trace.note(.event, machineIndex, UInt64(event.metadata.count), 0, now)
         trace.note(event)
-        if let leading, leading.trace.isVerbose {
-            let name = "edge-\(machines[machineIndex].name)"
-            leading.trace.record(event, node: name, leading.time(0).wall)
-        }
         guard trace.isVerbose else { return }
-        trace.record(event, node: machines[machineIndex].name, time(machineIndex).wall)
+        trace.record(
+            event,
+            node: machines[machineIndex].name,
+            (leading?.time(0) ?? time(machineIndex)).wall
+        )
     }
 
     // MARK: Disk

@@ -20,13 +20,13 @@ package final class World {
     private var clock: UInt64 = 1_000_000_000
     /// The cluster whose clock and queue of events this one shares, if it is the second of two.
     private(set) unowned var leading: World?
-    /// The link between the clusters of the scenario `regions`.
+    /// The link between the clusters of the scenarios `regions` and `failover`.
     weak var wideLink: WideLink?
     package var machines: [Machine] = []
     package private(set) lazy var network = SimNetwork(self)
     var clients: [SimClient] = []
     let checker = SafetyChecker()
-    /// The users and imports of the scenarios `accounts` and `regions`; `nil` in all others.
+    /// The users and imports of the scenarios with accounts; `nil` in all others.
     let sharing: SharingPlan?
     var references = ReferenceNodes()
     let archive = SimArchive()
@@ -59,9 +59,10 @@ package final class World {
         history = ClientHistory(shortWindow: settings.shortWindow)
         if let hold = settings.keysHold { history.raiseHold("keys", to: hold) }
         self.settings = settings
-        let hasAccounts =
-            [.accounts, .http, .mixed].contains(settings.scenario) || settings.region != nil
-        sharing = hasAccounts ? SharingPlan(settings.region) : nil
+        // Both clusters of a failover have the accounts of an edge, which import nothing.
+        let region = settings.scenario == .failover ? Region.edge : settings.region
+        let hasAccounts = [.accounts, .http, .mixed].contains(settings.scenario) || region != nil
+        sharing = hasAccounts ? SharingPlan(region) : nil
         self.trace = trace
         archiveFaults = ArchiveFaults(random: RandomSource(seed: settings.seed &* 31 &+ 5))
         random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)
@@ -80,8 +81,9 @@ package final class World {
     // MARK: Time
 
     /// Makes this cluster run on the time of another one, which also reports its violations.
-    func follow(_ other: World) {
+    func follow(_ other: World, as name: String) {
         leading = other
+        trace = other.trace.branch(named: name)
         (checker.isolation, checker.regions) = (other.checker.isolation, other.checker.regions)
     }
 

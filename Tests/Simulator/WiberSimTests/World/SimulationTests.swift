@@ -65,6 +65,19 @@ struct SimulationTests {
         #expect(counts.regions.outages > 0 && counts.regions.reinstallations > 0)
     }
 
+    @Test func `the failover scenario has switchovers, undos, promotions and saved topics`() {
+        // Not every seed has all of them.
+        let hasAll = (1...8).contains { (seed: UInt64) in
+            let report = Simulation.run(seed: seed, SimulationOptions(.failover))
+            #expect(report.violation == nil, "seed \(seed): \(report.violation?.text ?? "")")
+            let counts = report.statistics.regions
+            return counts.switchovers > 1 && counts.undoneSwitchovers > 0 && counts.promotions > 0
+                && counts.continuedTopics > 0 && counts.savedTopics > 0
+                && report.statistics.deadLetters > 0
+        }
+        #expect(hasAll)
+    }
+
     @Test func `the accounts scenario has imported messages and checked counts`() {
         let counts = counts(of: .accounts)
         #expect(counts.importedMarks > 20 && counts.accountCounts > 200)

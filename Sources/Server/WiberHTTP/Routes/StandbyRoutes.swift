@@ -39,7 +39,6 @@ struct StandbyRoutes: Sendable {
         router.checked(.delete, "/api/standby") { _, _ in try await change("DELETE") }
         router.checked(.post, "/api/standby/promote") { request, _ in
             _ = try await AdminRoutes.body(of: request)
-            _ = try await call("INFO")
             let response = try await change("PROMOTE")
             try await awaitPromotion()
             return response

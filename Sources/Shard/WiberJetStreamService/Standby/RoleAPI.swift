@@ -33,6 +33,7 @@ struct RoleAPI {
     /// Whether a request is the promotion of a whole account, in the form of release 0.2.
     func takesPromotion(_ request: APIRequest) -> Bool {
         request.stream == TopicConfiguration.supervisorName && meta.level >= .third
+            && meta.state.supervisor(of: request.account) != nil
     }
 
     func describe(_ request: APIRequest) {

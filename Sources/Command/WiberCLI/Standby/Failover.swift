@@ -15,6 +15,18 @@ struct Failover: Sendable {
         case forced
     }
 
+    /// The end of a promotion.
+    struct Outcome: Sendable {
+        fileprivate let failover: Failover
+        fileprivate let last: StandbyState
+        fileprivate let topicCount: Int
+        fileprivate let notes: [String]
+
+        func print(as format: OutputFormat) { failover.print(self, as: format) }
+    }
+
+    /// The number of reports of a problem, 10 seconds apart, after which the command stops waiting.
+    private static let reportsMax = 6
     private static let second: UInt64 = 1_000_000_000
     /// The time for which a primary must be silent, so that an election does not look like a loss.
     private static let silence = 5 * second
@@ -26,18 +38,11 @@ struct Failover: Sendable {
 
     /// Checks all accounts at the same time, so that none is promoted if one is refused.
     static func prepare(_ states: [StandbyState], _ mode: Mode) async throws -> [Failover] {
-        try await withThrowingTaskGroup(of: Failover.self) { group in
-            for state in states {
-                group.addTask {
-                    var failover = Failover(state: state, mode: mode)
-                    try await failover.check()
-                    return failover
-                }
-            }
-            var all: [Failover] = []
-            for try await failover in group { all.append(failover) }
-            return all.sorted { $0.standby.account < $1.standby.account }
-        }
+        try await AccountResults(for: states) { state in
+            var failover = Failover(state: state, mode: mode)
+            try await failover.check()
+            return failover
+        }.all()
     }
 
     private var standby: Standby { state.standby }
@@ -52,11 +57,12 @@ struct Failover: Sendable {
         if state.report.storesRoles, state.role.state == .primary, state.report.copyCount == 0 {
             throw ClientError.refused(
                 "Nothing was promoted, because account \(state.account) has never followed its remote. To"
-                    + " use it as it is, run `wiber standby stop`."
+                    + " use it as it is, run `wiber standby stop\(standby.option)`."
             )
         }
         if mode != .forced, state.role.state == .closed || state.status == nil {
-            throw refusal(state.advice ?? "")
+            let risk = " A promotion here would close that cluster, and lack its newer messages."
+            throw refusal((state.advice ?? "") + (state.role.isSuperseded ? risk : ""))
         }
         let start = now
         switch mode {
@@ -66,7 +72,10 @@ struct Failover: Sendable {
                 $0.primary != .answers || $0.completeUntil ?? .zero >= start
             }
         case .afterLoss: try await requireLoss(since: start)
-        case .planned, .plannedWithoutClients: try await requireSwitchover(since: start)
+        case .planned, .plannedWithoutClients:
+            // A refusal would hide that an earlier command has closed the primary.
+            guard state.role.state != .switching else { return }
+            try await requireSwitchover(since: start)
         }
         guard
             let topic = status.topics.first(where: {
@@ -86,11 +95,11 @@ struct Failover: Sendable {
             case .answers: status.lastContact ?? .zero > start
             case .silent: silent >= Self.silence
             case .refuses, .replaced, .unfit: true
-            case .unknown: false
+            case .unknown: status.now == nil
             }
         }
         guard !isDecided else { return }
-        if status.primary == .unfit { throw refusal(status.problem) }
+        if status.primary == .unfit || status.now == nil { throw refusal(status.problem) }
         guard status.primary == .silent || status.primary == .replaced else {
             throw refusal(
                 "The primary \(status.primary == .unknown ? "may be" : "is") running, and can take"
@@ -114,12 +123,8 @@ struct Failover: Sendable {
 
     /// Makes sure that the primary can be closed, and will not stay closed for long.
     private mutating func requireSwitchover(since start: Timestamp) async throws {
-        guard state.role.state != .switching else { return }
-        try await wait(seconds: 60) { $0.completeUntil ?? .zero >= start || !$0.problem.isEmpty }
-        guard status.completeUntil ?? .zero >= start, !state.hasProblem else {
-            throw refusal("The standby does not catch up. `wiber standby status` has the reason.")
-        }
-        guard !status.mayClose || !state.report.storesRoles else { return }
+        try await catchUp(to: start)
+        guard !isDecided, !status.mayClose || !state.report.storesRoles else { return }
         guard mode == .plannedWithoutClients else {
             throw ClientError.refused(
                 "Nothing was promoted, because the primary of account \(state.account) cannot be closed. Both"
@@ -127,22 +132,36 @@ struct Failover: Sendable {
                     + " $JS.API.STANDBY.CLOSE. Or stop the primary's clients and schedules, and add --clients-stopped."
             )
         }
-        try await requireIdle(since: start)
+        try await requireIdle()
     }
 
-    /// Waits until the standby has what was written before the command, and then nothing more.
-    private mutating func requireIdle(since start: Timestamp) async throws {
-        var caughtUp = start
-        for isFirst in [true, false] {
-            let goal = Timestamp(caughtUp.rawValue + (isFirst ? 0 : Self.second))
-            try await wait(seconds: 60) { $0.completeUntil ?? .zero >= goal || !$0.problem.isEmpty }
-            guard status.completeUntil ?? .zero >= goal else {
-                throw refusal(
-                    "The standby does not catch up. `wiber standby status` has the reason."
-                )
-            }
-            if isFirst { caughtUp = now }
+    /// Waits until the standby has all that was written before `goal`, and outlasts a brief problem.
+    private mutating func catchUp(to goal: Timestamp) async throws {
+        let deadline = ContinuousClock.now + .seconds(60)
+        func isReached(_ state: StandbyState) -> Bool {
+            state.status?.completeUntil ?? .zero >= goal && state.report.unsettledCount == 0
         }
+        while !isDecided, !isReached(state) || state.hasProblem {
+            state = try await standby.wait(seconds: 10) {
+                isReached($0) || $0.hasProblem || $0.isPrimary
+            }
+            if state.hasProblem { state = try await standby.wait(seconds: 3) { !$0.hasProblem } }
+            guard !isDecided else { return }
+            guard !state.hasProblem, .now < deadline else {
+                let reason =
+                    status.problem.isEmpty ? state.laggards.first ?? state.progress : status.problem
+                throw refusal("The standby does not catch up. \(reason)")
+            }
+            if !isReached(state) {
+                Terminal.printError("Waiting for account \(state.account) to catch up.")
+            }
+        }
+    }
+
+    /// Makes sure that a standby which has caught up gets nothing more.
+    private mutating func requireIdle() async throws {
+        let caughtUp = now
+        try await catchUp(to: Timestamp(caughtUp.rawValue + Self.second))
         guard status.lastWrite ?? .zero <= caughtUp else {
             throw refusal(
                 "Topic \(status.lastWritten) is still in use on the primary. Stop its publishers and"
@@ -153,72 +172,97 @@ struct Failover: Sendable {
     }
 
     private mutating func wait(seconds: Int, until isDone: (StandbyStatus) -> Bool) async throws {
+        guard state.status.map(isDone) == false else { return }
         state = try await standby.wait(seconds: seconds) { $0.status.map(isDone) ?? true }
     }
 
     private func refusal(_ text: String) -> ClientError {
         .refused(
-            "Nothing was promoted, because of account \(standby.account). \(text)"
-                + (text.contains("--force") ? "" : " To promote anyway, add --force.")
+            "Nothing was promoted, because of account \(standby.account). \(standby.scoped(text))"
+                + (text.contains("--force")
+                    ? ""
+                    : " To promote anyway, run `wiber standby promote --force\(standby.option)`.")
         )
     }
 
     // MARK: Promoting
 
-    /// Starts the promotion, which the nodes then finish by themselves.
-    func begin() async throws {
+    /// Starts the promotion, and waits until the nodes have finished it.
+    func perform() async throws -> Outcome {
+        try await begin()
+        let last = try await awaitEnd()
+        return Outcome(
+            failover: self,
+            last: last,
+            topicCount: (try? await standby.topicCount()) ?? Int(clamping: state.report.copyCount),
+            notes: isReopened(last) ? [] : await notes(after: last)
+        )
+    }
+
+    private func isReopened(_ last: StandbyState) -> Bool {
+        state.role.state == .closed && last.role.epoch == state.role.epoch
+    }
+
+    private func begin() async throws {
         guard !state.isPrimary else { return }
         guard state.report.storesRoles else { return try await standby.promoteWithoutRoles() }
-        let closes =
-            (mode == .planned || mode == .plannedWithoutClients) && !isLossless && !isDecided
+        let closes = (mode == .planned || mode == .plannedWithoutClients) && !isLossless
+        // An earlier switchover may end at any moment, after which a second request is refused.
+        if closes, isDecided || state.role.state == .switching { return }
         var request = RoleRequest(closes ? .switchOver : .promote)
         request.isForced = mode == .forced
         request.isLossless = isLossless
         try await standby.change(request)
     }
 
-    /// Waits for the promotion, and then briefly for the old primary's answer.
+    /// Waits for the promotion, and then briefly for the answer of an old primary that is running.
     private func awaitEnd() async throws -> StandbyState {
+        var reportCount = 0
         while true {
             let last = try await standby.wait(seconds: 10) {
                 $0.role.state != .switching && $0.role.state != .promoting
             }
             if last.role.state == .primary { break }
+            let reasons = (last.problems + last.laggards.prefix(3)).joined(separator: " ")
             guard last.role.state == .switching || last.role.state == .promoting else {
+                let what = last.role.isFollowing ? "The switchover was undone." : "It is closed."
                 throw ClientError.refused(
-                    "The switchover of account \(last.account) was undone. \(last.role.note)"
+                    Terminal.safe(
+                        "Account \(last.account) is not the primary. \(what) \(last.advice == nil ? last.role.note.text : reasons)"
+                    )
                 )
             }
-            let problems = [last.advice, last.status?.problem].compactMap(\.self).filter {
-                !$0.isEmpty
+            let isStuck = !last.role.note.isEmpty || last.status != nil && last.hasProblem
+            reportCount = isStuck ? reportCount + 1 : 0
+            guard reportCount < Self.reportsMax else {
+                throw ClientError.refused(
+                    Terminal.safe(
+                        "Account \(last.account) takes no writes yet, and the nodes keep trying. \(reasons)"
+                    )
+                )
             }
-            for line in problems + last.laggards.prefix(3) {
-                Terminal.printError(Terminal.safe("Waiting for account \(last.account). \(line)"))
-            }
+            Terminal.printError(Terminal.safe("Waiting for account \(last.account). \(reasons)"))
         }
-        return try await standby.wait(seconds: mode == .afterLoss ? 0 : 10) {
+        return try await standby.wait(seconds: status.primary == .silent ? 0 : 10) {
             !$0.role.owesNotice || !$0.role.note.isEmpty
         }
     }
 
-    func finish(as format: OutputFormat) async throws {
-        let last = try await awaitEnd()
+    private func print(_ outcome: Outcome, as format: OutputFormat) {
+        let last = outcome.last
         let isLossless = isLossless || last.role.isPlanned
-        let isReopened = state.role.state == .closed && last.role.epoch == state.role.epoch
-        let count = try await standby.topicCount()
-        let notes = isReopened ? [] : await notes(after: last)
         guard format == .text else {
             var fields = state.fields
             fields["promoted"] = true
             fields["lossless"] = isLossless
-            fields["notes"] = notes
-            fields["topics"] = count
+            fields["notes"] = outcome.notes
+            fields["topics"] = outcome.topicCount
             fields["role"] = "primary"
             fields["epoch"] = last.role.epoch
             return Terminal.printJSON(fields)
         }
         var lines = [
-            "Promoted account \(standby.account) with \(Units.count(count, "topic")). "
+            "Promoted account \(standby.account) with \(Units.count(outcome.topicCount, "topic")). "
                 + (isLossless ? "Nothing was lost." : loss)
         ]
         if !isLossless { lines += state.laggards }
@@ -227,12 +271,12 @@ struct Failover: Sendable {
                 "Account \(standby.account) is already the primary, in epoch \(last.role.epoch)."
             ]
         }
-        if isReopened {
+        if isReopened(last) {
             lines = [
                 "Opened account \(standby.account) again. It closes if its standby turns out to have been promoted."
             ]
         }
-        Terminal.say((lines + notes).map(Terminal.safe).joined(separator: "\n"))
+        Terminal.say((lines + outcome.notes).map(Terminal.safe).joined(separator: "\n"))
     }
 
     private func notes(after last: StandbyState) async -> [String] {
@@ -247,20 +291,21 @@ struct Failover: Sendable {
         }
         guard last.report.storesRoles else {
             return notes + [
-                "This cluster lacks feature level 3. It cannot close the old primary, and may store copies and delayed messages twice."
+                "Keep clients away from the old primary. Without feature level 3, this cluster cannot"
+                    + " close it, and may store copies and delayed messages twice."
             ]
         }
-        if let advice = last.advice { return notes + [advice] }
+        if let advice = last.advice { return notes + [standby.scoped(advice)] }
         guard !state.isPrimary else { return notes }
+        guard !last.role.isFollowed else { return notes + ["The old primary is now the standby."] }
         return notes + [
-            last.role.isFollowed
-                ? "The old primary is now the standby."
-                : "The old primary does not follow this cluster. To make it the standby, give it a remote for this cluster, and run `wiber standby start` there."
+            "The old primary does not follow this cluster. To make it the standby, give it a remote"
+                + " for this cluster, and run `wiber standby start` there."
         ]
     }
 
     private var loss: String {
-        guard state.status != nil else {
+        guard status.now != nil else {
             return "It lacks what the other cluster has stored since it last followed."
         }
         guard let complete = status.completeUntil else {

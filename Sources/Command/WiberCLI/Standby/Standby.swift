@@ -7,6 +7,8 @@ import WiberTerminal
 struct Standby: Sendable {
     let account: AccountName
     private let servers: Servers
+    /// Whether a command without `--account` could affect another account too.
+    private var hasNeighbors: Bool
 
     private struct Remotes: JSONReply { let remotes: [Named] }
     private struct Named: JSONReply {
@@ -20,7 +22,9 @@ struct Standby: Sendable {
     private init(_ account: AccountName, on servers: Servers) {
         var own = servers
         own.account = account
-        (self.account, self.servers) = (account, own)
+        self.account = account
+        self.servers = own
+        hasNeighbors = !account.isGlobal || servers.account != nil
     }
 
     private var client: ManagementClient { get throws { try ManagementClient(servers: servers) } }
@@ -35,39 +39,42 @@ struct Standby: Sendable {
     }
 
     /// Returns the accounts that a command may cover.
-    private static func accounts(on servers: Servers) async throws -> [Standby] {
-        if let only = try await scope(of: servers) { return [Standby(only, on: servers)] }
+    private static func accounts(
+        on servers: Servers,
+        only: AccountName?
+    ) async throws -> [AccountName] {
+        if let only { return [only] }
         let listed = try await [Named](
             json: ManagementClient(servers: servers).read("/api/accounts")
         )
-        return listed.compactMap { AccountName($0.name) }.sorted().map { Standby($0, on: servers) }
+        return listed.compactMap { AccountName($0.name) }.sorted()
     }
 
     /// Returns the accounts that a command of `wiber standby` has affected, with their states.
     static func all(on servers: Servers) async throws -> [StandbyState] {
         let only = try await scope(of: servers)
-        let topics = try await BackupOperation.list(
+        let listed = try await BackupOperation.list(
             ManagementClient(servers: servers),
             ofAllAccounts: only == nil
         )
-        var states: [StandbyState] = []
-        for account in Set(
-            topics.map { only ?? $0.report.qualifiedName.account } + [only ?? .global]
-        ).sorted() {
+        let topics = Dictionary(grouping: listed.map(\.report)) { only ?? $0.qualifiedName.account }
+        var found: [Standby] = []
+        for account in try await Set(accounts(on: servers, only: only)).union(topics.keys).sorted()
+        {
             let standby = Standby(account, on: servers)
-            // The global account may have no JetStream.
-            let hasTopics =
-                only != nil || topics.contains { $0.report.qualifiedName.account == account }
-            guard
-                let report = hasTopics
-                    ? try await standby.report() : try? await standby.readReport(),
-                report.isStarted || report.copyCount > 0 || report.role.state != .primary
-                    || report.role.epoch > 0 || report.role.peer != 0
-            else { continue }
-            states.append(try await standby.state())
+            let stored = try await standby.patiently(standby.storedReport)
+            if (stored ?? RoleReport(inferredFrom: topics[account] ?? [])).hasHistory {
+                found.append(standby)
+            }
         }
-        guard states.isEmpty else { return states }
-        throw notStandby
+        guard !found.isEmpty else { throw notStandby }
+        return try await AccountResults(for: together(found)) { try await $0.state() }.all()
+    }
+
+    private static func together(_ standbys: [Standby]) -> [Standby] {
+        var all = standbys
+        for index in all.indices where standbys.count > 1 { all[index].hasNeighbors = true }
+        return all
     }
 
     static let notStandby = ClientError.refused(
@@ -78,7 +85,8 @@ struct Standby: Sendable {
     /// Makes the account of each remote follow it.
     static func start(_ remotes: [String], on servers: Servers) async throws -> [Standby] {
         var found: [(standby: Standby, remote: String)] = []
-        for standby in try await accounts(on: servers) {
+        for account in try await accounts(on: servers, only: scope(of: servers)) {
+            let standby = Standby(account, on: servers)
             // An account that is not configured, or has no JetStream, has no remotes.
             let known = try? await Remotes(json: standby.client.read("/api/remotes")).remotes
             let own = remotes.filter { name in known?.contains { $0.name == name } == true }
@@ -96,29 +104,56 @@ struct Standby: Sendable {
         for (standby, remote) in found {
             try await standby.client.post("/api/standby", ["remote": remote])
         }
-        return found.map(\.standby)
+        return together(found.map(\.standby))
+    }
+
+    // MARK: Advice
+
+    /// The option that limits a command to this account, after a space; empty if none is needed.
+    var option: String {
+        guard hasNeighbors else { return "" }
+        return " --account " + ("\(account)".contains("$") ? "'\(account)'" : "\(account)")
+    }
+
+    /// Limits the commands in a text to this account, so that an operator can paste them.
+    func scoped(_ text: String) -> String {
+        text.replacing(/`(wiber standby (?:stop|promote)[a-z -]*)`/) { "`\($0.1)\(option)`" }
     }
 
     // MARK: Reading
 
-    private func readReport() async throws -> RoleReport {
-        try RoleReport.table.decode(Array(await client.read("/api/standby/role").utf8))
+    /// Returns `nil` if the node runs release 0.2, or the account has no JetStream.
+    private func storedReport() async throws -> RoleReport? {
+        guard let json = try await client.readIfSupported("/api/standby/role") else { return nil }
+        return try RoleReport.table.decode(Array(json.utf8))
     }
 
-    func report() async throws -> RoleReport { try await patiently(readReport) }
+    private func report() async throws -> RoleReport {
+        if let stored = try await storedReport() { return stored }
+        return RoleReport(inferredFrom: try await topics())
+    }
 
+    /// Returns the state, in which a supervisor that does not answer is a problem of this account.
     func state() async throws -> StandbyState {
-        try await patiently {
-            var state = StandbyState(standby: self, report: try await readReport())
-            guard state.report.isStarted else { return state }
+        let deadline = ContinuousClock.now + Self.patience
+        while true {
+            var state = StandbyState(standby: self, report: try await patiently(report))
+            // A promotion does not need the supervisor, and deletes it.
+            guard state.report.isStarted, state.role.state != .promoting else { return state }
             do {
                 state.status = try StandbyStatus.table.decode(
                     Array(await client.read("/api/standby").utf8)
                 )
-            } catch is ClientError where state.role.state == .promoting {
-                // A promotion does not need the supervisor.
+                return state
+            } catch is ClientError where .now < deadline {
+                try await Task.sleep(for: .milliseconds(200))
+            } catch let error as ClientError {
+                var status = StandbyStatus()
+                status.remote = state.role.remote
+                status.problem = "The leader of $STANDBY does not answer. \(error)"
+                state.status = status
+                return state
             }
-            return state
         }
     }
 
@@ -144,46 +179,55 @@ struct Standby: Sendable {
     // MARK: Changing
 
     func change(_ request: RoleRequest) async throws {
-        try await client.send("POST", "/api/standby/role", json: RoleRequest.table.encode(request))
+        do {
+            try await client.send(
+                "POST",
+                "/api/standby/role",
+                json: RoleRequest.table.encode(request)
+            )
+        } catch let error as ClientError {
+            throw ClientError.refused(scoped("Account \(account): \(error)"))
+        }
     }
 
     /// Waits until the standby is complete or stuck, and ends it if the remote must not be followed.
     func awaitStart(replaces: Bool, isBrief: Bool) async throws -> StandbyState {
         var troubledSince = ContinuousClock.now
         var shownAt = ContinuousClock.now
-        var mayReplace = replaces
+        var replacer: UInt64?
         while true {
             let state = try await state()
             guard let status = state.status else { return state }
-            if mayReplace,
-                status.primary == .unfit
-                    || status.topics.contains(where: { $0.problem == StandbyStatus.Topic.taken })
+            var problems = Set(status.topics.map(\.problem) + [status.problem]).subtracting([""])
+            if replaces, replacer == nil, state.report.storesRoles,
+                status.primary == .unfit || problems.contains(StandbyStatus.Topic.taken)
             {
                 var request = RoleRequest(.replace)
                 request.identity = status.primaryIdentity
                 try await change(request)
-                mayReplace = false
+                replacer = request.identity
                 troubledSince = .now
             }
-            if !state.hasProblem {
-                troubledSince = .now
+            // Renaming many topics takes a while.
+            if replacer == status.primaryIdentity { problems.remove(StandbyStatus.Topic.taken) }
+            if problems.isEmpty { troubledSince = .now }
+            if !state.hasProblem, status.primary == .answers {
                 let isComplete =
                     status.completeUntil != nil && status.behindCount == 0
                     && state.report.unsettledCount == 0
-                if status.primary == .answers, isComplete || isBrief && !replaces { return state }
+                // A name that is taken shows only after the first contact.
+                let isChecked = !replaces || .now > shownAt + .seconds(4)
+                if isComplete || isBrief && isChecked { return state }
             }
             if .now > troubledSince + .seconds(3) {
                 guard status.primary == .unfit, !state.role.isFollowing else { return state }
-                _ = try await stop(state, deletesTopics: false, endsSearch: false)
+                if replacer != nil { try await change(RoleRequest(.replace)) }
+                try await client.post("/api/standby", method: "DELETE")
                 throw ClientError.refused("Account \(account) was not changed. \(status.problem)")
             }
             if .now > shownAt + .seconds(5) {
-                if isBrief, !state.hasProblem, status.primary == .answers { return state }
                 shownAt = .now
-                Terminal.printError(
-                    "Copying account \(account): \(Units.count(status.behindCount)) of"
-                        + " \(Units.count(status.topicCount, "topic")) left."
-                )
+                Terminal.printError(state.progress)
             }
             try await Task.sleep(for: .milliseconds(200))
         }
@@ -210,17 +254,9 @@ struct Standby: Sendable {
 
     /// Stops following, and returns the number of deleted topics.
     ///
-    /// With `endsSearch`, the account also gives up on closing or finding the other cluster.
-    func stop(
-        _ state: StandbyState,
-        deletesTopics: Bool,
-        endsSearch: Bool = true
-    ) async throws -> Int {
-        if endsSearch {
-            try await change(RoleRequest(.stop))
-        } else if state.report.storesRoles {
-            try await change(RoleRequest(.replace))
-        }
+    /// The account also gives up on closing or finding the other cluster.
+    func stop(_ state: StandbyState, deletesTopics: Bool) async throws -> Int {
+        if state.report.storesRoles { try await change(RoleRequest(.stop)) }
         if state.report.isStarted { try await client.post("/api/standby", method: "DELETE") }
         let names =
             deletesTopics ? try await topics().filter { $0.supervised == true }.map(\.name) : []
@@ -234,5 +270,20 @@ struct Standby: Sendable {
 
     private func delete(_ topic: String) async throws {
         try await client.post("/api/topics/\(topic.inURL)", method: "DELETE")
+    }
+}
+
+extension RoleReport {
+    /// Describes an account on a node of release 0.2, which knows no roles.
+    fileprivate init(inferredFrom topics: [TopicReport]) {
+        self.init(AccountRole(site: 0))
+        isStarted = topics.contains(where: \.isSupervisor)
+        copyCount = UInt64(topics.count { $0.supervised == true })
+        if isStarted { role.state = .standby }
+    }
+
+    /// Whether the account is or was a part of a failover.
+    fileprivate var hasHistory: Bool {
+        isStarted || copyCount > 0 || role.state != .primary || role.epoch > 0 || role.peer != 0
     }
 }

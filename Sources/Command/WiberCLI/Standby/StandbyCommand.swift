@@ -52,13 +52,20 @@ struct StandbyCommand: ParsableCommand {
         func run() async throws {
             try await client.guarded {
                 let standbys = try await Standby.start(remotes, on: client.serverWithAccount)
-                var states: [StandbyState] = []
-                for standby in standbys {
-                    states.append(try await standby.awaitStart(replaces: replace, isBrief: noWait))
+                let results = await AccountResults(for: standbys) { [replace, noWait] in
+                    try await $0.awaitStart(replaces: replace, isBrief: noWait)
                 }
-                StandbyReport(states).print(as: client.output)
-                guard states.contains(where: \.hasProblem) else { return }
-                Terminal.printError("The nodes keep trying. To give up, run `wiber standby stop`.")
+                if !results.values.isEmpty {
+                    StandbyReport(results.values).print(as: client.output)
+                }
+                let troubled = results.values.filter(\.hasProblem)
+                for state in troubled where state.status != nil {
+                    Terminal.printError(
+                        "The nodes keep trying. To give up, run `wiber standby stop\(state.standby.option)`."
+                    )
+                }
+                try results.check()
+                guard !troubled.isEmpty else { return }
                 throw ExitCode(1)
             }
         }
@@ -94,7 +101,7 @@ struct StandbyCommand: ParsableCommand {
             abstract: "Fail over: turn the standby topics into ordinary ones.",
             discussion: """
                 All topics of an account are promoted at once. They accept publishes, and their \
-                consumers, delays and schedules continue. This cannot be undone.
+                consumers, delays and schedules continue. A finished promotion cannot be undone.
 
                 The command refuses while the primary can still take writes, or if the standby is \
                 incomplete. With --planned, it closes the primary, waits for the last data, \
@@ -129,44 +136,45 @@ struct StandbyCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                var all = try await Standby.all(on: client.serverWithAccount)
-                // The accounts that are primaries already must not keep the others from being changed.
-                if !all.allSatisfy(\.isPrimary) { all.removeAll(where: \.isPrimary) }
-                guard !all.allSatisfy({ $0.isPrimary && $0.role.epoch == 0 }) else {
-                    throw Standby.notStandby
+                let all = try await Standby.all(on: client.serverWithAccount).filter {
+                    !$0.isPrimary || $0.role.epoch > 0
                 }
+                guard !all.isEmpty else { throw Standby.notStandby }
                 guard !undo else { return try await cancel(all) }
                 let mode: Failover.Mode =
                     force
                     ? .forced
                     : clientsStopped ? .plannedWithoutClients : planned ? .planned : .afterLoss
                 let failovers = try await Failover.prepare(all, mode)
-                for failover in failovers { try await failover.begin() }
-                for failover in failovers { try await failover.finish(as: client.output) }
+                let results = await AccountResults(for: failovers) { try await $0.perform() }
+                for outcome in results.values { outcome.print(as: client.output) }
+                try results.check()
                 if client.output == .text { Terminal.say("Point the clients at this cluster.") }
             }
         }
 
         private func cancel(_ all: [StandbyState]) async throws {
-            for state in all { try await state.standby.change(RoleRequest(.undo)) }
-            for state in all {
-                let last = try await state.standby.wait(seconds: 15) {
-                    $0.role.state != .cancelling
-                }
-                guard last.role.state != .cancelling else {
-                    throw ClientError.refused(
-                        "The primary of account \(last.account) may still be closed, and the nodes keep trying to open"
-                            + " it. To do so yourself, run `wiber standby promote --force` there. \(last.role.note)"
-                    )
-                }
-                guard client.output == .text else { continue }
-                Terminal.say(
-                    state.role.state == .standby
-                        ? "Account \(last.account) has no switchover to undo."
-                        : "Undid the switchover of account \(last.account). It remains the standby."
+            try await AccountResults(for: all) { try await Self.cancel($0) }.report(
+                as: client.output
+            )
+        }
+
+        /// Undoes the switchover of one account, and returns the outcome.
+        private static func cancel(_ state: StandbyState) async throws -> String {
+            guard state.role.state != .standby, state.role.state != .primary || state.isPrimary
+            else {
+                return "Account \(state.account) has no switchover to undo."
+            }
+            try await state.standby.change(RoleRequest(.undo))
+            let last = try await state.standby.wait(seconds: 15) { $0.role.state != .cancelling }
+            guard last.role.state == .standby else {
+                throw ClientError.refused(
+                    "The primary of account \(last.account) may still be closed, and the nodes keep trying"
+                        + " to open it. To do so yourself, run `wiber standby promote"
+                        + " --force\(last.standby.option)` on the primary. \(last.role.note)"
                 )
             }
-            if client.output == .json { Terminal.printJSON(["status": "done"]) }
+            return "Undid the switchover of account \(last.account). It remains the standby."
         }
     }
 
@@ -184,15 +192,17 @@ struct StandbyCommand: ParsableCommand {
                   wiber standby stop --delete-topics --yes
                 """
         )
-        private static let remains =
-            " Its topics remain as mirrors, which get only new messages. To make them writable,"
-            + " run `wiber standby promote --force`."
-
         @Flag(help: "Delete the standby topics too.") var deleteTopics = false
         @Flag(help: "Delete them even if no primary is known to have their messages.")
         var discardOnlyCopy = false
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            if discardOnlyCopy, !deleteTopics {
+                throw ValidationError("--discard-only-copy needs --delete-topics.")
+            }
+        }
 
         func run() async throws {
             try await client.guarded {
@@ -202,28 +212,30 @@ struct StandbyCommand: ParsableCommand {
                 guard !all.isEmpty else { throw Standby.notStandby }
                 if deleteTopics {
                     for state in all where !discardOnlyCopy { try await requireOriginal(of: state) }
-                    try confirmation.require(to: "delete all standby topics", output: client.output)
+                    let names = all.map { "\($0.account)" }.joined(separator: ", ")
+                    try confirmation.require(
+                        to: "delete all standby topics of \(names)",
+                        output: client.output
+                    )
                 }
-                for state in all {
+                try await AccountResults(for: all) { [deleteTopics] state in
                     let count = try await state.standby.stop(state, deletesTopics: deleteTopics)
-                    if client.output == .text {
-                        Terminal.say(
-                            "Account \(state.account) \(outcome(of: state, deleted: count))"
-                        )
-                    }
-                }
-                if client.output == .json { Terminal.printJSON(["status": "done"]) }
+                    return
+                        "Account \(state.account) \(Self.outcome(of: state, deleted: deleteTopics ? count : nil))"
+                }.report(as: client.output)
             }
         }
 
-        private func outcome(of state: StandbyState, deleted count: Int) -> String {
+        private static func outcome(of state: StandbyState, deleted count: Int?) -> String {
             if state.isPrimary { return "no longer tries to close its old primary." }
             if state.role.state == .closed { return "stays closed, and keeps its topics." }
-            let rest =
-                deleteTopics
-                ? " Deleted \(Units.count(count, "topic"))."
-                : state.report.copyCount > 0 ? Self.remains : ""
-            return "no longer follows its primary." + rest
+            let text = "no longer follows its primary."
+            if let count { return "\(text) Deleted \(Units.count(count, "topic"))." }
+            guard state.report.copyCount > 0 else { return text }
+            let command =
+                state.report.storesRoles ? "standby promote --force" : "topic promote NAME"
+            return "\(text) Its topics remain as mirrors, which get only new messages. To make them"
+                + " writable, run `wiber \(command)\(state.standby.option)`."
         }
 
         /// Refuses to delete a standby unless its primary answers now.
@@ -241,8 +253,18 @@ struct StandbyCommand: ParsableCommand {
             }
             throw ClientError.refused(
                 "Nothing was changed. Account \(state.account) is in the state \(last.label), so it may have the only"
-                    + " copy of its messages. Promote it or back it up. To delete them anyway, add --discard-only-copy."
+                    + " copy of its messages. Let it follow its primary, promote it, or back it up. To delete"
+                    + " them anyway, add --discard-only-copy."
             )
         }
+    }
+}
+
+extension AccountResults<String> {
+    /// Prints the line of each account that has succeeded, and then throws the failures.
+    fileprivate func report(as format: OutputFormat) throws {
+        for line in values where format == .text { Terminal.say(line) }
+        try check()
+        if format == .json { Terminal.printJSON(["status": "done"]) }
     }
 }

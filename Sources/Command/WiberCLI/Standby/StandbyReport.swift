@@ -26,10 +26,7 @@ struct StandbyReport {
             rows: [["ACCOUNT", "EPOCH", "PRIMARY", "TOPICS", "WOULD LOSE", "STATE"]] + rows
         ).print()
         for state in all {
-            let problems = [state.advice, state.status?.problem].compactMap(\.self).filter {
-                !$0.isEmpty
-            }
-            for line in problems.map({ "\(state.account): \($0)" }) + state.laggards
+            for line in state.problems.map({ "\(state.account): \($0)" }) + state.laggards
                 + state.savedLines
             {
                 Terminal.say(Terminal.safe(line))

@@ -55,21 +55,47 @@ struct StandbyState: Sendable {
         return text.map { role.note.isEmpty ? $0 : "\($0) \(role.note)" }
     }
 
+    /// The advice and the supervisor's problem, as far as they exist.
+    var problems: [String] {
+        [advice, status?.problem].compactMap(\.self).filter { !$0.isEmpty }.map(standby.scoped)
+    }
+
+    /// The work that a standby has left before it is complete.
+    var progress: String {
+        guard let status, status.primary == .answers else {
+            return "Account \(account) waits for an answer of its primary."
+        }
+        guard status.behindCount > 0 || report.unsettledCount == 0 else {
+            return
+                "Comparing account \(account) with its primary: \(Units.count(report.unsettledCount, "topic"))"
+                + " left. Each needs a leader in this cluster."
+        }
+        return "Copying account \(account): \(Units.count(status.behindCount)) of"
+            + " \(Units.count(status.topicCount, "topic")) left."
+    }
+
     /// A line for each topic that holds the standby back.
     var laggards: [String] {
         guard let status else { return [] }
         let rest = status.behindCount - min(status.behindCount, UInt64(status.topics.count))
         return status.topics.map { topic in
-            "\(TopicName(topic.name, in: account)): "
-                + (topic.problem.isEmpty ? "It has not caught up." : topic.problem)
+            "\(TopicName(topic.name, in: account)): \(explain(topic.problem))"
         } + (rest > 0 ? ["\(Units.count(rest, "more topic")) have not caught up."] : [])
+    }
+
+    private func explain(_ problem: String) -> String {
+        let taken = "This cluster has another topic of that name."
+        if !report.storesRoles, problem.hasPrefix(taken) {
+            return taken + " Back it up and delete it, because --replace needs feature level 3."
+        }
+        return problem.isEmpty ? "It has not caught up." : problem
     }
 
     /// A line for each topic with messages that the primary has never had.
     var savedLines: [String] {
         let rest = report.saved.reduce(report.savedCount) { $0 - min($0, $1.count) }
         return report.saved.map {
-            "\(TopicName($0.origin, in: account)): Saved \(Units.count($0.count, "message")) that only this cluster had in topic \($0.name)."
+            "\(TopicName($0.origin, in: account)): \(Units.count($0.count, "message")) existed only in this cluster. Saved as topic \($0.name)."
         }
             + (rest > 0
                 ? ["Other topics that start with SAVED_ have \(Units.count(rest, "more message"))."]

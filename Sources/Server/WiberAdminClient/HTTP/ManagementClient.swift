@@ -92,6 +92,18 @@ package struct ManagementClient {
         return try await acceptedBody(of: response)
     }
 
+    /// Like ``read(_:)``, but returns `nil` if the node lacks the route, or the account cannot use it.
+    package func readIfSupported(_ path: String) async throws -> String? {
+        let response = try await overHTTP {
+            try await http(timeout: Self.readWait).follow(path)
+        }
+        do {
+            return try await acceptedBody(of: response)
+        } catch is ClientError where response.status == 404 || response.status == 400 {
+            return nil
+        }
+    }
+
     /// Like ``read(_:)``, but waits until the node has confirmed that its metadata is current.
     ///
     /// - Throws: ``ClientError``, also if the node cannot confirm that within 10 seconds.

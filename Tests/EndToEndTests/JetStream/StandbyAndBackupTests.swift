@@ -33,6 +33,18 @@ extension EndToEnd {
             try run("wibertests.recovery.disasters", "hazards")
         }
 
+        @Test func `a switchover and back under load loses and repeats nothing`() throws {
+            try run("wibertests.recovery.switchovers", "load")
+        }
+
+        @Test func `the commands of a standby are safe in the wrong order`() throws {
+            try run("wibertests.recovery.switchovers", "mistakes")
+        }
+
+        @Test func `an old primary closes, and saves the messages that only it has`() throws {
+            try run("wibertests.recovery.switchovers", "diverged")
+        }
+
         @Test(arguments: ["standby", "backup"])
         func `two accounts continue after their cluster is destroyed`(from source: String) throws {
             try run("wibertests.recovery.disasters", source)

@@ -132,7 +132,7 @@ async def fail_over(east, shops):
     await publish(shops[0].client, "late", "created after the start")
     created = time.time()
     assert "is running" in await west.run("standby", "promote", status=1)
-    assert "still in use" in await west.run("standby", "promote", "--planned", status=1)
+    assert "still in use" in await west.run("standby", "promote", "--planned", "--clients-stopped", status=1)
     west.cluster.kill()
     west.cluster.start()
     await shops[0].advance(40)
@@ -145,8 +145,10 @@ async def fail_over(east, shops):
 
     safe = await until("a standby that is current", lags)
     await destroy(east, shops)
-    for line in (await west.run("standby", "promote", "--json")).splitlines():
-        result = json.loads(line)
+    lines = (await west.run("standby", "promote", "--json")).splitlines()
+    results = [json.loads(line) for line in lines if not line.startswith("Waiting")]
+    expect(len(results), 2)
+    for result in results:
         assert seconds(result["complete_until"]) >= safe[result["account"]] - 0.5, result
         safe[result["account"]] = max(safe[result["account"]], seconds(result["complete_until"]))
     for shop in shops:
@@ -156,14 +158,16 @@ async def fail_over(east, shops):
 
 
 async def fail_back(west):
-    """Follows the way back in docs/how-to/recover-in-another-cluster.md."""
+    """Goes back to a new cluster, which has a topic of its own and may not close its primary."""
     rebuilt = Site("rebuilt", follows=(west, "standby-"))
     client = await rebuilt.connect("shop")
     await api(client, "STREAM.CREATE.late", {"name": "late"})
     await publish(client, "late", "a write that the failover has lost")
     assert "shop/late: This cluster has another topic" in await rebuilt.run("standby", "start", "west-shop", status=1)
-    await rebuilt.run("standby", "start", "west-shop", "west-audit", "--replace")
-    assert (await rebuilt.run("standby", "promote", "--planned")).count("Nothing was lost.") == 2
+    assert "shop/late: 1 message existed" in await rebuilt.run(
+        "standby", "start", "west-shop", "west-audit", "--replace"
+    )
+    assert (await rebuilt.run("standby", "promote", "--planned", "--clients-stopped")).count("Nothing was lost.") == 2
     for stream in "late", "KV_state", "DELAYED_jobs":
         expect(await messages(client, stream), await messages(await west.connect("shop"), stream))
 

@@ -85,10 +85,18 @@ async def try_snapshots(primary, expected):
     return site
 
 
-async def try_standby(primary, expected):
-    site = Site("standby", follows=(primary, "standby-"))
-    await site.run("standby", "start", "primary-shop")
+async def try_standby():
+    """Uses a primary of its own, because the switchover makes that a standby."""
+    primary = Site("switched")
+    client = await primary.connect("shop")
+    expected = await fill(client, FEATURES)
+    await client.close()
+    site = Site("standby", follows=(primary, "switch-"))
+    primary.follow(site, "switch-")
+    await site.run("standby", "start", "switched-shop")
     assert "Nothing was lost." in await site.run("standby", "promote", "--planned")
+    assert "SAVED_" not in await primary.run("standby", "start", "standby-shop")
+    primary.cluster.kill()
     await check("Standby", site, expected)
     return site
 
@@ -195,9 +203,10 @@ async def main():
     old = ReferenceSite("old")
     expected = await fill(await old.connect("shop"), [feature for feature in FEATURES if feature.is_in_nats])
     await finish(await try_migration("From NATS", old, expected))
+    await finish(await try_standby())
     primary = Site("primary")
     expected = await fill(await primary.connect("shop"), FEATURES)
-    for move in try_backup, try_snapshots, try_standby:
+    for move in try_backup, try_snapshots:
         await finish(await move(primary, expected))
     await finish(await try_migration("From Wiber", primary, expected))
     await check("Accounts", primary, expected)

@@ -20,18 +20,30 @@ ACCOUNTS = ["shop", "audit"]
 class Site:
     """A Wiber cluster. Each account has a user of its name, and `ops` oversees the cluster.
 
-    `follows` is another site, and the prefix of the users' names with which this site logs in there.
+    `follows` is another site, and the prefix of the users' names with which this site logs in there. The users
+    `standby-` may copy their accounts, and the users `switch-` may also close them.
     """
 
-    def __init__(self, name, nodes=1, follows=None, settings=""):
+    def __init__(self, name, nodes=1, follows=None, settings="", keys=()):
         self.name = name
         self.settings = settings
+        self.cluster = Cluster(self.configuration(follows), nodes, keys=["mqtt_port", *keys], name=name).start()
+        self.urls = self.cluster.urls
+        self.mqtt = self.cluster.first.mqtt
+
+    def follow(self, site, prefix=""):
+        """Replaces the remotes of the running nodes, or removes them if `site` is `None`."""
+        self.cluster.reload(self.configuration(site and (site, prefix)))
+
+    def configuration(self, follows):
         users = [{"user": name, "password": "pw", "role": "operator", "account": name} for name in ACCOUNTS]
-        permissions = {"subscribe": "_INBOX.>", "publish": ["$JS.API.STREAM.NAMES", "$JS.API.STREAM.EXPORT.*"]}
-        users += [
-            {"user": f"standby-{name}", "password": "pw", "account": name, "permissions": permissions}
-            for name in ACCOUNTS
-        ]
+        copying = ["$JS.API.STREAM.NAMES", "$JS.API.STREAM.EXPORT.*"]
+        for prefix, subjects in ("standby-", copying), ("switch-", [*copying, "$JS.API.STANDBY.CLOSE"]):
+            permissions = {"subscribe": "_INBOX.>", "publish": subjects}
+            users += [
+                {"user": prefix + name, "password": "pw", "account": name, "permissions": permissions}
+                for name in ACCOUNTS
+            ]
         users.append({"user": "limited", "password": "pw", "account": "shop", "permissions": {"publish": "$JS.API.>"}})
         sections = {
             "auth_timeout": "1m",
@@ -51,9 +63,7 @@ class Site:
                 for name in ACCOUNTS
             ]
         lines = [f"{key}: {json.dumps(value)}\n" for key, value in sections.items()]
-        self.cluster = Cluster("".join(lines) + settings, nodes, keys=["mqtt_port"], name=name).start()
-        self.urls = self.cluster.urls
-        self.mqtt = self.cluster.first.mqtt
+        return "".join(lines) + self.settings
 
     async def run(self, *words, user="ops", status=0):
         """Runs `wiber` against this cluster, and returns its output and its errors."""
@@ -66,12 +76,18 @@ class Site:
         assert status in (None, process.returncode), output
         return output
 
-    async def connect(self, account):
+    async def connect(self, account, **options):
         async def ignore(_):
             pass
 
         client = await nats.connect(
-            self.urls, user=account, password="pw", error_cb=ignore, max_reconnect_attempts=-1, reconnect_time_wait=0.1
+            self.urls,
+            user=account,
+            password="pw",
+            error_cb=ignore,
+            max_reconnect_attempts=-1,
+            reconnect_time_wait=0.1,
+            **options,
         )
         client.site, client.login = self, (account, "pw")
         return client

@@ -3,6 +3,7 @@ import WiberBackup
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberMeta
 import WiberShardContext
 import WiberTopic
 
@@ -171,6 +172,7 @@ extension NodeHarness {
                 $0.isOutline ? topic.outline.encoded : $0.from < topic.next.rawValue ? part : nil
             }
             tenantRequest(tenant("B"), "$JS.API.STREAM.PROMOTE.$STANDBY")
+            #expect(run { self.machines[0].core?.meta.role(of: .tenant("B")).state != .promoting })
             return status
         }
         let blocks = topic.blocks(withConsumers: true)

@@ -157,7 +157,7 @@ struct PeerHandshakeTests {
         }
         #expect(!core.peers[1].saidGoodbye)
         expectRecovery(harness)
-        #expect(core.peers[1].incoming != link && core.store.writer.superblock.level == .second)
+        #expect(core.peers[1].incoming != link && core.store.writer.superblock.level == .third)
     }
 
     @Test func `a first frame above 4 KiB is refused at its header`() {

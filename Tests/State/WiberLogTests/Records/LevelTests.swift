@@ -47,9 +47,9 @@ struct LevelTests {
         #expect(format(of: disk) == Superblock.formatVersion)
 
         let text = refusal(disk, old)
-        #expect(text.contains("was written by wiber 0.2 at feature level 3"), "\(text)")
+        #expect(text.contains("was written by wiber 0.2 at feature level 4"), "\(text)")
         #expect(text.contains("(0.1) supports only 1 because of its configuration"), "\(text)")
-        #expect(text.contains("feature_level_max to 3 or higher"), "\(text)")
+        #expect(text.contains("feature_level_max to 4 or higher"), "\(text)")
         let (again, _) = try LogStore.open(disk, identity: new)
         #expect(again.writer.superblock.level == .test)
         #expect(try LogCheck.run(disk, levels: new.levels).findings.isEmpty)
@@ -79,7 +79,7 @@ struct LevelTests {
         let job = try #require(next)
         try job.run(on: disk)
         let text = refusal(disk, new)
-        #expect(text.contains("level 7, but this binary (0.2) supports only 1 to 3"), "\(text)")
+        #expect(text.contains("level 7, but this binary (0.2) supports only 1 to 4"), "\(text)")
         #expect(text.contains("Use wiber 0.2 or a newer release"), "\(text)")
         #expect(findings(disk).first?.contains("feature level 7") == true)
     }

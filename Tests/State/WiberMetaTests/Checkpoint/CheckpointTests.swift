@@ -89,6 +89,37 @@ struct CheckpointTests {
         #expect(changes.last == .checkpointLoaded(deletedNames: ["x", "y"]))
     }
 
+    @Test(arguments: [1, 1 << 20])
+    func `a checkpoint restates the roles and the frozen topics`(size: Int) {
+        var log = formed()
+        for node in (1...4).map({ NodeID($0) }) {
+            log.append(.announce(node, .supported, software: nil))
+        }
+        log.append(.raise(.third))
+        let group = log.create("a")
+        var stale = log
+        for account in [AccountName.global, .system] {
+            let old = log.state.role(of: account)
+            var role = old
+            role.state = .closed
+            role.isDemoted = true
+            log.append(.failover(FailoverCommand(.setRole(role), in: account, after: old)))
+        }
+        #expect(
+            log.state.roles.count == 2 && log.state.topic(group)?.configuration.isFrozen == true
+        )
+        let start = log.checkpoint(size: size)
+        var empty = Log()
+        _ = empty.follow(log, from: start)
+        let changes = stale.follow(log, from: start)
+        #expect(empty.state == log.state && stale.state == log.state)
+        #expect(
+            changes.contains(
+                .topicUpdated(group, before: TopicConfiguration(name: "a", replicas: 2))
+            )
+        )
+    }
+
     @Test func `an older account JWT never replaces a newer one, also across a checkpoint`() {
         let records = [5, 7, 6].map {
             AccountRecord(name: .system, issuedAt: $0, token: ByteString("jwt\($0)"))

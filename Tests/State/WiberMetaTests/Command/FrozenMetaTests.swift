@@ -23,7 +23,21 @@ struct FrozenMetaTests {
             sample[keyPath: flag] = true
             return sample
         }
-        return single + [numbered, mirror, withModes, standby]
+        return single + [numbered, mirror, withModes, standby, inert]
+    }
+
+    /// The settings of feature level 3.
+    private static var inert: TopicConfiguration {
+        var sample = topic("t", [])
+        sample.standby = .init(topic("t", ["s"]), on: "")
+        sample.standby?.history = UniqueID(high: 3, low: 4)
+        sample.standby?.seed = GroupID(5)
+        sample.standby?.successor = MetaCommandTests.successor
+        sample.isParked = true
+        sample.fork = .init(history: UniqueID(high: 6, low: 7), end: Sequence(8))
+        sample.saved = .init(name: "old")
+        sample.saved?.count = 9
+        return sample
     }
 
     /// The other settings of feature level 2.
@@ -134,6 +148,41 @@ struct FrozenMetaTests {
             try MetaCommand.decodeSettings(of: &target, isNested: false, &$0)
         }
         #expect(used == known)
+    }
+
+    @Test func `each state and flag of a role has its recorded bytes`() throws {
+        let flags: [WritableKeyPath<AccountRole, Bool>] = [
+            \.isDemoted, \.isSuperseded, \.isPlanned, \.isForced, \.owesNotice, \.isFollowed,
+        ]
+        let roles = flags.map { flag in
+            var role = AccountRole(site: 1)
+            role[keyPath: flag] = true
+            return role
+        }
+        let differences = try Recording.differences(of: "role", roles) {
+            $0.encode(into: &$1)
+        } decode: {
+            try AccountRole(&$0)
+        }
+        #expect(differences == [])
+        #expect(try Recording.differences(of: "roleState", AccountRole.State.self) == [])
+    }
+
+    @Test func `a checkpoint with a role and the fence of a log have their recorded bytes`() throws
+    {
+        let checkpoint = try Recording.differences(of: "roleCheckpoint", [MetaCommandTests.role]) {
+            var state = MetaState.formed(nodes: 1)
+            state.roles[.system] = $0
+            var encoder = CheckpointEncoder(state, deletedNames: [])
+            $1 += encoder.nextPiece(size: .max)
+        } decode: {
+            try CheckpointPiece.decode(&$0).roles.first?.value
+        }
+        #expect(checkpoint == [])
+        var header = ChunkHeader()
+        header.kind = .meta
+        header.isFenced = true
+        #expect(Chunk.control(header).bytes[86..<88] == [64, 0])
     }
 
     /// The log stores the position of a mirror or a source under this key.

@@ -32,7 +32,38 @@ struct MetaCommandTests {
         .resize(GroupID(9), to: [NodeID(1), NodeID(4)]),
         .promote([GroupID(9), GroupID(11)]), .note(.backup(nil, at: Timestamp(3))),
         .note(.silence(Silence(.init(kind: "a"), created: Timestamp(5), until: Timestamp(9)))),
+        failover(.setRole(role)),
+        failover(.noteEnds([GroupID(9): Sequence(4), GroupID(11): Sequence(6)])),
+        failover(.adopt(GroupID(9), history: sampleCluster)),
+        failover(.save(GroupID(9), successor)),
+        failover(.finishSaving(GroupID(9), count: 3)), failover(.activate(GroupID(9))),
     ]
+
+    private static func failover(_ action: FailoverCommand.Action) -> MetaCommand {
+        .failover(FailoverCommand(action, in: .system, after: role))
+    }
+
+    /// A role in which no two numbers are equal.
+    static var role: AccountRole {
+        var role = AccountRole(site: 1)
+        let numbers: [WritableKeyPath<AccountRole, UInt64>] = [
+            \.version, \.identity, \.family, \.epoch, \.newestEpoch, \.followed, \.replacer, \.peer,
+            \.ticket, \.skippedCount,
+        ]
+        for (number, path) in zip(UInt64(2)..., numbers) { role[keyPath: path] = number }
+        role.state = .switching
+        role.promotedAt = Timestamp(12)
+        role.remote = "east"
+        role.note = "note"
+        return role
+    }
+
+    static var successor: TopicConfiguration.Successor {
+        var successor = TopicConfiguration.Successor(name: "orders")
+        successor.fork = .init(history: sampleCluster, end: Sequence(9))
+        successor.ranges = [Sequence(1)..<Sequence(3), Sequence(5)..<Sequence(9)]
+        return successor
+    }
 
     /// A topic with a placement and a quota.
     static var limited: TopicConfiguration {

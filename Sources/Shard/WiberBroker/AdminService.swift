@@ -133,7 +133,14 @@ package final class AdminService {
         case .endBackup(let session):
             if !backups.isForeign(session, to: account) { backups.end(session) }
             shard.finishCommand(token, .done)
-        case .importBlock(let name, let block): send(token, name, in: account, .importBlock(block))
+        case .importBlock(let name, let block):
+            // A page of an outline could delete the messages of a closed or a protected topic.
+            if let slot = groups.slot(named: name.utf8, in: account),
+                groups[slot].configuration.standby?.remote.isEmpty == true
+            {
+                return shard.refuse(token, groups[slot].configuration.inertText)
+            }
+            send(token, name, in: account, .importBlock(block))
         case .finishRestore(let name):
             guard let topic = topicID(name, in: account, token) else { return }
             commands.begin(token, .restored(topic))

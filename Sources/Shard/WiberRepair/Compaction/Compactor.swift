@@ -262,7 +262,14 @@ final class Compactor {
             bytes += chunk.bytes.count
             // A restart loads no message IDs from a relocation.
             let isRelocation = chunk.header.kind == .relocation
-            var rest = chunk.erasing { isRelocation ? topic.isRemoved($0) : topic.mayErase($0) }
+            let urgent = eraser.erasuresWithIDs(slot).filter {
+                $0.first < chunk.header.nextSequence && $0.end > chunk.header.baseSequence
+            }
+            var rest = chunk.erasing { sequence in
+                let ignoresID =
+                    isRelocation || urgent.contains { $0.first <= sequence && sequence < $0.end }
+                return ignoresID ? topic.isRemoved(sequence) : topic.mayErase(sequence)
+            }
             if Mutant.rewriteErasesLive.isOn { rest = chunk.erasing { _ in true } }
             guard let rest else { return chunk }
             erased += UInt64(rest.header.erasedCount - chunk.header.erasedCount)

@@ -77,6 +77,7 @@ package final class Eraser: TopicComponent {
     /// bodies.
     func erasableIndex(_ segment: SegmentSummary, _ slot: GroupSlot) -> LogIndex {
         var through = groups[slot].applied
+        guard awaitsIDs(slot) else { return through }
         for pending in states[slot].erasures {
             let first = max(pending.erasure.first, segment.baseSequence)
             let end = min(pending.erasure.end, segment.nextSequence)
@@ -87,6 +88,14 @@ package final class Eraser: TopicComponent {
         }
         return through
     }
+
+    /// The erasures that take the IDs of their messages along.
+    func erasuresWithIDs(_ slot: GroupSlot) -> [Erasure] {
+        awaitsIDs(slot) ? [] : states[slot].erasures.map(\.erasure)
+    }
+
+    /// The log time of an inert topic stands still, so its last IDs would never leave the window.
+    private func awaitsIDs(_ slot: GroupSlot) -> Bool { groups[slot].configuration.standby == nil }
 
     /// The closed segments that may hold the messages of an erasure, or relocated copies of them.
     func segments(holding erasure: Erasure, _ slot: GroupSlot) -> [SegmentSummary] {

@@ -37,7 +37,7 @@ struct WallTests {
         ),
         // These take only validated data, or the node's own.
         ("importChunk", ["ClusterRebuild", "CopyWriter", "Restorer"]),
-        ("importGap", ["ClusterRebuild", "CopyWriter", "Restorer"]),
+        ("importGap", ["ClusterRebuild", "CopyWriter", "OutlineImporter", "Restorer"]),
     ])
     func `only the listed files read deleted messages, or write imported ones`(
         name: String,

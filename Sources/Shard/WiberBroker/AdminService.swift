@@ -134,13 +134,7 @@ package final class AdminService {
             if !backups.isForeign(session, to: account) { backups.end(session) }
             shard.finishCommand(token, .done)
         case .importBlock(let name, let block):
-            // A page of an outline could delete the messages of a closed or a protected topic.
-            if let slot = groups.slot(named: name.utf8, in: account),
-                groups[slot].configuration.standby?.remote.isEmpty == true
-            {
-                return shard.refuse(token, groups[slot].configuration.inertText)
-            }
-            send(token, name, in: account, .importBlock(block))
+            importBlock(token, name, in: account, block)
         case .finishRestore(let name):
             guard let topic = topicID(name, in: account, token) else { return }
             commands.begin(token, .restored(topic))
@@ -169,6 +163,21 @@ package final class AdminService {
     ) {
         guard let topic = topicID(name, in: account, token) else { return }
         commands.begin(token, command.encoded, topic)
+    }
+
+    private func importBlock(
+        _ token: UInt64,
+        _ name: String,
+        in account: AccountName,
+        _ block: [UInt8]
+    ) {
+        // A page of an outline could delete the messages of a closed or a protected topic.
+        if let slot = groups.slot(named: name.utf8, in: account),
+            groups[slot].configuration.standby?.remote.isEmpty == true
+        {
+            return shard.refuse(token, groups[slot].configuration.inertText)
+        }
+        send(token, name, in: account, .importBlock(block))
     }
 
     private func transfer(_ token: UInt64, _ name: String, in account: AccountName, to node: String)

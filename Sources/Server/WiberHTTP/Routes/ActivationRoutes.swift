@@ -20,7 +20,7 @@ struct ActivationRoutes: Sendable {
     private func activate(_ name: TopicName) async throws -> Response {
         let outcome = try await host.administer(.confirmState, in: name.account)
         guard outcome == .done else { return AdminRoutes.response(outcome) }
-        guard let topic = try await host.inspect({ $0.settings(ofTopic: name) }) else {
+        guard let topic = try await host.inspect({ $0.settings(of: name) }) else {
             return .error(
                 .notFound,
                 "Topic '\(name.name)' does not exist. Run `wiber topic ls` to list the topics."

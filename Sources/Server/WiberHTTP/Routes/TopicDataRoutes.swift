@@ -112,7 +112,7 @@ struct TopicDataRoutes: Sendable {
         }
         guard let subject, SubjectFilter(subject)?.isLiteral == true, subject.utf8.count <= 255
         else {
-            if let settings = try await host.inspect({ $0.settings(ofTopic: name) }),
+            if let settings = try await host.inspect({ $0.settings(of: name) }),
                 settings.isInert
             {
                 return .error(.badRequest, settings.inertText)

@@ -46,7 +46,8 @@ final class CopyOrder {
     /// Returns the sequence before which the messages of a part may be stored now.
     func limit(for messages: ArraySlice<ImportedMessage>) -> Sequence {
         followSettings()
-        if origins.isEmpty || Mutant.copyAheadOfOrigin.isOn { return Sequence(.max) }
+        if origins.isEmpty { return Sequence(.max) }
+        if Mutant.copyAheadOfOrigin.isOn { return Sequence(.max) }
         var ends: [ByteString: Sequence] = [:]
         if let awaited, mustWait(for: awaited.original, &ends) { return cleared }
         awaited = nil

@@ -122,9 +122,7 @@ extension ShardCore {
     public func topicJSON(_ name: TopicName) -> [UInt8]? { text.listing.topicJSON(name) }
 
     /// The settings of a topic; `nil` if there is no such topic.
-    public func settings(ofTopic name: TopicName) -> TopicConfiguration? {
-        replicas.groups.slotOfName[name].map { replicas.groups[$0].configuration }
-    }
+    public func settings(of topic: TopicName) -> TopicConfiguration? { status.settings(of: topic) }
 
     /// One page of the topics whose names contain `search`, and the total number of matches.
     ///

@@ -90,6 +90,10 @@ final class NodeStatus {
         return json.bytes
     }
 
+    func settings(of topic: TopicName) -> TopicConfiguration? {
+        replicas.groups.slotOfName[topic].map { replicas.groups[$0].configuration }
+    }
+
     func accountListing() -> AccountListing {
         AccountListing(shard.accounts, replicas.groups, cluster.reports)
     }

@@ -9,9 +9,10 @@ extension NodeHarness {
     /// A ready cluster whose accounts `change` has edited.
     static func tenants(
         nodes: Int = 3,
+        seed: UInt64 = 1,
         _ change: (inout [String: Account]) -> Void = { _ in }
     ) -> NodeHarness {
-        let harness = NodeHarness(nodes: nodes)
+        let harness = NodeHarness(nodes: nodes, seed: seed)
         #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
         harness.reloadTenants(change)
         return harness

@@ -26,7 +26,8 @@ final class StandbyLink {
 
     init(nodes: Int, topics: [String]) {
         primary = .tenants(nodes: nodes)
-        standby = .tenants(nodes: nodes)
+        // With the same seed, both clusters would have the same ID.
+        standby = .tenants(nodes: nodes, seed: 2)
         route.account = .tenant("B")
         let owner = primary.tenant("B")
         for name in topics { primary.tenantStream(owner, name, #""num_replicas":\#(nodes)"#) }

@@ -63,9 +63,9 @@ final class StandbyLink {
     func run(seconds: Int) { for _ in 0..<seconds * Self.stepsPerSecond { step() } }
 
     private func step() {
-        for side in [primary, standby] {
-            side.run(for: .milliseconds(UInt64(1_000 / Self.stepsPerSecond)))
-        }
+        // A request advances only one clock, and a standby refuses messages from the future.
+        let end = max(primary.now, standby.now) + .milliseconds(UInt64(1_000 / Self.stepsPerSecond))
+        for side in [primary, standby] { side.run(for: end.since(side.now)) }
         let count = min(
             rate / Self.stepsPerSecond,
             (connection.rawInput?.count ?? 0) - arrivedBytes
@@ -88,7 +88,9 @@ final class StandbyLink {
             String.init
         )
         guard words[0] == "MSG", let size = Int(words[3]) else { return end + 1 }
-        guard bytes.count >= end + size + 3, let sender = senders[words[1]] else { return nil }
+        guard bytes.count >= end + size + 3 else { return nil }
+        // Every client of a tenant also gets the replies to the test's own requests.
+        guard let sender = senders[words[1]] else { return end + size + 3 }
         var messages = RemoteMessages()
         messages.append(
             subject: words[1],

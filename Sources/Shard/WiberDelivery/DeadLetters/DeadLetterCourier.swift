@@ -241,12 +241,29 @@ final class DeadLetterCourier: Job {
             copyOf: message.body,
             subject: subject,
             headers: headers,
-            id: DeadLetterID.letter(of: message, in: origin.id, named: name, consumer.definition),
+            id: DeadLetterID.letter(
+                of: message,
+                in: scope(of: message),
+                named: name,
+                consumer.definition
+            ),
             target
         ) { [self] outcome in
             inFlight = (inFlight.count - 1, inFlight.bytes - size)
             if !isCancelled { finish(sequence, outcome) }
         }
+    }
+
+    /// Returns the number that stands for the topic in the ID of a message's letter.
+    ///
+    /// A promoted topic uses sequences again, and its origin may have had the same group. The letter
+    /// of a lost message would then make that of a new one look like a duplicate.
+    private func scope(of message: Message) -> GroupID {
+        let origin = groups[topic.slot]
+        let isPromoted =
+            origin.configuration.restoredFrom != nil
+            && context.lower.cluster.meta.state.roles[topic.account] != nil
+        return isPromoted ? GroupID(origin.id.rawValue &+ message.time.rawValue) : origin.id
     }
 
     private func finish(_ sequence: Sequence, _ outcome: InternalPublisher.Outcome) {

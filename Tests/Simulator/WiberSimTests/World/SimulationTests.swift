@@ -65,6 +65,10 @@ struct SimulationTests {
         #expect(counts.regions.outages > 0 && counts.regions.reinstallations > 0)
     }
 
+    @Test func `a dead letter is stored although a lost message had its sequence`() {
+        #expect(Simulation.run(seed: 109, SimulationOptions(.failover)).violation == nil)
+    }
+
     @Test func `the failover scenario has switchovers, undos, promotions and saved topics`() {
         // Not every seed has all of them.
         let hasAll = (1...8).contains { (seed: UInt64) in

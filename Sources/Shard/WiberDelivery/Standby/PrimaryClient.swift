@@ -28,7 +28,7 @@ struct PrimaryFailure: Error {
             + " Raise its max_disk, or delete some of them on the primary."
     )
 
-    init(_ refusal: RoleRefusal) {
+    init(refusal: RoleRefusal) {
         self =
             refusal == .replaced ? PrimaryFailure(.replaced) : PrimaryFailure(.denied, refusal.text)
         isUnfit = refusal != .replaced

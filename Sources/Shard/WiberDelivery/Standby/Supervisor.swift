@@ -161,7 +161,7 @@ final class Supervisor: Job, OriginCopier {
                 try new.beginPromotion(isPlanned: true, isForced: false, at: shard.clock.estimate)
             }
         } catch {
-            throw PrimaryFailure(error)
+            throw PrimaryFailure(refusal: error)
         }
         let isNew = old.isFollowing && old.followed != new.followed
         // Below level 3, only the topics remember their primary.

@@ -173,8 +173,10 @@ enum ImportProbe {
             "$JS.API.STREAM.CREATE.$STANDBY",
             #"{"name":"$STANDBY","sources":[\#(source)]}"#
         )
-        node.run(turns: 70, pause: .milliseconds(50))
+        // A source waits three seconds for an origin that this primary does not list.
+        node.run(turns: 140, pause: .milliseconds(50))
         tenant.request("$JS.API.STREAM.PROMOTE.$STANDBY")
+        node.run(turns: 60)  // The meta leader finishes the promotion.
     }
 
     // MARK: Using

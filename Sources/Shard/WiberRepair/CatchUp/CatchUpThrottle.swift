@@ -80,6 +80,8 @@ package final class CatchUpThrottle: TopicComponent {
     package func sweep(_ slot: GroupSlot) {
         let group = groups[slot]
         guard group.isLeader, group.id != .meta, let raft = group.raft else { return }
+        // An idle topic has no publishes to hold back, and a returning follower does not wake it.
+        guard topics[slot] != nil || groups.isActive(slot) else { return }
         var topic = topics[slot] ?? Topic(swept: (shard.now, group.proposedBytes))
         let (growth, known) = (topic.growth(to: group.proposedBytes), topic.followers)
         var formerRate = known.lazy.compactMap(\.gain.limit?.formerRate).max()

@@ -20,6 +20,8 @@ public struct Login: Equatable, Sendable {
     public var certificateNames: [CertificateName] = []
     /// The port on which the client has connected, which selects the users.
     public var port = ClientPort.standard
+    /// The client's IP address, if a trusted proxy has stated it.
+    public var forwardedIP: String?
 
     /// The facts for an auth callout; `nil` on the HTTP port, which never asks one.
     public var client: ClientFacts?

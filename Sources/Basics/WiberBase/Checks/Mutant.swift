@@ -409,6 +409,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case switchoverSkipsLastData
     /// A closed primary keeps its topics active.
     case closedTopicsStayActive
+    /// A closed topic gives its last outline without a fence in its log.
+    case fenceNotLogged
     /// The way back deletes the messages that only the old primary has.
     case divergedMessagesDropped
     /// The way back continues a log that has diverged from the primary's.
@@ -427,28 +429,54 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A request with other credentials runs as the user of its connection's first request.
     case requestKeepsLogin
 
+    // MARK: The subject index on disk
+
+    /// A query takes a range whose index file is missing for a range without messages.
+    case indexGapIsEmpty
+    /// A subject leaves the memory while a publish depends on it, and then seems to be new.
+    case pinnedSubjectEvicted
+    /// An index file omits a message whose removal is not committed.
+    case uncommittedRemovalUnindexed
+    /// A consumer keeps the count of a range from which messages have been removed.
+    case staleBacklogCount
+    /// A leader claims that no subject exceeds its limit, although it has left some excess.
+    case excessMarkedSwept
+    /// An erasure leaves the message's subject in an index file.
+    case erasedSubjectIndexed
+    /// A start does not replay the first removals after its checkpoint.
+    case checkpointSkipsRemovals
+
     // MARK: Idle topics
 
     /// An idle topic sleeps although messages or IDs are about to expire.
     case expiryNotScheduled
 
-    #if Mutants
-    /// The active mutant, which is set once at startup.
-    ///
-    /// SAFETY: the process has only one thread at that time.
-    nonisolated(unsafe) package static var active: Mutant?
+    // MARK: Job queues
 
-    /// Whether this build has mutants.
-    package static let areBuilt = true
-
-    /// Whether this mutant is the active one.
-    package var isOn: Bool { Self.active == self }
-    #else
-    /// Whether this build has mutants.
-    package static let areBuilt = false
-
-    /// Whether this mutant is the active one, which is never the case in this build.
-    @inlinable @inline(__always)
-    package var isOn: Bool { false }
-    #endif
+    /// A failed job is due at once, whatever the retry policy says.
+    case retryIgnoresDelay
+    /// A job that waits for a retry counts toward `max_ack_pending`.
+    case retryHoldsPlace
+    /// An ordered key continues while one of its jobs waits for a retry.
+    case retryReleasesOrderedKey
+    /// A checkpoint omits the jobs that wait for a retry.
+    case retriesNotCheckpointed
+    /// A lookup asks the dead letters first, and so misses a job that is moving.
+    case jobLookupReversed
+    /// A job that is not found is reported as done.
+    case missingJobIsDone
+    /// A job's identity omits its key, so that tenants share their IDs.
+    case jobIDIgnoresKey
+    /// The reply to a cancel precedes its commit.
+    case cancelBeforeCommit
+    /// A job that was canceled while it ran gets another attempt.
+    case canceledJobRetried
+    /// The purge of a key leaves its delayed jobs.
+    case keyPurgeSkipsDelayed
+    /// A new leader ignores the pauses and limits of single keys.
+    case keyRecordsForgotten
+    /// A schedule stores a run without advancing to the next one.
+    case scheduleRunRepeated
+    /// A schedule drops a late run without counting it as missed.
+    case scheduleRunSkipped
 }

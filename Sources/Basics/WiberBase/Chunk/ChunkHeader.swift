@@ -47,7 +47,9 @@ public enum ChunkKind: UInt16, Sendable {
 ///     86    2     flags             1: a message has an ID, 2: a message has a TTL, 4: a removal
 ///                                   requests erasure, 8: a message has an event time, 16: a `time`
 ///                                   entry must still follow, 32: the topic has consumer state,
-///                                   64: the log is fenced
+///                                   64: the log is fenced, 128: all replicas keep the subject
+///                                   index, 256: no subject exceeds its limit, 512: later chunks
+///                                   continue a rollup
 ///     88    8     liveMessages      from firstSequence on, once this chunk is applied
 ///     96    12·n  table             length u32, time - baseTime u32, CRC-32C of the body u32; the
 ///                                   highest bit of the length marks an erased body
@@ -81,6 +83,9 @@ public struct ChunkHeader: Equatable, Sendable {
     static let awaitsTimeEntryFlag: UInt16 = 16
     static let hasStateFlag: UInt16 = 32
     static let fencedFlag: UInt16 = 64
+    static let indexedFlag: UInt16 = 128
+    static let sweptFlag: UInt16 = 256
+    static let continuesRollupFlag: UInt16 = 512
 
     /// The checksum of the header and table, which identifies the chunk's content.
     public var checksum: UInt32 = 0
@@ -130,6 +135,12 @@ public struct ChunkHeader: Equatable, Sendable {
     public var hasState = false
     /// Whether a leader must confirm its metadata before it accepts a write (decision 110).
     public var isFenced = false
+    /// Whether all replicas keep the subject index, because requests need it (decision 120).
+    public var isIndexed = false
+    /// Whether no subject exceeds the limit that the last sweep has logged (decision 120).
+    public var isSwept = false
+    /// Whether the leader has yet to find some messages that a rollup deletes (decision 119).
+    public var continuesRollup = false
     /// The number of messages in the topic after this chunk is applied.
     public var liveMessages: UInt64 = 0
     /// Whether any body is erased; if so, the original ``length`` must be computed from the table.
@@ -201,6 +212,9 @@ public struct ChunkHeader: Equatable, Sendable {
         header.awaitsTimeEntry = flags & awaitsTimeEntryFlag != 0
         header.hasState = flags & hasStateFlag != 0
         header.isFenced = flags & fencedFlag != 0
+        header.isIndexed = flags & indexedFlag != 0
+        header.isSwept = flags & sweptFlag != 0
+        header.continuesRollup = flags & continuesRollupFlag != 0
         try header.checkRanges()
         return header
     }
@@ -258,6 +272,9 @@ public struct ChunkHeader: Equatable, Sendable {
         if awaitsTimeEntry { flags |= Self.awaitsTimeEntryFlag }
         if hasState { flags |= Self.hasStateFlag }
         if isFenced { flags |= Self.fencedFlag }
+        if isIndexed { flags |= Self.indexedFlag }
+        if isSwept { flags |= Self.sweptFlag }
+        if continuesRollup { flags |= Self.continuesRollupFlag }
         bytes.appendInteger(flags)
         bytes.appendInteger(liveMessages)
     }

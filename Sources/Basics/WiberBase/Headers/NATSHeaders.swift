@@ -40,6 +40,15 @@ public enum NATSHeaders {
         return nextValue(of: key, in: headers, from: &start)
     }
 
+    /// Returns the trimmed first value of a key in any case of its ASCII letters, even if empty.
+    public static func valueOrEmpty(
+        ofAnyCase key: UnsafeRawBufferPointer,
+        in headers: UnsafeRawBufferPointer
+    ) -> UnsafeRawBufferPointer? {
+        var start = 0
+        return nextValue(of: key, in: headers, from: &start, ignoresCase: true)
+    }
+
     /// Returns the first `most` values of a case-sensitive key, trimmed.
     public static func values(
         of key: StaticString,
@@ -58,13 +67,15 @@ public enum NATSHeaders {
     private static func nextValue(
         of key: UnsafeRawBufferPointer,
         in headers: UnsafeRawBufferPointer,
-        from start: inout Int
+        from start: inout Int,
+        ignoresCase: Bool = false
     ) -> UnsafeRawBufferPointer? {
         while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
             let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
             start = end + 1
             guard line.count > key.count, line[key.count] == UInt8(ascii: ":"),
                 line.starts(with: key)
+                    || ignoresCase && line.starts(with: key, by: { lower($0) == lower($1) })
             else { continue }
             return trimmed(line[(key.count + 1)...])
         }
@@ -115,6 +126,10 @@ public enum NATSHeaders {
 
     static func trimmed(_ text: Slice<UnsafeRawBufferPointer>) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: text.base[trimmed(text.base, text.indices)])
+    }
+
+    private static func lower(_ byte: UInt8) -> UInt8 {
+        (0x41...0x5a).contains(byte) ? byte | 0x20 : byte
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool { byte == 32 || byte == 9 || byte == 13 }

@@ -24,7 +24,7 @@ public enum NATSTimeToLive: Equatable, Sendable {
         }
         let isNumber = !bytes.isEmpty && bytes.allSatisfy(DurationText.isDigit)
         let unit = isNumber ? [UInt8(ascii: "s")] : []
-        guard let length = DurationText.parse(bytes + unit)?.nanoseconds,
+        guard let length = DurationText.parseGo(bytes + unit)?.nanoseconds,
             length >= Self.second, length <= UInt64(Int64.max)
         else { return nil }
         self = .nanoseconds(length)

@@ -148,7 +148,8 @@ public struct PublishOptions: Sendable {
             guard line.count > 5, line[4] == UInt8(ascii: "-") || line[5] == UInt8(ascii: "-")
             else { continue }
             if line[0] == UInt8(ascii: "W"), line.starts(with: "Wiber-".utf8) {
-                hasWiberHeader = true
+                // Every job gets this header, which says nothing about its publisher.
+                if !line.starts(with: "Wiber-Job-Id:".utf8) { hasWiberHeader = true }
             }
             guard let header = Header(line: line), present.all & header.bit == 0 else { continue }
             let value = NATSHeaders.trimmed(

@@ -1,11 +1,34 @@
-/// Durations in Go's notation, which NATS uses: `250ms`, `1.5s` or `1h30m`.
+/// Durations with units, such as `250ms`, `1.5s`, `1h30m` or `3d`.
 public enum DurationText {
     private static let second: UInt64 = 1_000_000_000
 
     static func isDigit(_ byte: UInt8) -> Bool { (48...57).contains(byte) }
 
-    /// Returns `nil` if the text is not a duration, or if the value overflows.
+    /// Parses a duration in any of Wiber's own options, files, headers and keys.
+    ///
+    /// The syntax adds the units `min`, `d` and `w` to Go's, and allows capitals and spaces before a unit.
+    ///
+    /// - Returns: `nil` if the text is not a duration, or if the value overflows.
     public static func parse(_ text: some Collection<UInt8>) -> Instant.Span? {
+        parse(text) { name in
+            switch name.drop(while: { $0 == " " }).lowercased() {
+            case "min": 60 * second
+            case "d": 86_400 * second
+            case "w": 604_800 * second
+            case let other: goUnit(other)
+            }
+        }
+    }
+
+    /// Parses only Go's notation, for the texts that nats-server defines.
+    public static func parseGo(_ text: some Collection<UInt8>) -> Instant.Span? {
+        parse(text, unit: goUnit)
+    }
+
+    private static func parse(
+        _ text: some Collection<UInt8>,
+        unit: (String) -> UInt64?
+    ) -> Instant.Span? {
         guard !text.isEmpty else { return nil }
         var rest = ArraySlice(text)
         var sum: UInt64 = 0
@@ -19,7 +42,8 @@ public enum DurationText {
             }
             let name = rest.prefix { !isDigit($0) && $0 != UInt8(ascii: ".") }
             rest = rest[name.endIndex...]
-            guard !(digits.isEmpty && fraction.isEmpty), let unit = unit(name),
+            guard !(digits.isEmpty && fraction.isEmpty),
+                let unit = unit(String(decoding: name, as: UTF8.self)),
                 let part = scaled(digits, fraction: fraction, unit: unit)
             else { return nil }
             let (total, isOver) = sum.addingReportingOverflow(part)
@@ -51,8 +75,8 @@ public enum DurationText {
         return "\(number / unit)" + (fraction.isEmpty ? "" : ".\(fraction)")
     }
 
-    private static func unit(_ name: ArraySlice<UInt8>) -> UInt64? {
-        switch String(decoding: name, as: UTF8.self) {
+    private static func goUnit(_ name: String) -> UInt64? {
+        switch name {
         case "ns": 1
         case "us", "\u{b5}s", "\u{3bc}s": 1_000
         case "ms": 1_000_000
@@ -80,7 +104,7 @@ public enum DurationText {
         var (part, scale): (UInt64, UInt64) = (0, unit)
         for digit in fraction {
             scale /= 10
-            part += UInt64(digit - 48) * scale  // Cannot overflow: a unit is at most an hour.
+            part += UInt64(digit - 48) * scale  // Cannot overflow: a unit is at most a week.
         }
         let (sum, isMore) = whole.addingReportingOverflow(part)
         return isOver || isMore ? nil : sum

@@ -11,30 +11,38 @@ public enum DelayQueue {
     public static let waitingPrefix = "waiting."
     /// The start of the subject of a message that the target has yet to copy.
     public static let duePrefix = "due."
+    /// The start of the subject of a job queue's schedule, which its name follows (decision 128).
+    public static let schedulePrefix = "schedule."
 
     /// Returns the name of a topic's queue, which may be too long to be valid.
     public static func name(for target: ByteString) -> ByteString { "\(namePrefix)\(target)" }
+
+    /// Returns the name of the schedule on a stored subject; `nil` for the subject of a job.
+    public static func scheduleName(in subject: some Collection<UInt8>) -> String? {
+        guard subject.starts(with: schedulePrefix.utf8) else { return nil }
+        return String(decoding: subject.dropFirst(schedulePrefix.utf8.count), as: UTF8.self)
+    }
+
+    /// Returns the origin from which a topic copies its due messages.
+    public static func origin(for target: ByteString) -> TopicConfiguration.Origin {
+        var origin = TopicConfiguration.Origin(name: name(for: target))
+        origin.transforms = [
+            TopicConfiguration.Transform(source: "\(duePrefix)>", destination: ">")
+        ]
+        return origin
+    }
 
     /// Returns the settings of a new queue for a topic.
     public static func configuration(for target: TopicConfiguration) -> TopicConfiguration {
         var queue = TopicConfiguration(name: name(for: target.name), replicas: target.replicas)
         queue.description = "\(descriptionPrefix)\(target.name)."
         (queue.account, queue.subjects) = (target.account, [])
-        inherit(from: target, into: &queue)
         queue.stream.overhead = target.stream.overhead
         queue.stream.retentionPolicy = .workQueue
         queue.stream.inheritedSubjects = [">"]
         (queue.stream.storesSubjects, queue.stream.isDelayQueue) = (true, true)
+        queue.follow(target)
         return queue
-    }
-
-    /// Copies the settings in which a queue follows its topic, except for the number of replicas.
-    public static func inherit(
-        from target: TopicConfiguration,
-        into queue: inout TopicConfiguration
-    ) {
-        (queue.placement, queue.compression) = (target.placement, target.compression)
-        (queue.replicaGoal, queue.dedupWindow) = (target.replicaGoal, target.dedupWindow)
     }
 }
 
@@ -47,10 +55,7 @@ extension TopicConfiguration {
 
     /// The origin from which the topic copies its delayed messages, if it has a queue.
     public var delayOrigin: Origin? {
-        guard stream.hasDelayQueue, standby == nil else { return nil }
-        var origin = Origin(name: DelayQueue.name(for: name))
-        origin.transforms = [Transform(source: "\(DelayQueue.duePrefix)>", destination: ">")]
-        return origin
+        stream.hasDelayQueue && standby == nil ? DelayQueue.origin(for: name) : nil
     }
 
     /// The mirror's origin or the sources, and the delay queue.
@@ -59,6 +64,16 @@ extension TopicConfiguration {
     /// Whether ``allOrigins`` is not empty.
     @inlinable public var copiesMessages: Bool { stream.copying.hasOrigins || stream.hasDelayQueue }
 
+    /// Whether the topic is the delay queue of a job queue, which also has its named schedules.
+    public var holdsSchedules: Bool {
+        (stream.queue ?? standby?.settings.stream.queue)?.part == .delayed
+    }
+
     /// Whether the leader acts on the timers of messages.
     @inlinable public var firesTimers: Bool { stream.allowsSchedules || stream.isDelayQueue }
+}
+
+extension MessageBody {
+    /// Whether the message is a named schedule, if its topic holds schedules.
+    public var isSchedule: Bool { subject?.starts(with: DelayQueue.schedulePrefix.utf8) == true }
 }

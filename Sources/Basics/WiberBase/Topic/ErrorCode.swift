@@ -72,6 +72,49 @@ public enum ErrorCode: String, Sendable, CaseIterable {
     case unauthorized = "UNAUTHORIZED"
     /// The user's permissions do not allow the request.
     case forbidden = "FORBIDDEN"
+
+    // MARK: Only in the management API and the commands
+
+    /// The topic has no consumer with this name.
+    case noConsumer = "NO_CONSUMER"
+    /// The message does not exist.
+    case noMessage = "NO_MESSAGE"
+    /// No bucket has this name.
+    case noBucket = "NO_BUCKET"
+    /// The bucket has no value for this key.
+    case noKey = "NO_KEY"
+    /// The bucket has no object with this name.
+    case noObject = "NO_OBJECT"
+    /// The cluster has no node with this name.
+    case noNode = "NO_NODE"
+    /// No account has this name.
+    case noAccount = "NO_ACCOUNT"
+    /// The management API has no such path.
+    case noRoute = "NO_ROUTE"
+    /// Something else that the request names does not exist, such as a source or a session.
+    case notFound = "NOT_FOUND"
+    /// The name is already in use.
+    case exists = "EXISTS"
+    /// Another topic captures one of the subjects.
+    case overlap = "OVERLAP"
+    /// The available nodes cannot hold the requested replicas.
+    case placement = "PLACEMENT"
+    /// The request is valid, but the current state does not allow it; nothing was changed.
+    case badState = "BAD_STATE"
+    /// The topic or the bucket has reached a limit, and refuses new messages.
+    case full = "FULL"
+    /// An object or a backup is damaged.
+    case corrupt = "CORRUPT"
+    /// The TLS handshake failed.
+    case tls = "TLS"
+    /// A server cannot be reached.
+    case unreachable = "UNREACHABLE"
+    /// The node cannot serve the request now, but another node may.
+    case unavailable = "UNAVAILABLE"
+    /// A server's reply violates the protocol.
+    case badReply = "BAD_REPLY"
+    /// A local file cannot be read or written.
+    case file = "FILE"
 }
 
 extension ErrorCode {

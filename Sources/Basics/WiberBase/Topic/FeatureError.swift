@@ -2,7 +2,7 @@
 ///
 /// The raw value is JetStream's `err_code`.
 public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
-    /// `Wiber-Delay` or `Wiber-Priority` is invalid, or the topic cannot have the message later.
+    /// A job, `Wiber-Delay` or `Wiber-Priority` is invalid, or the topic cannot have the message later.
     case headerRefused = 10_003
     /// `Wiber-Replaces` names a message that is due, cancelled or on another subject.
     case notWaiting = 10_071
@@ -81,7 +81,7 @@ public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
     public func text(_ detail: String) -> String {
         guard !detail.isEmpty else { return summary }
         // A node of release 0.1 uses this code only for delays, and does not say so in the detail.
-        if self == .headerRefused, detail.utf8.starts(with: "Invalid Wiber-".utf8) { return detail }
+        if self == .headerRefused, detail.utf8.starts(with: "Invalid ".utf8) { return detail }
         return summary + (self == .rollupInBatch ? " " : ": ") + detail
     }
 

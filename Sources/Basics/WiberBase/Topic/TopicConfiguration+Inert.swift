@@ -52,6 +52,12 @@ extension TopicConfiguration {
     /// Whether `wiber topic activate` would make the topic active.
     public var awaitsActivation: Bool { standby?.remote.isEmpty == true && !isFrozen }
 
+    /// Whether the topic is a saved delay queue, which has lost its topic and its timers.
+    public var isSavedDelayQueue: Bool {
+        // The name also identifies a copy in another cluster, which has no record of the saving.
+        awaitsActivation && name.starts(with: "SAVED_\(DelayQueue.namePrefix)")
+    }
+
     /// The identity of the log that a frozen or a supervised topic has; `nil` for any other topic.
     public var history: UniqueID? {
         isFrozen ? standby?.history : isSupervised ? restoredFrom : nil
@@ -64,6 +70,15 @@ extension TopicConfiguration {
         }
         if standby?.successor != nil {
             return "Topic \(name) is being saved. Wait until the standby has caught up."
+        }
+        if isSavedDelayQueue {
+            return
+                "Topic \(name) has saved delayed messages, which it cannot deliver. Read them with"
+                + " `wiber history \(name) --all`, and publish them to the primary with --delay."
+        }
+        if awaitsActivation, saved != nil {
+            return "Topic \(name) has saved messages, and can only be read. Publish those that you"
+                + " need to the primary. It can be activated only while this cluster is the primary."
         }
         if awaitsActivation {
             return "Topic \(name) is inert. To use it, run `wiber topic activate \(owner ?? name)`."

@@ -101,10 +101,13 @@ extension TopicConfiguration {
     }
 
     /// The name of the topic that this one is a part of, and with which it must be moved.
-    public var owner: ByteString? { (standby?.settings ?? self).delayTarget }
+    public var owner: ByteString? {
+        let topic = intended
+        return topic.stream.queue?.part == .dead ? topic.queueName : topic.delayTarget
+    }
 
     /// Whether Wiber has created the topic for its own use.
-    public var isInternal: Bool { isHidden || name.starts(with: "$MQTT_") }
+    public var isInternal: Bool { isHidden || name.starts(with: TopicKind.mqtt.namePrefix) }
 
     /// Whether the lists of the JetStream API omit the topic, because no tool may copy it alone.
     public var isHidden: Bool { owner != nil || primary != nil }
@@ -115,7 +118,7 @@ extension TopicConfiguration {
         {
             return .third
         }
-        if isParked || fork != nil || saved != nil { return .third }
+        if isParked || fork != nil || saved != nil || intended.stream.queue != nil { return .third }
         let isNew =
             standby != nil || primary != nil || !borrowed.folders.isEmpty
             || stream.raisedMaxBytes > 0

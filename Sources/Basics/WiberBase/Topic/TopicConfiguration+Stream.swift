@@ -20,6 +20,7 @@ extension TopicConfiguration {
 
     /// The reason why the settings for retention conflict with each other, if they do.
     public var retentionRefusal: String? {
+        if let queueRefusal { return queueRefusal }
         guard stream.retentionPolicy != .limits, keepFrom != nil else { return tieringRefusal }
         return
             "A topic with \(stream.retentionPolicy.name) retention deletes acknowledged messages,"
@@ -88,6 +89,8 @@ extension TopicConfiguration {
         public var raisedMaxBytes: UInt64 = 0
         /// The original `max_bytes`, which the API shows while the limit is ``raisedMaxBytes``.
         public var statedMaxBytes: UInt64 = 0
+        /// The job queue that the topic is a part of; `nil` for an ordinary topic.
+        public var queue: JobQueue?
 
         /// The highest value of ``firstSequence``, which leaves space for all later sequences.
         public static let firstSequenceMax = UInt64.max / 4 - 1

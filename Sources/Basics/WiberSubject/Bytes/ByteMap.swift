@@ -16,6 +16,9 @@ struct ByteMap<Value: Sendable>: Sendable {
 
     var count: Int { entries.count }
 
+    /// The address of the entries, by which tests notice that a change has copied all of them.
+    var address: Int { entries.withUnsafeBytes { Int(bitPattern: $0.baseAddress) } }
+
     /// The value of the entry with this number.
     subscript(number: Int) -> Value {
         get { entries[number].value }

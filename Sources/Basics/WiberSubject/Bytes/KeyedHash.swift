@@ -4,13 +4,14 @@ import WiberBase
 ///
 /// It folds 64 × 64 bit products, 16 bytes at a time. Each product mixes input with a secret
 /// derived from the seed, so an attacker without the seed cannot construct collisions. The hash is
-/// not a checksum, and never leaves the process.
-struct KeyedHash: Sendable {
+/// not a checksum. The filters of index files depend on it, so it is frozen.
+package struct KeyedHash: Sendable {
     private let first: UInt64
     private let second: UInt64
     private let third: UInt64
 
-    init(seed: UInt64) {
+    /// Derives the secrets from a seed.
+    package init(seed: UInt64) {
         var random = RandomSource(seed: seed)
         first = random.next()
         second = random.next()
@@ -18,7 +19,7 @@ struct KeyedHash: Sendable {
     }
 
     /// Hashes `bytes` in the namespace `salt`.
-    func callAsFunction(_ bytes: UnsafeRawBufferPointer, salt: UInt64 = 0) -> UInt64 {
+    package func callAsFunction(_ bytes: UnsafeRawBufferPointer, salt: UInt64 = 0) -> UInt64 {
         var state = Self.fold(salt ^ third, second)
         var offset = 0
         while bytes.count - offset > 16 {

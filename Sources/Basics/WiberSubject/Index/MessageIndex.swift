@@ -5,6 +5,10 @@ public import WiberBase
 /// The index sees only appends. Its owner passes an `isGone` closure that says which messages are
 /// deleted. Rows are dropped by ``prune(_:limit:isGone:)`` once their deletion is committed, and by
 /// ``truncate(from:)``.
+///
+/// With index files, this is a cache. It has all rows from ``storedBefore`` on, and the newest of
+/// the older rows of some subjects. A query sees only these, so its caller must check
+/// ``completeFrom(_:)``.
 public struct MessageIndex: Sendable {
     /// The sequence and size of one message.
     public struct Row: Equatable, Sendable {
@@ -20,7 +24,7 @@ public struct MessageIndex: Sendable {
         }
     }
 
-    private struct Entry: Sendable {
+    struct Entry: Sendable {
         var rows: [Row] = []
         /// The deletions of the rows before this position are committed.
         var head = 0
@@ -30,20 +34,37 @@ public struct MessageIndex: Sendable {
         var epoch: UInt64 = 0
         /// The number of rows after the last compaction.
         var kept = 0
+        /// The sequence before which the subject's rows are only in files.
+        var completeFrom = Sequence.zero
+        /// The last round of pins in which the subject was pinned.
+        var pinRound: UInt32 = 0
+        /// Whether the subject was used since eviction last looked at it.
+        var wasUsed = true
     }
 
     /// The size of an entry without its subject and rows, in bytes.
-    private static let entrySize = 192
-    private static let rowSize = 16
+    static let entrySize = 192
+    static let rowSize = 16
 
-    private var entries: ByteMap<Entry>
-    private var order = SubjectOrder<Entry>()
+    var entries: ByteMap<Entry>
+    var order = SubjectOrder<Entry>()
     /// The sequence of the next message to index.
     public private(set) var next: Sequence
     /// Increases whenever a message is deleted that may not be the oldest of its subject.
     private var epoch: UInt64 = 1
     /// The approximate memory in use, in bytes.
     public private(set) var byteCount = 0
+    /// The total length of the subjects, in bytes.
+    private(set) var nameBytes = 0
+    /// An estimate of the part of ``byteCount`` that cannot be evicted until it is in a file.
+    public internal(set) var unwrittenBytes = 0
+    /// The sequence before which all rows are in files.
+    public internal(set) var storedBefore = Sequence.zero
+    /// The sequence from which memory has the rows of all subjects, at most ``storedBefore``.
+    public internal(set) var evictedBefore = Sequence.zero
+    var pinRound: UInt32 = 1
+    /// The number of the subject that eviction looks at next.
+    var hand = 0
 
     /// Creates an empty index that begins at `start` and hashes subjects with `seed`.
     public init(from start: Sequence, seed: UInt64) {
@@ -74,33 +95,52 @@ public struct MessageIndex: Sendable {
     ) -> Int {
         invariant(row.sequence == next, "\(row.sequence) in place of \(next)")
         next = row.sequence.next
-        let hashed = entries.hash(subject)
-        var number = entries.find(subject, hashed)
-        if number == nil {
-            number = entries.count
-            entries.insert(subject, hashed, Entry(epoch: epoch))
-            order.insert(entries.count - 1, of: entries)
-            byteCount += Self.entrySize + subject.count
-        }
-        let found = number ?? 0
-        entries[found].rows.append(row)
-        if !isNew { entries[found].epoch = 0 }
+        return add(row, to: subject, isNew: isNew)
+    }
+
+    /// Lists the last message under a second name, which starts with a dot (decision 125).
+    ///
+    /// Only a walk of exactly that name finds the row.
+    public mutating func addAlias(_ name: [UInt8], _ row: Row, isNew: Bool) {
+        invariant(row.sequence.next == next, "an alias of \(row.sequence) before \(next)")
+        _ = name.withUnsafeBytes { add(row, to: $0, isNew: isNew) }
+    }
+
+    private mutating func add(_ row: Row, to subject: UnsafeRawBufferPointer, isNew: Bool) -> Int {
+        let number = findOrAdd(subject)
+        let isUnwritten = entries[number].rows.last.map { $0.sequence >= storedBefore } ?? false
+        entries[number].rows.append(row)
+        entries[number].wasUsed = true
+        if !isNew { entries[number].epoch = 0 }
         byteCount += Self.rowSize
-        return found
+        unwrittenBytes += Self.rowSize + (isUnwritten ? 0 : Self.entrySize + subject.count)
+        return number
+    }
+
+    mutating func findOrAdd(_ subject: UnsafeRawBufferPointer) -> Int {
+        let hashed = entries.hash(subject)
+        if let number = entries.find(subject, hashed) { return number }
+        entries.insert(subject, hashed, Entry(epoch: epoch, completeFrom: evictedBefore))
+        order.insertLast(of: entries)
+        byteCount += Self.entrySize + subject.count
+        nameBytes += subject.count
+        return entries.count - 1
     }
 
     /// Advances ``next`` to `sequence`, past messages that no longer exist.
     public mutating func skip(to sequence: Sequence) { next = max(next, sequence) }
 
-    /// Drops the messages from `end` on, and forgets all pending deletions.
+    /// Drops the messages from `end` on, and forgets all pending deletions and pins.
+    ///
+    /// - Precondition: `end` is at least ``storedBefore``.
     public mutating func truncate(from end: Sequence) {
         next = min(next, end)
+        unpinAll()
         for number in (0..<entries.count).reversed() {
             entries[number].decided = entries[number].head
             entries[number].epoch = 0
-            while let last = entries[number].rows.last, last.sequence >= end {
-                entries[number].rows.removeLast()
-                byteCount -= Self.rowSize
+            if let last = entries[number].rows.last, last.sequence >= end {
+                changeRows(number) { $0.removeLast($0.count - $0.partition(before: end)) }
             }
             removeIfEmpty(number)
         }
@@ -111,7 +151,7 @@ public struct MessageIndex: Sendable {
 
     // MARK: Queries
 
-    /// The subject's number until the next prune or truncation, or `nil` if it is not indexed.
+    /// The subject's number until subjects are next removed, or `nil` if it is not in memory.
     public func number(of subject: UnsafeRawBufferPointer) -> Int? {
         entries.find(subject, entries.hash(subject))
     }
@@ -175,9 +215,12 @@ public struct MessageIndex: Sendable {
         }
         var count = 0
         var stop: Int?
+        var skips = false
         order.forEach(from: walk.position, of: entries) { number in
             entries.key(number).withUnsafeBytes { subject in
                 guard walk.sharesPrefix(subject) else { return false }
+                skips = SubjectWalk.isAlias(subject)
+                guard !skips else { return false }
                 var steps = 0
                 if count >= most || walk.matches(subject, steps: &steps) && !visit(number) {
                     stop = number
@@ -186,6 +229,10 @@ public struct MessageIndex: Sendable {
                 }
                 return stop == nil
             }
+        }
+        if skips {
+            walk.skipAliases()
+            return count + advance(&walk, most: most - count, visit: visit)
         }
         if let stop { walk.resume(at: entries.key(stop)) } else { walk.isDone = true }
         return max(1, count)
@@ -216,7 +263,7 @@ public struct MessageIndex: Sendable {
     }
 
     /// Advances `decided` to the subject's oldest row that is not deleted, and returns it.
-    private mutating func skipGone(_ number: Int, _ isGone: (Sequence) -> Bool) -> Int {
+    mutating func skipGone(_ number: Int, _ isGone: (Sequence) -> Bool) -> Int {
         let count = entries[number].rows.count
         var position = entries[number].decided
         while position < count, isGone(entries[number].rows[position].sequence) { position += 1 }
@@ -277,18 +324,33 @@ public struct MessageIndex: Sendable {
     }
 
     private mutating func compact(_ number: Int, _ isGone: (Sequence) -> Bool) {
-        let before = entries[number].rows.count
-        entries[number].rows.removeAll { isGone($0.sequence) }
-        byteCount -= (before - entries[number].rows.count) * Self.rowSize
+        changeRows(number) { $0.removeAll { isGone($0.sequence) } }
         entries[number].kept = entries[number].rows.count
-        entries[number].head = 0
-        entries[number].decided = 0
         removeIfEmpty(number)
     }
 
-    private mutating func removeIfEmpty(_ number: Int) {
-        guard entries[number].rows.isEmpty else { return }
+    /// Changes a subject's rows in any way, and accounts for their memory.
+    mutating func changeRows(_ number: Int, _ change: (inout [Row]) -> Void) {
+        let (count, unwritten) = (entries[number].rows.count, unwrittenBytes(of: number))
+        change(&entries[number].rows)
+        entries[number].rows.releaseSpareCapacity()
+        entries[number].head = 0
+        entries[number].decided = 0
+        byteCount += (entries[number].rows.count - count) * Self.rowSize
+        unwrittenBytes = max(0, unwrittenBytes + unwrittenBytes(of: number) - unwritten)
+    }
+
+    private func unwrittenBytes(of number: Int) -> Int {
+        let rows = entries[number].rows
+        let count = rows.count - rows.partition(before: storedBefore)
+        return count == 0 ? 0 : count * Self.rowSize + Self.entrySize + entries.key(number).count
+    }
+
+    mutating func removeIfEmpty(_ number: Int) {
+        guard entries[number].rows.isEmpty, entries[number].pinRound != pinRound else { return }
         byteCount -= Self.entrySize + entries.key(number).count
+        nameBytes -= entries.key(number).count
+        unwrittenBytes = min(unwrittenBytes, byteCount)
         order.remove(number, of: entries)
         entries.remove(number)
     }
@@ -296,7 +358,7 @@ public struct MessageIndex: Sendable {
 
 extension [MessageIndex.Row] {
     /// The number of rows before `end`, given that the rows are sorted.
-    fileprivate func partition(before end: Sequence) -> Int {
+    func partition(before end: Sequence) -> Int {
         var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2

@@ -3,13 +3,14 @@
 /// The walk looks only at the subjects that start with the pattern's literal tokens. The index may
 /// change between two steps: each subject that exists throughout the walk is still visited.
 public struct SubjectWalk: Sendable {
-    let pattern: [UInt8]
+    /// The pattern, or the one with the shortest prefix if several share the walk.
+    public let pattern: [UInt8]
     /// The length of the tokens before the first wildcard, with their dots; `nil` without wildcards.
-    let prefixLength: Int?
+    public let prefixLength: Int?
     /// The pattern and further ones that start with its prefix, if there are any.
     private var group: PatternSet?
     /// The next subject to look at, or the place at which it would be.
-    private(set) var position: [UInt8]
+    public private(set) var position: [UInt8]
     /// Whether all matching subjects have been visited.
     public internal(set) var isDone: Bool
 
@@ -20,6 +21,14 @@ public struct SubjectWalk: Sendable {
         isDone = kind == nil
         prefixLength = kind == .pattern ? pattern.withUnsafeBytes(Self.prefixLength) : nil
         position = prefixLength.map { Array(pattern[..<$0]) } ?? pattern
+    }
+
+    /// Creates a walk of one subject, in which wildcards have no meaning.
+    public init(literal subject: [UInt8]) {
+        pattern = subject
+        prefixLength = nil
+        position = subject
+        isDone = false
     }
 
     /// Returns walks that together visit the subjects that match any of the patterns.
@@ -48,8 +57,19 @@ public struct SubjectWalk: Sendable {
     /// Makes the next step start at a subject that the walk has visited.
     public mutating func resume(at subject: [UInt8]) { (position, isDone) = (subject, false) }
 
+    /// Returns whether a name starts with a dot, so that no pattern matches it.
+    public static func isAlias(_ name: UnsafeRawBufferPointer) -> Bool {
+        name.first == Subject.separator
+    }
+
+    /// Moves past all aliases, of which a job queue has one for each job.
+    public mutating func skipAliases() { resume(at: [Subject.separator + 1]) }
+
+    /// Ends the walk.
+    public mutating func finish() { isDone = true }
+
     /// Returns whether a subject starts with the literal tokens of a wildcard pattern.
-    func sharesPrefix(_ subject: UnsafeRawBufferPointer) -> Bool {
+    public func sharesPrefix(_ subject: UnsafeRawBufferPointer) -> Bool {
         let length = prefixLength ?? 0
         return pattern.withUnsafeBytes {
             UnsafeRawBufferPointer(rebasing: $0[..<length])
@@ -58,7 +78,7 @@ public struct SubjectWalk: Sendable {
     }
 
     /// Returns whether a subject matches, and adds the steps that this has cost to `steps`.
-    func matches(_ subject: UnsafeRawBufferPointer, steps: inout Int) -> Bool {
+    public func matches(_ subject: UnsafeRawBufferPointer, steps: inout Int) -> Bool {
         if let isMatch = group?.matches(subject, steps: &steps) { return isMatch }
         steps += 1 + subject.count / 64
         return pattern.withUnsafeBytes { Subject.fits($0, subject) }

@@ -1,0 +1,90 @@
+/// Finds the subject, the key and the ID of the jobs in one topic of a queue.
+public struct JobReader: Sendable {
+    private static let dot = UInt8(ascii: ".")
+
+    /// The topic's part in its queue.
+    public let queue: JobQueue
+    private let ownSubject: [UInt8]
+
+    /// Creates the reader for a topic or its standby, or returns `nil` for an ordinary topic.
+    public init?(_ topic: borrowing TopicConfiguration) {
+        guard let queue = topic.stream.queue ?? topic.standby?.settings.stream.queue else {
+            return nil
+        }
+        self.queue = queue
+        ownSubject = topic.defaultSubject.utf8
+    }
+
+    /// Returns the identity of a stored message, or `nil` for a schedule or a remnant.
+    public func identity(of body: MessageBody) -> JobIdentity? {
+        guard let id = Self.id(of: body) else { return nil }
+        return withSubject(of: body) { key(in: $0).map { JobIdentity(key: $0, id: id) } }
+    }
+
+    /// Returns the ``JobIdentity/indexName`` of a stored message, if it is a job.
+    public func indexName(of body: MessageBody) -> [UInt8]? {
+        Self.id(of: body).flatMap { indexName(of: body, id: $0, isStored: true) }
+    }
+
+    /// Returns the name of an ID under the key of a stored message, or of a publish.
+    public func indexName(
+        of body: MessageBody,
+        id: UnsafeRawBufferPointer,
+        isStored: Bool
+    ) -> [UInt8]? {
+        withSubject(of: body, isStored: isStored) { subject in
+            key(in: subject).map { JobIdentity.indexName(key: $0, id: id) }
+        }
+    }
+
+    /// Returns the subject to which a stored job was published, or `nil` for a schedule.
+    public func subject(of body: MessageBody) -> [UInt8]? { withSubject(of: body) { Array($0) } }
+
+    /// Returns the key in the subject of a publish, or `nil` if it has no valid one.
+    ///
+    /// In a queue without keys, the result is empty.
+    public func key(in subject: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        guard queue.keyToken > 0 else { return UnsafeRawBufferPointer(start: nil, count: 0) }
+        var rest = subject[...]
+        for _ in 1..<queue.keyToken { rest = rest.drop { $0 != Self.dot }.dropFirst() }
+        let key = UnsafeRawBufferPointer(rebasing: rest.prefix { $0 != Self.dot })
+        return JobIdentity.isValid(key: key) ? key : nil
+    }
+
+    private static func id(of body: MessageBody) -> UnsafeRawBufferPointer? {
+        let id = body.headers.flatMap { NATSHeaders.value(of: "Wiber-Job-Id", in: $0) }
+        return id.flatMap { $0.count <= JobIdentity.idLengthMax ? $0 : nil }
+    }
+
+    private func withSubject<Value>(
+        of body: MessageBody,
+        isStored: Bool = true,
+        _ use: (UnsafeRawBufferPointer) -> Value?
+    ) -> Value? {
+        guard isStored, queue.part == .delayed else {
+            return ownSubject.withUnsafeBytes { use(body.subject ?? $0) }
+        }
+        guard let subject = body.subject,
+            subject.starts(with: DelayQueue.waitingPrefix.utf8)
+                || subject.starts(with: DelayQueue.duePrefix.utf8)
+        else { return nil }
+        return use(UnsafeRawBufferPointer(rebasing: subject.drop { $0 != Self.dot }.dropFirst()))
+    }
+}
+
+extension JobQueue {
+    /// Returns disjoint patterns for the jobs of a valid key in this topic, in the order of moves.
+    ///
+    /// For an empty key, they match all jobs. They never match a schedule.
+    public func filters(forKey key: some Collection<UInt8>) -> [[UInt8]] {
+        var patterns = [Array(">".utf8)]
+        if keyToken > 0, !key.isEmpty {
+            let last = Array(String(repeating: "*.", count: Int(keyToken) - 1).utf8) + Array(key)
+            patterns = [last, last + Array(".>".utf8)]
+        }
+        guard part == .delayed else { return patterns }
+        return [DelayQueue.waitingPrefix, DelayQueue.duePrefix].flatMap { prefix in
+            patterns.map { Array(prefix.utf8) + $0 }
+        }
+    }
+}

@@ -8,7 +8,7 @@ public struct IDFileSet {
         /// `nil` until the file has been read after a start.
         ///
         /// Any ID may then be in the file.
-        var filter: IDFilter?
+        var filter: BloomFilter?
     }
 
     /// The number of files of one level that are merged into one of the next.
@@ -73,7 +73,7 @@ public struct IDFileSet {
 
     /// Whether any file may have a digest.
     public func mayContain(_ digest: Digest128) -> Bool {
-        let probe = IDFilter.Probe(digest.hash(seed: owner.seed))
+        let probe = BloomFilter.Probe(digest.hash(seed: owner.seed))
         var isFound = false
         // Without an early exit, the processor waits for all filters' cache lines at once.
         for index in parts.indices where parts[index].filter?.mayContain(probe) != false {
@@ -84,7 +84,7 @@ public struct IDFileSet {
 
     /// The files with IDs after the time `checked` that may have a digest, newest first.
     public func candidates(for digest: Digest128, after checked: Timestamp) -> [IDFile] {
-        let probe = IDFilter.Probe(digest.hash(seed: owner.seed))
+        let probe = BloomFilter.Probe(digest.hash(seed: owner.seed))
         return parts.reversed().compactMap { part in
             let isNew = part.file.times.upperBound > checked
             return isNew && part.filter?.mayContain(probe) != false ? part.file : nil
@@ -145,7 +145,7 @@ public struct IDFileSet {
     }
 
     /// Adds the file of a finished pass, in place of its inputs and of any gap that it covers.
-    public mutating func finish(_ pass: IDPass, filter: IDFilter) {
+    public mutating func finish(_ pass: IDPass, filter: BloomFilter) {
         let file = pass.file
         parts.removeAll { part in pass.inputs.contains { $0.path == part.file.path } }
         let position = parts.count { $0.file.times.upperBound < file.times.upperBound }

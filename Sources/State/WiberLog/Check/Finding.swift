@@ -2,6 +2,8 @@
 public enum Remedy: String, Sendable {
     /// The next start repairs it locally, and so does ``LogRepair``.
     case start
+    /// The node starts, and rebuilds the file from its own log once it reads the damaged part.
+    case rebuild
     /// The node starts and fetches the missing data from other replicas.
     case replicas
     /// No repair is possible, and the node refuses to start.
@@ -11,6 +13,9 @@ public enum Remedy: String, Sendable {
     public var text: String {
         switch self {
         case .start: "the node repairs this at its next start"
+        case .rebuild:
+            "the node rebuilds it from the log once it reads the damaged part; `wiber data repair`"
+                + " deletes it now"
         case .replicas:
             "the node fetches this from other replicas after its next start; a single node"
                 + " refuses to start"
@@ -26,7 +31,8 @@ public struct Finding: Hashable, Sendable {
     /// How the damage can be repaired.
     public var remedy: Remedy
 
-    init(_ damage: Damage, _ remedy: Remedy) {
+    /// Creates a finding from its fields.
+    package init(_ damage: Damage, _ remedy: Remedy) {
         self.damage = damage
         self.remedy = remedy
     }

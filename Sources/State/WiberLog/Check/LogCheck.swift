@@ -75,6 +75,8 @@ public struct LogCheck {
         let replay = try checkLog(superblock, slots.groups)
         for (slot, hard) in slots.groups where !hard.isRemoved {
             try checkGroup(slot, hard, replay)
+            let checkpoint = CheckpointFile(of: slot.group, in: slot.directory(hard.epoch))
+            if let damage = checkpoint.damage(on: disk) { report.add([damage], .start) }
         }
         let known = Set(slots.groups.map(\.slot.group))
         for group in replay.tails.keys.sorted() where !known.contains(group) {

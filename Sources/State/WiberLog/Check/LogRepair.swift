@@ -75,6 +75,15 @@ public struct LogRepair {
         _ disk: any Disk,
         _ report: inout Report
     ) throws(LogError) {
+        let checkpoint = CheckpointFile(of: slot.group, in: slot.directory(hard.epoch))
+        if let damage = checkpoint.damage(on: disk) {
+            do throws(DiskError) {
+                try disk.remove(checkpoint.path)
+            } catch {
+                throw .disk(error)
+            }
+            report.repaired.append(damage.description)
+        }
         let recovery = GroupRecovery(
             slot: slot,
             hard: hard,

@@ -28,6 +28,7 @@ enum DiskStep: Sendable {
     case overwrite(path: String, range: Range<Int>)
     case truncate(path: String, size: Int)
     case summarize(SubjectSummary)
+    case checkpoint(CheckpointFile, EntryID, encode: @Sendable () -> [UInt8])
 
     /// The parent directory of `path`, where `""` is the data directory.
     static func directory(of path: String) -> String {
@@ -61,6 +62,8 @@ enum DiskStep: Sendable {
             }
             try disk.removeIfThere(path)
         case .summarize(let summary): try summary.write(on: disk)
+        case .checkpoint(let file, let entry, let encode):
+            try file.write(encode(), of: entry, on: disk)
         case .truncate(let path, let size): try disk.truncate(path, to: size)
         case .rename(let path, let other):
             // After a full disk the whole job runs again, so the rename may already be done.

@@ -32,7 +32,7 @@ struct Install: Sendable {
         self.epoch = kind == .start ? epoch : epoch == 1 ? 2 : 1
     }
 
-    /// The steps that write and sync the new segment.
+    /// The steps that write and sync the new segment, and delete the old log's checkpoint.
     func steps(_ slot: GroupRecord) -> [DiskStep] {
         let directory = slot.directory(epoch)
         let segment = snapshot.segment(in: directory)
@@ -49,7 +49,8 @@ struct Install: Sendable {
             .syncDirectory(path: "topics"),
         ]
         if Mutant.snapshotNotSynced.isOn { return Array(steps.prefix(6)) }
-        return steps
+        let others = (UInt16(0)...2).filter { $0 != epoch }.map(slot.directory)
+        return steps + others.map { .remove(path: CheckpointFile(of: slot.group, in: $0).path) }
     }
 }
 

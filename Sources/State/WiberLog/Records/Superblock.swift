@@ -21,7 +21,8 @@ public import WiberBase
 public struct Superblock: Equatable, Sendable {
     /// The only format version that this release reads and writes.
     public static let formatVersion: UInt64 = 7
-    static let path = "super"
+    /// The file, relative to the data directory.
+    package static let path = "super"
 
     /// The version of this record, which each change increments.
     public internal(set) var generation: UInt64 = 1

@@ -39,7 +39,7 @@ extension GroupLog {
         log.isDue = isDue
         log.notedGeneration = notedGeneration
         log.removal = .marking
-        log.leftBytes = segmentBytes
+        log.unlistedBytes = segmentBytes
         return log
     }
 

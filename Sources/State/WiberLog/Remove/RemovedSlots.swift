@@ -50,7 +50,7 @@ struct RemovedSlots: Sendable {
         ended += job.removals.ending
         for slot in job.removals.gone {
             groups[slot].removal = .gone
-            groups[slot].leftBytes = 0
+            groups[slot].unlistedBytes = 0
         }
     }
 

@@ -117,7 +117,7 @@ struct ActiveSegment: Equatable, Sendable {
 
 extension ChunkHeader {
     /// The number of records that startup must replay to learn which messages exist.
-    var deletionCount: Int { kind == .relocation ? 1 : Int(removalCount) }
+    var deletionCount: Int { kind == .relocation || hasSweptLimit ? 1 : Int(removalCount) }
 }
 
 /// The in-memory description of a closed segment.

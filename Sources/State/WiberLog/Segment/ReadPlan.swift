@@ -32,11 +32,15 @@ public struct ReadPlan: Sendable {
     var isForCompaction = false
     /// Whether the read takes a page of the segment's subject summary.
     public internal(set) var readsSummary = false
+    /// Whether the read takes the ``CheckpointFile`` in the directory `path`.
+    var readsCheckpoint = false
     /// The first entry whose bodies the caller needs.
     ///
-    /// Earlier entries without message IDs may be returned as if erased. Their bodies are then
-    /// neither read nor verified.
+    /// Earlier entries may be returned as if erased. Their bodies are then neither read nor
+    /// verified.
     public var bodiesFrom = LogIndex.zero
+    /// The first entry whose bodies the caller needs if it has message IDs.
+    public var idsFrom = LogIndex(.max)
     /// Whether a read by sequence returns the page around its message, whatever the byte budget.
     ///
     /// A page may start with earlier chunks. If it is a single chunk, the bodies far from the
@@ -64,6 +68,7 @@ public struct ReadPlan: Sendable {
     public func run(on disk: any Disk) throws(LogError) -> [Chunk] {
         guard archived == nil else { return [] }
         guard !readsSummary else { return summaryPage(on: disk) }
+        guard !readsCheckpoint else { return CheckpointFile(of: group, in: path).pages(on: disk) }
         let path = isUnlisted ? try unlistedFile(on: disk) : path
         var reader = try SegmentReader.open(path, on: disk)
         if !isForCompaction { try reader.checkForm(of: group, header) }
@@ -99,7 +104,8 @@ public struct ReadPlan: Sendable {
 
     /// Bodies that arrive with the header anyway are verified even if they are not needed.
     private func readsBodies(of header: ChunkHeader) -> Bool {
-        header.index >= bodiesFrom || header.hasIDs || header.storedLength <= FileReader.firstWindow
+        header.index >= bodiesFrom || header.hasIDs && header.index >= idsFrom
+            || header.storedLength <= FileReader.firstWindow
     }
 
     private func firstPosition(_ reader: inout SegmentReader) throws(LogError) -> ChunkPosition {

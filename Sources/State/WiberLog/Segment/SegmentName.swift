@@ -51,9 +51,10 @@ struct SegmentName: Equatable, Sendable {
         return base + (generation == 0 ? ".seg" : ".\(generation)\(form).seg")
     }
 
-    /// Whether a file is a segment, including an unfinished or replaced one, or a summary.
+    /// Whether a file is a segment or a checkpoint, even an unfinished or replaced one, or a summary.
     static func isOurs(_ name: String) -> Bool {
         SegmentName(name) != nil || isLeftOver(name) || SubjectSummary.segment(of: name) != nil
+            || name == CheckpointFile.name || name == CheckpointFile.name + unfinished
     }
 
     /// Whether a file is an unfinished or replaced segment.

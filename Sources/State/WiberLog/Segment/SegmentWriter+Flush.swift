@@ -29,6 +29,7 @@ extension SegmentWriter {
         if logs.due.isEmpty { isSyncRequested = false }
         let prepared = prepareFile(&parts)
         if let summary = summarizing?.summary { parts.steps.append(.summarize(summary)) }
+        if let checkpoint = checkpoints.takeStep() { parts.steps.append(checkpoint) }
         let overwrite = takeOverwrite()
         parts.steps += overwrite?.steps ?? []
         let repairs = takeRepairs()
@@ -64,13 +65,14 @@ extension SegmentWriter {
     private var hasFlushWork: Bool {
         !logs.due.isEmpty || isSyncRequested || !writer.wal.full.isEmpty || writer.wal.lacksFile
             || !writer.wal.stale.isEmpty || !removals.isEmpty || !overwrites.isEmpty
-            || !repairs.isEmpty
+            || !repairs.isEmpty || !checkpoints.isIdle
             || compaction != nil || !installs.isEmpty || logs.removed.hasFlushWork
     }
 
     func complete(_ job: FlushJob) {
         invariant(job.number == flushInFlight, "flush \(job.number) is not out")
         flushInFlight = nil
+        checkpoints.flushCompleted()
         leaving.remove(job.removed)
         for part in job.parts {
             logs.groups[part.slot].noteFlushed(through: part.through, bytes: part.bytes)

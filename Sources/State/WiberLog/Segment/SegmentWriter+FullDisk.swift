@@ -85,6 +85,7 @@ extension DiskStep {
             .rename(let path, _), .setAside(let path), .clear(let path), .removeDirectory(let path),
             .quarantine(let path, _, _), .overwrite(let path, _), .truncate(let path, _):
             path == directory || path.hasPrefix(directory + "/")
+        case .checkpoint(let file, _, _): file.path.hasPrefix(directory + "/")
         case .syncAll, .quarantineBytes, .summarize: false
         }
     }

@@ -6,6 +6,8 @@ public import WiberBase
 public final class SegmentWriter {
     let logs: GroupLogs
     let writer: LogWriter
+    /// Writes the checkpoints of topics.
+    public let checkpoints: CheckpointWriter
 
     var isSyncRequested = false
     var dirtyFiles: Set<String> = []
@@ -27,6 +29,7 @@ public final class SegmentWriter {
 
     init(_ writer: LogWriter) {
         logs = writer.logs
+        checkpoints = CheckpointWriter(writer.logs)
         self.writer = writer
     }
 

@@ -52,8 +52,10 @@ struct GroupLog: Sendable {
     var removal: Removal?
     /// The last entry that requests an erasure.
     var eraseThrough = LogIndex.zero
-    /// The size of the segment files that a removed replica still has on disk.
-    var leftBytes = 0
+    /// The size of the files that are not listed as segments, in bytes.
+    ///
+    /// These are the ``CheckpointFile``, or all files that a removed replica still has on disk.
+    var unlistedBytes = 0
     /// The last committed entry that the write-ahead log recorded before this process started.
     var recordedCommit = EntryID.zero
     /// Whether the group is listed in ``WriteAheadLog/unrecordedCommits``.

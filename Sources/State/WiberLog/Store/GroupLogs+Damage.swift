@@ -22,6 +22,11 @@ extension GroupLogs {
     /// Takes O(groups) time.
     public var divergences: [Divergence] { groups.compactMap(\.currentDivergence) }
 
+    /// The committed entries of one group that its current leader contradicts, or `nil`.
+    public func divergence(of group: GroupID) -> Divergence? {
+        slots[group].flatMap { groups[$0].currentDivergence }
+    }
+
     /// The highest commit index that the store has been given for a group.
     public func commitIndex(_ group: GroupID) -> LogIndex {
         slots[group].map { groups[$0].commit } ?? .zero

@@ -45,9 +45,9 @@ struct LeavingFiles: Sendable {
 }
 
 extension GroupLog {
-    /// The size of the group's segment files, including those left by a removed replica.
+    /// The size of the group's segments and checkpoint, including those left by a removed replica.
     var segmentBytes: Int {
-        closed.reduce(leftBytes + (active?.end ?? 0)) { $0 + $1.size }
+        closed.reduce(unlistedBytes + (active?.end ?? 0)) { $0 + $1.size }
     }
 }
 

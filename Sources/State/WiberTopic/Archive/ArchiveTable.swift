@@ -35,7 +35,7 @@ public struct ArchiveTable: Sendable {
     /// The index of the last archive entry, or zero if there is none.
     public private(set) var lastIndex = LogIndex.zero
     /// The last entry that erased any message, or deleted an archived one from the middle.
-    public private(set) var lastDeletion = LogIndex.zero
+    public internal(set) var lastDeletion = LogIndex.zero
     /// The first entry that a replica needs to rebuild this table and the deletions in it.
     public private(set) var keptFrom = LogIndex(.max)
     /// The approximate size of the entries that would repeat all ranges and their gaps, in bytes.

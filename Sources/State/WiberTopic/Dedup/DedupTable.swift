@@ -37,14 +37,14 @@ struct DedupTable {
 
     func prefetch(_ digest: Digest128) { fingerprints.prefetch(digest.hash(seed: budget.seed)) }
 
-    /// The newest entry with this digest.
-    func record(of digest: Digest128) -> IDRecord? {
+    /// The newest entry with this digest in the log up to `index`.
+    func record(of digest: Digest128, through index: LogIndex = LogIndex(.max)) -> IDRecord? {
         var newest = -1
         fingerprints.forEachMatch(of: digest.hash(seed: budget.seed)) { number in
             guard let offset = numbers.offset(of: number), self[offset].digest == digest else {
                 return
             }
-            newest = max(newest, offset)
+            if self[offset].index <= index { newest = max(newest, offset) }
         }
         return newest < 0 ? nil : self[newest]
     }

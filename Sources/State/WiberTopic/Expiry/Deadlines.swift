@@ -5,6 +5,9 @@ import WiberBase
 /// This type sees only appends, so its owner must tell it which messages were deleted. An expired
 /// entry is set aside until its deletion is committed. It becomes due again if the leader abandons
 /// the deletion.
+///
+/// When memory is short, it forgets the later half. The leader reads those entries from the log
+/// again once the others have expired, so only the disk limits their number.
 struct Deadlines {
     struct Entry: Comparable {
         /// The message expires once log time is past this time.
@@ -44,10 +47,18 @@ struct Deadlines {
     private var postponed = Heap<Entry>()
     /// Entries that are due, but under the retention hold.
     private var held: [Entry] = []
+    /// The earliest entry and the lowest sequence for which `held` had no space.
+    private var unheld: (horizon: Entry, start: Sequence)?
     /// Entries that are due, and whose deletion is not committed yet.
     private var decided = RingBuffer<Entry>()
     /// The number of entries after the last full scan.
     private var countAtScan = 0
+    /// The number of the topic's deleted messages at the last scan of the pinned entries.
+    private var goneAtScan: UInt64 = 0
+    /// The entries from `horizon` on are not tracked, and none of their messages precedes `start`.
+    private var forgotten: (horizon: Entry, start: Sequence)?
+    /// The messages before `end` were appended once, and lack only the entries from `horizon` on.
+    private var reread: (horizon: Entry, end: Sequence)?
 
     init(from start: Sequence) { next = start }
 
@@ -56,7 +67,15 @@ struct Deadlines {
         waiting.count + postponed.count + held.count + decided.count + permanent.count
     }
     /// The earliest time at which a message may expire, or `nil` if none will.
-    var nextTime: Timestamp? { postponed.count + held.count > 0 ? .zero : waiting.first?.time }
+    var nextTime: Timestamp? {
+        postponed.count + held.count > 0 ? .zero : (waiting.first ?? firstMissing)?.time
+    }
+    /// The earliest entry that may be only in the log.
+    var firstMissing: Entry? { next < end ? reread?.horizon : forgotten?.horizon }
+    /// The sequence after the last appended message, which exceeds ``next`` after a rewind.
+    var end: Sequence { max(next, reread?.end ?? next) }
+    /// The number of tracked messages that cannot be forgotten, and that may stay for long.
+    var pinnedCount: Int { postponed.count + held.count + permanent.count }
     /// The approximate memory in use, in bytes.
     var byteCount: Int { count * Self.entrySize + timers.count * Timers.entrySize }
 
@@ -70,26 +89,29 @@ struct Deadlines {
         _ length: UInt32
     ) {
         invariant(sequence == next, "\(sequence) in place of \(next)")
+        let horizon = sequence < end ? reread?.horizon : nil
         next = sequence.next
         guard let timeToLive else { return }
         if let due = MessageBody.timer(in: timeToLive) {
-            return timers.insert(MessageTimer(sequence, at: due))
-        }
-        guard timeToLive < MessageBody.timeToLiveMax else {
-            permanent.insert(sequence)
+            if horizon == nil { timers.insert(MessageTimer(sequence, at: due)) }
             return
         }
-        let (end, didOverflow) = time.rawValue.addingReportingOverflow(timeToLive)
-        waiting.insert(
-            Entry(
-                time: Timestamp(didOverflow ? .max : end),
-                sequence: sequence,
-                length: length,
-                seconds: UInt32(
-                    clamping: timeToLive / 1_000_000_000 + min(1, timeToLive % 1_000_000_000)
-                )
+        guard timeToLive < MessageBody.timeToLiveMax else {
+            if horizon == nil { permanent.insert(sequence) }
+            return
+        }
+        let (expiry, didOverflow) = time.rawValue.addingReportingOverflow(timeToLive)
+        let entry = Entry(
+            time: Timestamp(didOverflow ? .max : expiry),
+            sequence: sequence,
+            length: length,
+            seconds: UInt32(
+                clamping: timeToLive / 1_000_000_000 + min(1, timeToLive % 1_000_000_000)
             )
         )
+        if let horizon, entry < horizon { return }
+        guard let forgotten, entry >= forgotten.horizon else { return waiting.insert(entry) }
+        self.forgotten?.start = min(forgotten.start, sequence)
     }
 
     /// Appends a message of the log unless it is tracked already, and skips any gap before it.
@@ -105,10 +127,55 @@ struct Deadlines {
     /// Forgets the messages from `end` on, and abandons the deletions that were in progress.
     mutating func truncate(from end: Sequence) {
         next = min(next, end)
+        reread = reread.map { ($0.horizon, min($0.end, end)) }
         abandonDeletions()
         timers.truncate(from: end)
         held.removeAll { $0.sequence >= end }
         keep { $0 < end }
+    }
+
+    // MARK: Memory
+
+    /// Forgets about the later half of the waiting entries, if there are more than `kept`.
+    mutating func shed(over kept: Int) {
+        if waiting.count > kept { forget(from: waiting.sampledMedian, start: end) }
+    }
+
+    /// Forgets the waiting entries from `horizon` on, to read them again from `start` or earlier.
+    private mutating func forget(from horizon: Entry, start: Sequence) {
+        var start = min(start, forgotten?.start ?? start)
+        waiting.removeAll { entry in
+            if entry >= horizon { start = min(start, entry.sequence) }
+            return entry >= horizon
+        }
+        forgotten = (min(horizon, forgotten?.horizon ?? horizon), start)
+    }
+
+    /// Moves ``next`` back to the forgotten entries, if they are the next to expire.
+    ///
+    /// After a clock step they could all be postponed, so `postponedMax` of those make it wait.
+    mutating func rewind(postponedMax: Int = .max) {
+        guard waiting.isEmpty, next == end, postponed.count <= postponedMax,
+            let (horizon, start) = forgotten
+        else { return }
+        reread = (horizon, next)
+        next = min(next, start)
+        forgotten = nil
+    }
+
+    /// Forgets the deleted messages among the pinned entries and the timers, if they may be many.
+    ///
+    /// `goneCount` counts all deleted messages of the topic. Each of them pays for checking at most
+    /// `effort` entries.
+    mutating func prunePinned(goneCount: UInt64, effort: Int, _ isGone: (Sequence) -> Bool) {
+        let count = pinnedCount + timers.count
+        guard goneCount - min(goneCount, goneAtScan) > UInt64(count / effort) else { return }
+        goneAtScan = goneCount
+        guard count > 0 else { return }
+        held.removeAll { isGone($0.sequence) }
+        postponed.removeAll { isGone($0.sequence) }
+        permanent = permanent.filter { !isGone($0) }
+        timers.removeAll(where: isGone)
     }
 
     // MARK: Expiry
@@ -132,11 +199,18 @@ struct Deadlines {
     /// Sets a due message aside until the retention hold changes.
     mutating func hold(_ entry: Entry) { held.append(entry) }
 
+    /// Forgets a due message until the retention hold changes, and then reads it again.
+    mutating func holdInLog(_ entry: Entry) {
+        let old = unheld ?? (horizon: entry, start: entry.sequence)
+        unheld = (min(old.horizon, entry), min(old.start, entry.sequence))
+    }
+
     /// Reconsiders the held messages, because the retention hold may have changed.
     mutating func release() {
         let entries = held
         held = []
         for entry in entries { waiting.insert(entry) }
+        if let (horizon, start) = unheld.take() { forget(from: horizon, start: start) }
     }
 
     /// Sets a due message aside until its deletion is committed.
@@ -153,6 +227,7 @@ struct Deadlines {
         timers.prune(isGone)
         while let entry = decided.first, isGone(entry.sequence) { decided.popFirst() }
         while let entry = waiting.first, isGone(entry.sequence) { waiting.popFirst() }
+        if waiting.isEmpty { waiting = Heap() }  // This frees its storage.
         guard count - decided.count > max(Self.scanMin, 2 * countAtScan) else { return }
         held.removeAll { isGone($0.sequence) }
         keep { !isGone($0) }

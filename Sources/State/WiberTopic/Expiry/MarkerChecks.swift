@@ -49,14 +49,12 @@ struct MarkerChecks {
     }
 
     /// Returns whether a subject has no other message that is not about to be deleted.
-    func isLast(_ message: Message, in topic: TopicState) -> Bool {
-        guard let number = topic.number(of: message.body) else { return false }
-        guard topic.newestSequence(of: message.body) == message.sequence else { return false }
-        let start = topic.deadlines?.permanent.isEmpty == false ? .zero : agedBefore
-        let older = topic.index?.rows(number, from: start, before: message.sequence) ?? []
-        return !older.reversed().contains { row in
-            topic.isLive(row.sequence)
-                && (row.sequence >= agedBefore || topic.isPermanent(row.sequence) == true)
+    func isLast(_ message: Message, in topic: TopicState) throws(AdmissionRefusal) -> Bool {
+        let subject = CachedSubject(of: message.body, in: topic)
+        guard try subject.newest(in: topic) == message.sequence else { return false }
+        let start = topic.deadlines.permanentCount > 0 ? .zero : agedBefore
+        return try !subject.hasMessage(from: start, before: message.sequence, in: topic) {
+            $0 >= agedBefore || topic.isPermanent($0) == true
         }
     }
 }
@@ -69,8 +67,10 @@ extension TopicState {
     }
 
     /// Whether the expiry of a message leaves its subject without messages.
-    public func isLastOfSubject(_ message: Message) -> Bool {
-        isIndexComplete && markers.isLast(message, in: self)
+    ///
+    /// - Throws: ``AdmissionRefusal/subjectsUnknown`` if the subject's rows are not loaded.
+    public func isLastOfSubject(_ message: Message) throws(AdmissionRefusal) -> Bool {
+        wantsIndex ? try markers.isLast(message, in: self) : false
     }
 
     /// Lets the message that ``nextExpired(at:)`` has just returned expire.

@@ -24,9 +24,7 @@ public enum NextExpiry {
     /// The time until all message IDs have left the window, by log time.
     public static func ofIDs(in topic: TopicState, at time: Timestamp) -> Instant.Span? {
         // The time of a mirror advances only with its messages.
-        guard !topic.configuration.importsMessages,
-            let last = topic.dedup.last?.time ?? topic.spilledIDs.lastTime
-        else {
+        guard !topic.configuration.importsMessages, let last = topic.ids.lastTime else {
             return nil
         }
         return span(from: time, to: last, plus: topic.configuration.dedupWindow)
@@ -34,7 +32,7 @@ public enum NextExpiry {
 
     /// The time until the next message's TTL ends, by log time.
     public static func ofTimeToLive(in topic: TopicState, at time: Timestamp) -> Instant.Span? {
-        topic.deadlines?.nextTime.map { span(from: time, to: $0, plus: 0) }
+        topic.deadlines.nextTime.map { span(from: time, to: $0, plus: 0) }
     }
 
     private static func span(

@@ -25,9 +25,8 @@ public struct MessageTimer: Comparable, Sendable {
 struct Timers {
     /// The worst-case memory per timer in bytes, just after the array has doubled.
     static let entrySize = 32
-    /// The number of timers that a topic keeps in any case.
-    private static let keptMin = 1_024
-    private static let samples = 63
+    /// The number of timers up to which no full scan for deleted messages runs.
+    private static let scanMin = 1_024
 
     private var heap = Heap<MessageTimer>()
     /// The timers from this one on are not tracked.
@@ -46,11 +45,10 @@ struct Timers {
 
     mutating func popFirst() -> MessageTimer? { heap.popFirst() }
 
-    /// Forgets about half of the timers, unless there are only a few.
-    mutating func shed() {
-        guard heap.count > 2 * Self.keptMin else { return }
-        let step = heap.count / Self.samples
-        let middle = (0..<Self.samples).map { heap.unordered[$0 * step] }.sorted()[Self.samples / 2]
+    /// Forgets about half of the timers, if there are more than `kept`.
+    mutating func shed(over kept: Int) {
+        guard heap.count > kept else { return }
+        let middle = heap.sampledMedian
         horizon = middle
         heap.removeAll { $0 >= middle }
     }
@@ -59,7 +57,11 @@ struct Timers {
     mutating func prune(_ isGone: (Sequence) -> Bool) {
         while let first = heap.first, isGone(first.sequence) { heap.popFirst() }
         countAtScan = min(countAtScan, heap.count)
-        guard heap.count > max(Self.keptMin, 2 * countAtScan) else { return }
+        guard heap.count > max(Self.scanMin, 2 * countAtScan) else { return }
+        removeAll(where: isGone)
+    }
+
+    mutating func removeAll(where isGone: (Sequence) -> Bool) {
         heap.removeAll { isGone($0.sequence) }
         countAtScan = heap.count
     }
@@ -67,11 +69,19 @@ struct Timers {
     mutating func truncate(from end: Sequence) { heap.removeAll { $0.sequence >= end } }
 }
 
+extension Heap {
+    /// An estimate of the median of a heap that is not empty.
+    var sampledMedian: Element {
+        let samples = min(63, count)
+        return (0..<samples).map { unordered[$0 * count / samples] }.sorted()[samples / 2]
+    }
+}
+
 /// The timers, which are tracked and rebuilt together with the TTLs (decision 67).
 extension TopicState {
     /// The earliest timer, if the topic acts on timers.
     public var nextTimer: MessageTimer? {
-        configuration.firesTimers ? deadlines?.timers.first : nil
+        configuration.firesTimers ? deadlines.firstTimer : nil
     }
 
     /// Removes and returns the earliest timer if it is due at `time`, on the leader.
@@ -79,14 +89,9 @@ extension TopicState {
     /// The timer comes back only if this node stops leading.
     public mutating func popTimer(at time: Timestamp) -> MessageTimer? {
         guard let next = nextTimer, next.time <= time, !limitsWait else { return nil }
-        deadlines?.hasPoppedTimers = true
-        defer { noteDeadlineMemory() }
-        return deadlines?.timers.popFirst()
+        return deadlines.popTimer()
     }
 
     /// Sets the timer of a message again, whose last one the leader has popped.
-    public mutating func rearm(_ timer: MessageTimer) {
-        deadlines?.timers.insert(timer)
-        noteDeadlineMemory()
-    }
+    public mutating func rearm(_ timer: MessageTimer) { deadlines.rearm(timer) }
 }

@@ -60,8 +60,7 @@ public struct RelocationPass {
     /// Whether the topic has finished all rollups, which only the original chunks can reveal.
     public static func hasFinishedRollups(_ topic: TopicState) -> Bool {
         !topic.configuration.allowsRollup
-            || topic.removalQueueCount == 0
-                && topic.unfinishedRollups.next(from: topic.firstSequence) == nil
+            || !topic.owesRemovals && topic.unfinishedRollups.next(from: topic.firstSequence) == nil
     }
 
     /// Plans a pass, or returns `nil` if it would free too little.

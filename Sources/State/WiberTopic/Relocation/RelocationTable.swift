@@ -64,6 +64,13 @@ public struct RelocationTable: Sendable {
         }
     }
 
+    /// The highest sequence up to `sequence` at which an entry's range starts or ends, or zero.
+    public func boundary(upTo sequence: Sequence) -> Sequence {
+        runs.compactMap { run in
+            Self.entry(covering: sequence, in: run)?.range.lowerBound ?? run.last?.range.upperBound
+        }.filter { $0 <= sequence }.max() ?? .zero
+    }
+
     /// Whether any entry has one of these indexes.
     public func hasEntry(in indices: ClosedRange<LogIndex>) -> Bool {
         runs.contains { run in
@@ -111,6 +118,39 @@ public struct RelocationTable: Sendable {
         guard let last = run.last, sequence < last.range.upperBound else { return nil }
         let entry = run[run.partitionPoint { $0.range.upperBound <= sequence }]
         return entry.range.lowerBound <= sequence ? entry : nil
+    }
+}
+
+/// The encoding in a ``TopicCheckpoint``.
+extension RelocationTable {
+    var entryCount: Int { runs.reduce(0) { $0 + $1.count } }
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        self.init()
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            let entry = Entry(
+                index: try reader.identifier(),
+                range: try reader.sequences(),
+                last: try reader.sequence(),
+                lastTime: try reader.identifier()
+            )
+            guard entry.index > lastIndex else {
+                throw .invalid(field: "relocation", value: entry.index.rawValue)
+            }
+            if runs.last?.last?.range.upperBound != entry.range.lowerBound { runs.append([]) }
+            runs[runs.count - 1].append(entry)
+        }
+    }
+
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendInteger(UInt32(entryCount))
+        for entry in runs.joined() {
+            bytes.appendInteger(entry.index.rawValue)
+            bytes.appendInteger(entry.range.lowerBound.rawValue)
+            bytes.appendInteger(entry.range.upperBound.rawValue)
+            bytes.appendInteger(entry.last.rawValue)
+            bytes.appendInteger(entry.lastTime.rawValue)
+        }
     }
 }
 

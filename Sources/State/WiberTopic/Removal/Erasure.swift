@@ -16,22 +16,6 @@ public struct Erasure: Equatable, Sendable {
         self.entry = entry
     }
 
-    /// Returns the last message in `range` whose deletion is in a topic's log.
-    public static func lastDeleted(in range: Range<Sequence>, of topic: TopicState) -> Sequence? {
-        var start = range.lowerBound
-        var end = min(range.upperBound, topic.tail.nextSequence)
-        func hasDeleted(from first: Sequence) -> Bool {
-            first < topic.tail.firstSequence || topic.removals.takenCount(from: first, to: end) > 0
-        }
-        guard start < end else { return nil }
-        if hasDeleted(from: end.previous) { return end.previous }
-        while start.next < end {
-            let middle = Sequence(start.rawValue + (end.rawValue - start.rawValue) / 2)
-            if hasDeleted(from: middle) { start = middle } else { end = middle }
-        }
-        return hasDeleted(from: start) ? start : nil
-    }
-
     /// Widens the range to cover `other` too, at the cost of checking the segments in between.
     public mutating func join(_ other: Erasure) {
         first = min(first, other.first)
@@ -40,7 +24,7 @@ public struct Erasure: Equatable, Sendable {
     }
 }
 
-/// The committed erasures that the node has not collected yet.
+/// A list of committed erasures, oldest first.
 struct Erasures {
     /// The maximum number of separate erasures; further ones are merged into the last.
     static let countMax = 4_096
@@ -57,8 +41,34 @@ struct Erasures {
         }
     }
 
+    /// Forgets the erasures whose entries precede `index`.
+    mutating func drop(before index: LogIndex) { list.removeAll { $0.entry < index } }
+
     mutating func take() -> [Erasure] {
         defer { list = [] }
         return list
+    }
+}
+
+/// The encoding in a ``TopicCheckpoint``.
+extension Erasures {
+    var count: Int { list.count }
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        self.init()
+        for _ in 0..<(try reader.integer(UInt16.self)) {
+            let range = try reader.sequences()
+            let entry = try reader.identifier(LogIndex.self)
+            list.append(Erasure(first: range.lowerBound, end: range.upperBound, entry: entry))
+        }
+    }
+
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendInteger(UInt16(list.count))
+        for erasure in list {
+            bytes.appendInteger(erasure.first.rawValue)
+            bytes.appendInteger(erasure.end.rawValue)
+            bytes.appendInteger(erasure.entry.rawValue)
+        }
     }
 }

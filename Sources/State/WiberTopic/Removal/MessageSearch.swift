@@ -4,7 +4,7 @@ public import WiberSubject
 /// A search of the subject index for committed messages, which takes one or more short steps.
 ///
 /// The results come in the order of their sequences. Some may have been deleted since they were
-/// found.
+/// found. A search for the oldest or for all messages skips no match before its last result.
 public struct MessageSearch {
     /// The matching messages to find.
     public enum Goal: Sendable {
@@ -18,29 +18,53 @@ public struct MessageSearch {
         case all
     }
 
+    /// The state of a search whose results must all be the newest at one moment.
+    private struct Snapshot {
+        var newest: [[UInt8]: Sequence] = [:]
+        var hasWaited = false
+    }
+
     private let goal: Goal
-    private let range: Range<Sequence>
-    /// The walks that are not finished, of which the last one is under way.
-    private var walks: [SubjectWalk]
-    /// The subject in which the last step has stopped, and the sequences that are left there.
-    private var interrupted: (subject: [UInt8], rest: Range<Sequence>)?
+    private var range: Range<Sequence>
+    private let walks: [SubjectWalk]
+    /// The walks that the current pass has not started.
+    private var unstarted: ArraySlice<SubjectWalk>
+    /// The end of the topic when the current pass began.
+    private var passStart: Sequence?
+    private var cursor: SubjectCursor?
     /// The result for ``Goal/oldest`` and ``Goal/newest``.
     private var best: Sequence?
     private var found = FoundSequences()
+    /// The highest sequence that has been added to `found`.
+    private var highest = Sequence.zero
+    private var snapshot: Snapshot?
 
     /// Creates a search for the messages in `range` whose subjects any of the walks visits.
     public init(_ goal: Goal, walks: [SubjectWalk], in range: Range<Sequence>) {
         self.goal = goal
         self.range = range
         self.walks = walks
+        unstarted = walks[...]
+    }
+
+    /// Creates a search for the newest message of each subject, all at the moment of its last step.
+    ///
+    /// A pass that has waited for the files is followed by one over the messages that arrived
+    /// meanwhile. The subjects stay in memory, so the caller must limit ``count``.
+    public init(snapshotOf walks: [SubjectWalk], in range: Range<Sequence>) {
+        self.init(.newestOfEach, walks: walks, in: range)
+        snapshot = Snapshot()
     }
 
     /// Whether all results have been found.
-    public var isDone: Bool { walks.isEmpty }
+    public var isDone: Bool { unstarted.isEmpty && cursor == nil }
+
+    /// The read of the index files that must end before the search can continue.
+    public var pendingRead: IndexRead? { cursor?.pendingRead }
     /// The number of results that have been found and not taken.
-    public var count: Int { best == nil ? found.count : 1 }
-    /// The approximate memory for the results, in bytes.
-    public var byteCount: Int { found.byteCount }
+    public var count: Int { snapshot?.newest.count ?? (best == nil ? found.count : 1) }
+    /// The approximate memory for the results and for unvisited rows, in bytes.
+    public var byteCount: Int { found.byteCount + (cursor?.byteCount ?? 0) }
 
     /// Takes the result with the lowest sequence.
     public mutating func popFirst() -> Sequence? { best.take() ?? found.popFirst() }
@@ -55,91 +79,75 @@ public struct MessageSearch {
     ///
     /// - Returns: The number of steps taken.
     public mutating func advance(in topic: borrowing TopicState, most: Int) -> Int {
-        guard topic.isIndexComplete, let index = topic.index else { return 0 }
-        let start = max(range.lowerBound, topic.committed.firstSequence)
-        let end = min(range.upperBound, topic.committed.nextSequence)
-        let removed = topic.removals.committed
-        var (subjectSteps, rowSteps) = (0, 0)
-        while subjectSteps + rowSteps < most, var walk = walks.popLast() {
-            let subjects = max(1, (most - subjectSteps) / MessageIndex.subjectSteps)
-            let count = index.advance(&walk, most: subjects) { number in
-                var wanted = start..<max(start, end)
-                if let (subject, rest) = interrupted.take(), subject == index.subject(number) {
-                    wanted = rest.clamped(to: wanted)
-                }
-                let rows = index.rows(number, from: wanted.lowerBound, before: wanted.upperBound)
-                let rest = add(rows, removed, most: most, steps: &rowSteps)
-                guard let first = rest.first, let last = rest.last else { return true }
-                interrupted = (index.subject(number), first.sequence..<last.sequence.next)
-                return false
+        guard topic.isIndexComplete else { return 0 }
+        let (removed, next) = (topic.removals.committed, topic.committed.nextSequence)
+        let order: SubjectCursor.Order = isBackwards ? .newestFirst : .oldestFirst
+        passStart = passStart ?? next
+        var total = 0
+        while total < most, pendingRead == nil,
+            var moving = cursor.take() ?? unstarted.popFirst().map({ SubjectCursor($0, order) })
+        {
+            let steps = moving.advance(in: topic, range, most: most - total) { part, steps in
+                add(part, removed, steps: &steps)
             }
-            subjectSteps += count * MessageIndex.subjectSteps
-            if !walk.isDone { walks.append(walk) }
+            total += max(1, steps)
+            if !moving.isDone { cursor = moving }
+            if let best { narrow(to: best) }
         }
-        return subjectSteps + rowSteps
+        if pendingRead != nil { snapshot?.hasWaited = true }
+        if isDone { finishPass(before: min(next, range.upperBound)) }
+        return total
     }
 
-    /// Adds the results among one subject's rows, and returns the rows that are left to look at.
+    private var isBackwards: Bool { goal == .newest || goal == .newestOfEach }
+
+    /// Leaves out the sequences that cannot improve the result, and with them most files.
+    private mutating func narrow(to best: Sequence) {
+        range = (goal == .newest ? best.next..<Sequence(.max) : .zero..<best).clamped(to: range)
+    }
+
+    /// Adds the results among some rows of one subject.
     private mutating func add(
-        _ rows: ArraySlice<MessageIndex.Row>,
+        _ part: SubjectCursor.Part,
         _ removed: SequenceSet,
-        most: Int,
         steps: inout Int
-    ) -> ArraySlice<MessageIndex.Row> {
-        var rest = rows
-        let isBackwards = goal == .newest || goal == .newestOfEach
-        while steps < most,
-            let sequence = (isBackwards ? rest.popLast() : rest.popFirst())?.sequence
-        {
+    ) -> SubjectCursor.Next {
+        var rest = part.rows
+        while let sequence = (isBackwards ? rest.popLast() : rest.popFirst())?.sequence {
             steps += 1
             guard !removed.contains(sequence) else { continue }
             switch goal {
             case .oldest: best = min(sequence, best ?? sequence)
             case .newest: best = max(sequence, best ?? sequence)
-            case .newestOfEach, .all: found.insert(sequence)
+            case .newestOfEach where snapshot != nil: snapshot?.newest[part.subject] = sequence
+            case .newestOfEach, .all:
+                found.insert(sequence)
+                highest = max(highest, sequence)
             }
-            if goal != .all { return [] }
+            if goal != .all { return .nextSubject }
         }
-        return rest
-    }
-}
-
-/// A set of sequences that are added in any order and taken in ascending order, without a sort.
-private struct FoundSequences {
-    /// The members of each group of 64 sequences, by the first sequence divided by 64.
-    private var words: [UInt64: UInt64] = [:]
-    private var keys = Heap<UInt64>()
-    private(set) var count = 0
-
-    var byteCount: Int { 48 * words.count }
-
-    mutating func insert(_ sequence: Sequence) {
-        let (key, bit) = (sequence.rawValue >> 6, UInt64(1) << (sequence.rawValue & 63))
-        let old = Self.set(bit, in: &words[key, default: 0])
-        if old == 0 { keys.insert(key) }
-        if old & bit == 0 { count += 1 }
+        return .more
     }
 
-    /// Sets a bit with a single lookup of its word, and returns the previous word.
-    private static func set(_ bit: UInt64, in word: inout UInt64) -> UInt64 {
-        defer { word |= bit }
-        return word
-    }
-
-    mutating func popWord() -> (word: UInt64, bits: UInt64)? {
-        guard let key = keys.popFirst(), let bits = words.removeValue(forKey: key) else {
-            return nil
+    /// Starts a pass over the messages that arrived during this one, if the results need that.
+    private mutating func finishPass(before end: Sequence) {
+        guard let start = passStart.take() else { return }
+        guard let pass = snapshot.take() else {
+            // A subject that was visited early may have got a message before the last result.
+            let last = best ?? highest
+            if !isBackwards, start < last { beginPass(over: start..<last) }
+            return
         }
-        count -= bits.nonzeroBitCount
-        return (key, bits)
+        guard pass.hasWaited, start < end else {
+            for sequence in pass.newest.values.sorted() { found.insert(sequence) }
+            return
+        }
+        beginPass(over: start..<range.upperBound)
+        snapshot = Snapshot(newest: pass.newest)
     }
 
-    mutating func popFirst() -> Sequence? {
-        guard let key = keys.first, let word = words[key] else { return nil }
-        let rest = word & (word - 1)
-        words[key] = rest == 0 ? nil : rest
-        if rest == 0 { keys.popFirst() }
-        count -= 1
-        return Sequence(key << 6 | UInt64(word.trailingZeroBitCount))
+    private mutating func beginPass(over sequences: Range<Sequence>) {
+        range = sequences.clamped(to: range)
+        unstarted = walks[...]
     }
 }

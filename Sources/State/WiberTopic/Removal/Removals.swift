@@ -27,6 +27,10 @@ struct Removals {
     private var queuedErasures: Set<Sequence> = []
     /// The committed erasures, which each replica carries out itself.
     private(set) var erasures = Erasures()
+    /// All committed erasures, including the collected ones, because a start checks each again.
+    private(set) var loggedErasures = Erasures()
+    /// The last entry that a replay can ignore, because a checkpoint has supplied its effects.
+    private(set) var restoredThrough = LogIndex.zero
     /// The applied relocations, which replace the removals in the segments that they release.
     var relocations = RelocationTable()
     /// The applied archive entries, which do the same.
@@ -211,6 +215,23 @@ struct Removals {
         for removal in removals { finish(removal) }
     }
 
+    /// Adopts the checkpoint of the entry at `index`, before the replay of a log from `start` on.
+    mutating func restore(_ checkpoint: TopicCheckpoint, at index: LogIndex, start: LogIndex) {
+        restoredThrough = index
+        if Mutant.checkpointSkipsRemovals.isOn { restoredThrough = LogIndex(index.rawValue + 8) }
+        committed = checkpoint.deleted
+        relocations = checkpoint.relocations
+        relocations.drop(before: start)
+        archive.lastDeletion = checkpoint.lastArchivedDeletion
+        loggedErasures = checkpoint.erasures
+        loggedErasures.drop(before: start)
+        if Mutant.eraseForgottenAtStart.isOn { return }
+        erasures = loggedErasures
+    }
+
+    /// Replays a committed chunk whose removals a checkpoint has supplied.
+    mutating func skipped(_ header: ChunkHeader) { archive.drop(before: header.firstSequence) }
+
     /// Replays a chunk that is known to be committed.
     mutating func recovered(_ chunk: Chunk) {
         if let relocation = Relocation(chunk) {
@@ -225,6 +246,7 @@ struct Removals {
         for removal in chunk.removals {
             committed.insert(removal)
             archive.note(removal, at: chunk.header.index)
+            loggedErasures.add(removal, chunk.header.index)
             if Mutant.eraseForgottenAtStart.isOn { continue }
             erasures.add(removal, chunk.header.index)
         }
@@ -277,6 +299,7 @@ struct Removals {
                 committed.insert(removal)
                 finished.remove(removal)
                 erasures.add(removal, entry.index)
+                loggedErasures.add(removal, entry.index)
                 archive.note(removal, at: entry.index)
             }
         }

@@ -190,6 +190,44 @@ struct SequenceSet {
     }
 }
 
+/// The encoding in a ``TopicCheckpoint``.
+extension SequenceSet {
+    init(from reader: inout ByteReader) throws(CodecError) {
+        self.init()
+        let first = try reader.sequence()
+        let keyEnd = UInt64.max >> (Self.shift + 1)
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            let start = try reader.integer(UInt64.self)
+            let end = try reader.integer(UInt64.self)
+            guard start < end, end <= keyEnd else { throw .invalid(field: "blocks", value: end) }
+            setBlocks(start..<end, isMember: true)
+        }
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            let key = try reader.integer(UInt64.self)
+            let bitmap = try Bitmap(from: &reader)
+            guard key < keyEnd, (1..<Self.size).contains(bitmap.count), !full.contains(key),
+                partial.updateValue(bitmap, forKey: key) == nil
+            else { throw .invalid(field: "block", value: key) }
+            count += UInt64(bitmap.count)
+        }
+        drop(before: first)
+    }
+
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendInteger(floor.rawValue)
+        bytes.appendInteger(UInt32(full.count))
+        for keys in full.overlapping(0..<UInt64.max) {
+            bytes.appendInteger(keys.lowerBound)
+            bytes.appendInteger(keys.upperBound)
+        }
+        bytes.appendInteger(UInt32(partial.count))
+        for key in partial.keys.sorted() {
+            bytes.appendInteger(key)
+            partial[key]?.encode(into: &bytes)
+        }
+    }
+}
+
 /// The members of one block.
 private struct Bitmap {
     private var words: [UInt64]
@@ -199,6 +237,16 @@ private struct Bitmap {
         words = Array(repeating: isFull ? .max : 0, count: SequenceSet.size / 64)
         count = isFull ? SequenceSet.size : 0
     }
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        self.init(isFull: false)
+        for index in words.indices {
+            words[index] = try reader.integer()
+            count += words[index].nonzeroBitCount
+        }
+    }
+
+    func encode(into bytes: inout [UInt8]) { for word in words { bytes.appendInteger(word) } }
 
     func contains(_ bit: Int) -> Bool { words[bit / 64] & (1 << (bit % 64)) != 0 }
 

@@ -4,9 +4,13 @@ import WiberSubject
 /// A request to delete the messages of matching subjects.
 public struct SubjectPurge: Equatable, Sendable {
     /// The progress of a purge that takes several calls.
-    public struct Progress: Sendable {
+    public struct Progress {
         /// The position among the subjects, or `nil` before the first call.
-        var walk: SubjectWalk?
+        var cursor: SubjectCursor?
+        /// The end of the sequences to purge, which a retention hold can lower.
+        var end = Sequence(.max)
+        /// The subject of the last part, and the number of its messages that have been spared.
+        var spared: (subject: [UInt8], count: UInt64) = ([], 0)
         /// The last message that the purge has queued for removal, or 0 if there is none.
         public internal(set) var last = Sequence.zero
         /// The first retained sequence and the last pending removal after the latest batch.
@@ -15,7 +19,10 @@ public struct SubjectPurge: Equatable, Sendable {
         /// cover.
         var fence = (first: Sequence.zero, last: Sequence.zero)
         /// Whether all of the purge's removals have been queued.
-        public var isDecided: Bool { walk?.isDone == true }
+        public var isDecided: Bool { cursor?.isDone == true }
+
+        /// The read of the index files that must end before the purge can continue.
+        public var pendingRead: IndexRead? { cursor?.pendingRead }
 
         /// Creates the progress of a purge that has not started.
         public init() {}
@@ -30,6 +37,8 @@ public struct SubjectPurge: Equatable, Sendable {
     public var before: Sequence
     /// The number of newest messages before `before` to keep for each subject.
     public var keep: UInt64
+    /// Whether messages under a retention hold count toward `keep`, as they do for a limit.
+    var countsHeld = false
 
     /// Creates a request from its fields.
     public init(pattern: [UInt8], before: Sequence, keep: UInt64) {
@@ -40,30 +49,55 @@ public struct SubjectPurge: Equatable, Sendable {
 
     /// Queues the next batch of removals in a topic.
     func advance(_ progress: inout Progress, in topic: inout TopicState) {
-        guard topic.isIndexComplete else { return }
-        var walk = progress.walk ?? SubjectWalk(pattern: pattern)
-        let numbers = topic.subjects.advance(&walk, most: Self.stepMax)
-        let end = min(before, topic.floor)
-        var found: [MessageIndex.Row] = []
-        for number in numbers {
-            let capacity = max(
-                0,
-                TopicState.removalQueueMax - topic.removals.queueCount - found.count
-            )
-            let rows = topic.decide { index, isGone in
-                index.oldest(number, before: end, keep: keep, most: capacity, isGone: isGone)
-            }
-            found += rows
-            // This subject may have more messages.
-            if rows.count == capacity, let subject = topic.index?.subject(number) {
-                walk.resume(at: subject)
-                break
-            }
-        }
-        progress.walk = walk
+        // The last part of a step may exceed its budget.
+        let space = TopicState.removalQueueMax - topic.removals.queueCount - SubjectCursor.rowsMax
+        guard topic.isIndexComplete, space > 0 else { return }
+        var found = select(&progress, in: topic, space: space)
         found.sort { $0.sequence < $1.sequence }
         for row in found { topic.removals.add(row) }
         progress.last = found.last?.sequence ?? progress.last
         progress.fence = (topic.openFirst, topic.removals.lastOpen)
+    }
+
+    /// Returns about `space` of the next messages to delete, or fewer.
+    private func select(
+        _ progress: inout Progress,
+        in topic: borrowing TopicState,
+        space: Int
+    ) -> [MessageIndex.Row] {
+        let order: SubjectCursor.Order = keep > 0 ? .newestFirst : .oldestFirst
+        var cursor =
+            progress.cursor.take()
+            ?? SubjectCursor(SubjectWalk(pattern: pattern), order, seesUncommitted: true)
+        let floor = topic.floor
+        progress.end = min(progress.end, before, topic.admittedNextSequence)
+        if !countsHeld { progress.end = min(progress.end, floor) }
+        let (removals, range) = (topic.removals, min(topic.openFirst, progress.end)..<progress.end)
+        let most = min(space, Self.stepMax * MessageIndex.subjectSteps)
+        var found: [MessageIndex.Row] = []
+        let sparesSchedules = topic.configuration.holdsSchedules
+        let steps = cursor.advance(in: topic, range, most: most) { part, steps in
+            steps += part.rows.count
+            if sparesSchedules, part.subject.starts(with: DelayQueue.schedulePrefix.utf8) {
+                return .nextSubject
+            }
+            if progress.spared.subject != part.subject { progress.spared = (part.subject, 0) }
+            var rows = part.rows
+            while progress.spared.count < keep, let row = rows.popLast() {
+                guard !removals.isGone(row.sequence) else { continue }
+                progress.spared.count += 1
+                // The oldest go first, so that an interrupted purge leaves no gap in a history.
+                if progress.spared.count == keep, !part.isWhole {
+                    return .rewind(before: row.sequence)
+                }
+            }
+            for row in rows where row.sequence < floor && !removals.isGone(row.sequence) {
+                found.append(row)
+            }
+            return .more
+        }
+        progress.cursor = cursor
+        topic.subjects.count(steps: steps + 2 * found.count)
+        return found
     }
 }

@@ -4,37 +4,43 @@ import WiberSubject
 /// The position of a walk over the subjects that match a pattern, which takes several steps.
 ///
 /// Each subject that exists throughout the walk is visited once.
-public struct SubjectScan: Sendable {
+public struct SubjectScan {
     /// The maximum number of subjects that one step looks at.
     public static let stepMax = 16_384
 
     /// The part of a subject's messages that the visitor uses.
     public enum Use: Sendable {
-        /// The oldest or the newest message.
-        case ends
+        /// The newest message.
+        case newest
         /// Their number.
         case count
         /// Any number of them.
         case all
     }
 
-    private var walk: SubjectWalk
+    private var cursor: SubjectCursor
     private let use: Use
-    /// The subject in which the last step has stopped, and the next sequence to look at there.
-    private var interrupted: (subject: [UInt8], next: Sequence)?
 
-    /// Creates a walk that has not started.
-    public init(pattern: [UInt8], for use: Use) {
-        walk = SubjectWalk(pattern: pattern)
+    /// Creates a walk that has not started, and that skips the subjects before `first`.
+    ///
+    /// - Precondition: `first` matches the pattern.
+    public init(pattern: [UInt8], for use: Use, from first: [UInt8]? = nil) {
+        var walk = SubjectWalk(pattern: pattern)
+        if let first { walk.resume(at: first) }
+        cursor = SubjectCursor(walk, use == .newest ? .newestFirst : .oldestFirst)
         self.use = use
     }
 
     /// Whether all subjects have been visited.
-    public var isDone: Bool { walk.isDone }
+    public var isDone: Bool { cursor.isDone }
+
+    /// The read of the index files that must end before the walk can continue.
+    public var pendingRead: IndexRead? { cursor.pendingRead }
 
     /// Takes the next step, in which `visit` sees the messages in `range` of each subject.
     ///
-    /// If the visitor must look at each message, it gets those of a large subject in several parts.
+    /// A visitor of the newest message sees only that message, once for each subject that has one.
+    /// Other visitors may get a subject's messages in several parts, oldest first.
     /// The walk does not move until the topic's index is complete.
     ///
     /// - Returns: The cost of the step, in lookups.
@@ -44,29 +50,31 @@ public struct SubjectScan: Sendable {
         most: Int = stepMax,
         visit: (SubjectMessages) -> Void
     ) -> Int {
-        guard topic.isIndexComplete, let index = topic.index else { return 0 }
-        let start = max(range.lowerBound, topic.committed.firstSequence)
-        let end = min(range.upperBound, topic.committed.nextSequence)
-        let removed = topic.removals.committed
-        let readsRows = use == .all || use == .count && !removed.isEmpty
-        var (walk, rowCount) = (walk, 0)
-        let subjects = index.advance(&walk, most: most) { number in
-            let subject = index.subject(number)
-            let resumed = interrupted.take().flatMap { $0.subject == subject ? $0.next : nil }
-            let rows = index.rows(number, from: max(start, resumed ?? start), before: end)
-            let part = readsRows ? rows.prefix(most * MessageIndex.subjectSteps - rowCount) : rows
-            if readsRows { rowCount += part.count }
-            visit(SubjectMessages(subject: subject, rows: part, removed: removed))
-            guard part.count < rows.count else { return true }
-            interrupted = (subject, rows[part.endIndex].sequence)
-            return false
+        let (removed, use) = (topic.removals.committed, use)
+        return cursor.advance(in: topic, range, most: most * MessageIndex.subjectSteps) {
+            part,
+            steps in
+            var rows = part.rows
+            guard use == .newest else {
+                if use == .all || !removed.isEmpty { steps += rows.count }
+                visit(SubjectMessages(subject: part.subject, rows: rows, removed: removed))
+                return .more
+            }
+            while let row = rows.last {
+                guard removed.contains(row.sequence) else {
+                    let end = rows.suffix(1)
+                    visit(SubjectMessages(subject: part.subject, rows: end, removed: removed))
+                    return .nextSubject
+                }
+                rows = rows.dropLast()
+                steps += 1
+            }
+            return .more
         }
-        self.walk = walk
-        return subjects * MessageIndex.subjectSteps + rowCount
     }
 }
 
-/// The committed messages of one subject.
+/// Some of the committed messages of one subject.
 public struct SubjectMessages {
     /// The subject.
     public let subject: [UInt8]
@@ -78,16 +86,13 @@ public struct SubjectMessages {
         removed.isEmpty ? rows.count : rows.count { !removed.contains($0.sequence) }
     }
 
-    /// The sequence of the oldest message, or `nil` if there is none.
-    public var oldest: Sequence? { rows.first { !removed.contains($0.sequence) }?.sequence }
+    /// Calls `body` with each message's sequence and the size of its body, oldest first.
+    public func forEachRow(_ body: (Sequence, _ length: UInt32) -> Void) {
+        for row in rows where !removed.contains(row.sequence) { body(row.sequence, row.length) }
+    }
 
-    /// Returns the sequences of up to `count` of the newest messages, newest first.
-    public func newest(_ count: Int) -> [Sequence] {
-        var found: [Sequence] = []
-        for row in rows.reversed() where !removed.contains(row.sequence) {
-            guard found.count < count else { break }
-            found.append(row.sequence)
-        }
-        return found
+    /// Calls `body` with the sequence of each message, oldest first.
+    public func forEachSequence(_ body: (Sequence) -> Void) {
+        for row in rows where !removed.contains(row.sequence) { body(row.sequence) }
     }
 }

@@ -45,32 +45,7 @@ extension TopicState {
 
     /// The sequence at which the newest `count` committed messages begin.
     public func start(ofNewest count: UInt64) -> Sequence {
-        start(ofNewest: count, in: committed) { removals.committed.count(from: $0, to: $1) }
-    }
-
-    func start(
-        ofNewest count: UInt64,
-        in tail: Tail,
-        gone: (Sequence, Sequence) -> UInt64
-    ) -> Sequence {
-        var end = tail.nextSequence
-        var missing = count
-        // Take larger steps backwards while the range is sparse.
-        var reach: UInt64 = 1
-        while missing > 0, end > tail.firstSequence {
-            let most = end.rawValue - tail.firstSequence.rawValue
-            var start = Sequence(end.rawValue - min(max(missing, reach), most))
-            var live = end.rawValue - start.rawValue - gone(start, end)
-            if live >= missing {
-                start = Sequence(end.rawValue - min(missing, most))
-                live = end.rawValue - start.rawValue - gone(start, end)
-                reach = 1
-            }
-            missing -= live
-            end = start
-            reach = min(reach * 2, 1 << 40)
-        }
-        return end
+        committed.start(ofNewest: count) { removals.committed.count(from: $0, to: $1) }
     }
 
     /// The number of deleted messages between the first and the last sequence.
@@ -136,7 +111,7 @@ extension TopicState {
 
     /// Whether a message is deleted, and a restart will not need its body to recover its ID.
     public func mayErase(_ sequence: Sequence) -> Bool {
-        isRemoved(sequence) && !remembersIDs(from: sequence, to: sequence.next)
+        isRemoved(sequence) && !ids.remembers(from: sequence, to: sequence.next)
     }
 
     /// The size of a message's body in bytes, or `nil` if the chunk does not contain it.
@@ -148,6 +123,7 @@ extension TopicState {
 
     /// Dequeues up to `most` removals for a chunk, and updates the statistics in its header.
     mutating func takeRemovals(_ header: inout ChunkHeader, most: Int) -> [Removal] {
+        header.continuesRollup = subjects.deferred.hasRollups
         guard removals.queueCount > 0 else { return [] }
         let taken = removals.take(most: most, from: header.firstSequence)
         header.liveMessages -= min(header.liveMessages, taken.messages)

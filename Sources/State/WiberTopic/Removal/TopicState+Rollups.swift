@@ -8,6 +8,7 @@ extension TopicState {
     /// - Returns: `nil` if there is none, or until the index that this call requests is complete.
     public mutating func rollupsNeed() -> Sequence? {
         guard configuration.allowsRollup, !configuration.isRestoring, !limitsWait,
+            !subjects.deferred.isFull,
             let next = unfinishedRollups.next(from: committed.firstSequence)
         else { return nil }
         askForIndex()
@@ -19,7 +20,8 @@ extension TopicState {
     /// - Precondition: ``rollupsNeed()`` names a message of this chunk, or no message lies between.
     public mutating func finishRollups(in chunk: Chunk, isRollup: (MessageBody) -> Bool) {
         chunk.forEachMessage { message in
-            if isRollup(message.body) { rollUp(message.body, before: min(message.sequence, floor)) }
+            guard isRollup(message.body) else { return true }
+            CachedSubject.rollUp(message.body, before: min(message.sequence, floor), in: &self)
             return true
         }
         skipRollups(to: chunk.header.nextSequence)

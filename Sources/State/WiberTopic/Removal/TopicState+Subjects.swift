@@ -23,11 +23,18 @@ extension TopicState {
     public var isIndexTooLarge: Bool { !wantsIndex && subjects.wasOverBudget }
     /// Whether the index covers every message, including those in the open chunk.
     public var isIndexComplete: Bool { subjects.index?.next == openChunk.next }
-    /// The number of indexed subjects, or `nil` unless the index is complete.
-    public var subjectCount: Int? { isIndexComplete ? index?.subjectCount : nil }
+    /// The number of indexed subjects, or `nil` unless the index is complete and in memory.
+    ///
+    /// It is `nil` in a job queue, whose index also has the names of jobs.
+    public var subjectCount: Int? {
+        isIndexComplete && isIndexInMemory && subjects.jobs == nil ? index?.subjectCount : nil
+    }
 
     /// Requests the index, unless it has already proved too large.
     public mutating func askForIndex() { subjects.ask() }
+
+    /// Whether the log has yet to tell the other replicas that requests need the index.
+    public var lacksIndexFlag: Bool { subjects.isOnlyRequested && !tail.isIndexed }
 
     /// Requests the index of a small topic, which is dropped again once the topic has grown.
     public mutating func askForIndexIfSmall() { subjects.askIfSmall(committed) }
@@ -36,31 +43,42 @@ extension TopicState {
     public mutating func awaitsIndex() -> Bool {
         askForIndex()
         beginIndexIfEmpty()
-        return wantsIndex && !isIndexComplete
+        return lacksIndex
     }
 
     /// Whether the topic needs to read its messages, for the subject index or for TTLs.
     public var readsMessages: Bool { wantsIndex || wantsDeadlines }
+    /// Whether the subject index is needed and still incomplete.
+    public var lacksIndex: Bool { wantsIndex && !isIndexComplete }
     /// Whether the subject index or the TTL tracking is needed and still incomplete.
-    public var lacksMessages: Bool {
-        wantsIndex && !isIndexComplete || wantsDeadlines && !areDeadlinesComplete
+    public var lacksMessages: Bool { lacksIndex || wantsDeadlines && !areDeadlinesComplete }
+    /// Whether the index or the TTL tracking needs an uncommitted message next.
+    public var lacksUncommitted: Bool {
+        [index?.next, deadlines.next].contains { next in
+            next.map { committed.nextSequence <= $0 && $0 < openChunk.next } ?? false
+        }
     }
     /// Whether messages must be read for the index or the TTLs, or subjects wait to be pruned.
     public var hasIndexWork: Bool { lacksMessages || readsMessages && subjects.hasUnswept }
 
     /// The committed message whose chunk ``feedIndex(_:)`` needs next, or `nil` if it needs none.
     ///
-    /// One pass serves both the index and the TTLs, starting from the one that is further behind.
+    /// The index comes first, because requests wait for it. The TTLs share its reads from their own
+    /// position on, and have their turn when the index needs nothing or waits for a file.
     public mutating func indexNeeds() -> Sequence? {
         guard readsMessages else { return nil }
         begin(from: committed.firstSequence)
-        let next = min(
-            wantsIndex ? index?.next ?? .zero : committed.nextSequence,
-            wantsDeadlines ? deadlines?.next ?? .zero : committed.nextSequence
-        )
-        guard next < committed.nextSequence else { return nil }
+        if wantsIndex, !subjects.awaitsWrite, let next = skipDeleted(from: index?.next) {
+            return next
+        }
+        return skipDeleted(from: deadlines.next)
+    }
+
+    /// Advances to the first committed message from `next` on, and returns it if there is one.
+    private mutating func skipDeleted(from next: Sequence?) -> Sequence? {
+        guard let next, next < committed.nextSequence else { return nil }
         let kept = min(firstKept(from: next), committed.nextSequence)
-        skipIndex(to: kept)
+        skipIndex(from: next, to: kept)
         return kept < committed.nextSequence ? kept : nil
     }
 
@@ -73,84 +91,70 @@ extension TopicState {
     /// Creates the index and the TTL tracking if needed, and advances both to `first`.
     private mutating func begin(from first: Sequence) {
         subjects.begin(from: first)
-        if wantsDeadlines, deadlines == nil { deadlines = Deadlines(from: first) }
-        deadlines?.skip(to: first)
+        if wantsDeadlines { deadlines.begin(from: first, end: openChunk.next, at: openChunk.time) }
+        deadlines.skip(to: first)
     }
 
-    /// Advances the index and the TTL tracking past messages that the log no longer has.
-    public mutating func skipIndex(to sequence: Sequence) {
-        subjects.index?.skip(to: min(sequence, openChunk.next))
-        deadlines?.skip(to: min(sequence, openChunk.next))
+    /// Whether the index and the TTL tracking can each use a read that began at `start`.
+    private func readers(from start: Sequence) -> (index: Bool, deadlines: Bool) {
+        (start <= index?.next ?? .zero && !subjects.awaitsWrite, start <= deadlines.next ?? .zero)
+    }
+
+    /// Advances the index and the TTL tracking to `end`, if they have reached `start`.
+    ///
+    /// - Precondition: All messages in between that still exist have been added.
+    public mutating func skipIndex(from start: Sequence, to end: Sequence) {
+        let readers = readers(from: start)
+        if readers.index { subjects.index?.skip(to: min(end, openChunk.next)) }
+        if readers.deadlines { deadlines.skip(to: min(end, openChunk.next)) }
+    }
+
+    /// Adds the next chunk of a read that began at `start`, and skips any gap before it.
+    public mutating func feedIndex(_ chunk: Chunk, from start: Sequence) {
+        skipIndex(from: start, to: chunk.header.baseSequence)
+        let readers = readers(from: start)
+        if readers.deadlines, deadlines.feed(chunk) { pruneDeadlines() }
+        if readers.index, subjects.feed(chunk) { noteIndexMemory() }
     }
 
     /// Adds a chunk to the index and the TTL tracking, if it has the next message that they need.
     public mutating func feedIndex(_ chunk: Chunk) {
-        feedDeadlines(chunk)
+        if deadlines.feed(chunk) { pruneDeadlines() }
         if subjects.feed(chunk) { noteIndexMemory() }
     }
 
     /// Adds one committed message, of which only the subject, the size and the TTL are used.
     ///
-    /// - Precondition: All earlier messages that still exist have been added.
-    public mutating func feedIndex(_ message: Message) {
+    /// - Precondition: All earlier messages from `start` on that still exist have been added.
+    public mutating func feedIndex(_ message: Message, from start: Sequence) {
         guard message.sequence < openChunk.next, !isRemoved(message.sequence) else { return }
-        deadlines?.feed(message)
-        subjects.feed(message)
+        let readers = readers(from: start)
+        if readers.deadlines { deadlines.feed(message) }
+        if readers.index { subjects.feed(message) }
     }
 
-    /// Ends a series of single messages, which has covered all sequences before `end`.
-    public mutating func finishFeeding(before end: Sequence) {
-        skipIndex(to: end)
+    /// Ends a series of single messages, which has covered the sequences from `start` to `end`.
+    public mutating func finishFeeding(from start: Sequence, before end: Sequence) {
+        skipIndex(from: start, to: end)
         noteIndexMemory()
-        noteDeadlineMemory()
+        deadlines.noteMemory()
     }
 
     /// Queues the removal of up to `most` of the oldest messages that exceed a subject's limit.
     ///
     /// - Returns: Whether the subject may still exceed its limit.
-    @discardableResult
-    mutating func limit(_ number: Int, most: Int) -> Bool {
+    private mutating func limit(_ number: Int, most: Int) -> Bool {
         guard let limit = configuration.retention.maxPerSubject, !limitsWait else { return false }
-        let floor = floor
-        let rows = decide { index, isGone in
-            index.excess(number, before: floor, limit: limit, most: most, isGone: isGone)
-        }
-        for row in rows { removals.add(row) }
-        return rows.count == most
-    }
-
-    /// Queues the removal of the messages before `sequence` that the rollup `body` deletes.
-    mutating func rollUp(_ body: MessageBody, before sequence: Sequence) {
-        for number in subjects.rolledUp(by: body) ?? [] {
-            let rows = decide { index, isGone in
-                index.oldest(number, before: sequence, keep: 0, most: .max, isGone: isGone)
-            }
-            for row in rows { removals.addRolledUp(row) }
-        }
-    }
-
-    /// Lets `choose` select messages from the index, with a test that includes pending deletions.
-    mutating func decide(
-        _ choose: (inout MessageIndex, (Sequence) -> Bool) -> [MessageIndex.Row]
-    ) -> [MessageIndex.Row] {
-        guard var index else { return [] }
-        subjects.index = nil  // Keep the index uniquely referenced, to avoid a copy.
-        // These copies are released before the next mutation, so they cause no copy on write.
-        let (removals, first) = (removals, openFirst)
-        var steps = 0
-        let rows = choose(&index) { sequence in
-            steps += 1
-            return sequence < first || removals.isGone(sequence)
-        }
-        subjects.count(steps: steps + 2 * rows.count)
-        subjects.index = index
-        return rows
+        let subject = CachedSubject(number, in: self)
+        return subject.removeExcess(over: limit, most: most, in: &self) == most
     }
 
     /// Prepares this node to lead, by rechecking what earlier leaders deleted or left unfinished.
     public mutating func beginLeading() {
         unfinishedRollups.finished = .zero
-        timerEpoch = (timerEpoch.number + 1, tail.lastTime)
+        deadlines.beginEpoch(at: tail.lastTime)
+        limitSweep.reset()
+        LimitSweep.review(&self)
         subjects.index?.goneFromWithin()
         sweepSubjectsAgain()
     }
@@ -191,12 +195,18 @@ extension TopicState {
 
     /// The sequence of a subject's newest message that is not being deleted, or 0 if it has none.
     ///
-    /// - Precondition: ``isIndexComplete``.
-    public func newestSequence(of body: MessageBody) -> Sequence {
-        subjects.newest(subjects.number(of: body)) { !isLive($0) }
+    /// - Throws: ``AdmissionRefusal/subjectsUnknown`` if the index or the subject is not loaded.
+    public func newestSequence(of body: MessageBody) throws(AdmissionRefusal) -> Sequence {
+        try CachedSubject(of: body, in: self).newest(in: self)
     }
 
-    func number(of body: MessageBody) -> Int? { subjects.number(of: body) }
+    /// The memory that ``dropIndexForMemory()`` frees, or zero if the index is small or required.
+    public var optionalIndexBytes: Int { subjects.charged.optional }
+
+    /// Drops an index that no setting depends on, until there is space for it again.
+    public mutating func dropIndexForMemory() {
+        subjects.dropForMemory(liveMessages: tail.liveMessages)
+    }
 
     /// Whether the message's subject is already indexed or fits the ``SubjectBudget``.
     func hasSpace(for body: MessageBody) -> Bool {

@@ -17,26 +17,36 @@ struct TopicSubjects {
     /// Admission cannot pause, so this limits the time for which it blocks the node.
     static let wildcardSubjectsMax = 4_096
 
+    /// The number of a subject's rows that a publish loads to delete them at once.
+    static let loadedRowsMax = 1_024
+
     /// The messages by subject, if a setting or a request needs them.
     var index: MessageIndex?
-    /// Whether the index was dropped for lack of memory since the settings last changed.
-    private(set) var wasOverBudget = false
+    /// The access to the index files, if the node has attached any.
+    private(set) var loader: SubjectLoader?
+    /// The deletions that this leader has yet to queue.
+    var deferred = DeferredRemovals()
+    /// The number of a subject's newest rows that a publish needs for a limit or a rollup.
+    private(set) var depth = TopicSubjects.loadedRowsMax
+    /// The sizes of the index and of the topic when the index was dropped for lack of memory.
+    private var dropped: (bytes: Int, messages: UInt64)?
     private var request = Request.none
     /// Whether a per-subject limit or counters need the index, which then stays even over budget.
     private var isRequired = false
     /// Whether the settings let clients send requests that need the index.
     private var isExpected = false
     private var isRestoring = false
+    /// `nil` unless the topic is a part of a job queue.
+    private(set) var jobs: JobReader?
     private let budget: SubjectBudget
     private let account: AccountName
-    /// The bytes charged to the budget.
-    private var chargedBytes = 0
+    private(set) var charged = SubjectBudget.Charge()
     /// The subject number below which the sweep continues.
     private var swept = 0
     /// The number of subjects that the sweep still has to visit.
     private var unswept = 0
     /// The subject under which messages without a subject are indexed.
-    private let name: [UInt8]
+    let name: [UInt8]
 
     init(_ configuration: TopicConfiguration, budget: SubjectBudget) {
         self.budget = budget
@@ -52,14 +62,40 @@ struct TopicSubjects {
         !isRestoring && (isRequired || request != .none || isExpected && !wasOverBudget)
     }
 
+    /// Whether the index was dropped for lack of memory, and would still not fit.
+    var wasOverBudget: Bool {
+        guard let bytes = dropped?.bytes, !budget.usesFiles else { return false }
+        return budget.limit - budget.used < bytes + min(bytes, budget.limit / 8)
+    }
+
+    /// Whether the index stays when the topic grows.
+    var isLasting: Bool { isRequired || isExpected || request == .lasting }
+
+    /// Whether requests need a lasting index, which the settings alone would not keep.
+    var isOnlyRequested: Bool { request == .lasting && !isRequired && !isExpected }
+
+    /// Gives an index that was too large another chance, once half of the messages are gone.
+    mutating func didShrink(to liveMessages: UInt64) {
+        if let messages = dropped?.messages, liveMessages <= messages / 2 { dropped = nil }
+    }
+
     /// Applies new settings, and gives an index that was too large another chance.
     mutating func configure(_ configuration: TopicConfiguration) {
         isRequired = configuration.needsSubjectIndex
+        jobs = JobReader(configuration)
+        // A standby keeps the index too, so that its promotion need not read the topic.
+        let intended = configuration.intended
         isExpected =
-            configuration.allowsRollup || configuration.stream.allowsDirectGet
-            || configuration.stream.deleteMarkerTimeToLive > 0
+            intended.needsSubjectIndex || intended.allowsRollup || intended.stream.allowsDirectGet
+            || intended.stream.deleteMarkerTimeToLive > 0
         isRestoring = configuration.isRestoring
-        wasOverBudget = false
+        let limit = Int(min(configuration.retention.maxPerSubject ?? 0, 1 << 40))
+        // A refusal cannot be made up for later, so it needs the exact count.
+        let isCounted =
+            limit <= Self.loadedRowsMax || configuration.stream.discardsNewPerSubject
+            || !configuration.quota.isUnlimited
+        depth = Self.loadedRowsMax + (isCounted ? limit : 0)
+        dropped = nil
         if !isWanted { drop() }
     }
 
@@ -76,38 +112,121 @@ struct TopicSubjects {
 
     /// Creates the index if it is needed, and advances it to `first`.
     mutating func begin(from first: Sequence) {
-        if isWanted, index == nil { index = MessageIndex(from: first, seed: budget.seed) }
+        if isWanted, index == nil {
+            index = MessageIndex(from: first, seed: budget.seed)
+            dropped = nil
+        }
         index?.skip(to: first)
     }
 
     /// Whether the message's subject is already indexed or fits the budget.
     func hasSpace(for body: MessageBody) -> Bool {
-        budget.hasSpace(in: account) || number(of: body) != nil
+        budget.hasSpace(beside: charged, in: account) || number(of: body) != nil
     }
 
     /// Updates the budget, and drops the index if it is over budget and no limit depends on it.
     mutating func noteMemory(liveMessages: UInt64) {
-        charge(index?.byteCount ?? 0)
-        guard isWanted, !isRequired else { return }
-        let isLasting = isExpected || request == .lasting
-        if budget.used > budget.limit {
-            wasOverBudget = isLasting
-            drop()
-        } else if !isLasting, liveMessages > 2 * Self.small.messages {
-            drop()
+        charge()
+        guard index != nil, !isRequired else { return }
+        if !isLasting, liveMessages > 2 * Self.small.messages { return drop() }
+        guard budget.used > budget.limit, !(budget.usesFiles && isLasting),
+            !budget.spares(charged, in: account)
+        else { return }
+        // If another index may be larger, the next sweep drops the largest one.
+        if !isLasting || 2 * charged.optional >= budget.optionalBytes
+            || budget.used - budget.limit > budget.limit / 4
+        {
+            dropForMemory(liveMessages: liveMessages)
         }
     }
 
-    private mutating func drop() {
-        index = nil
-        request = .none
-        charge(0)
+    /// Drops an optional index until there is more space for it.
+    mutating func dropForMemory(liveMessages: UInt64) {
+        guard !isRequired else { return charge() }
+        if isLasting { dropped = (charged.total, liveMessages) }
+        drop()
     }
 
-    private mutating func charge(_ bytes: Int) {
-        budget.change(from: chargedBytes, to: bytes, in: account)
-        chargedBytes = bytes
+    private mutating func drop() {
+        request = .none
+        replaceIndex(with: nil)
     }
+
+    private mutating func replaceIndex(with new: MessageIndex?) {
+        index = new
+        loader = nil
+        charge()
+    }
+
+    /// Reports the index's size to the budget.
+    mutating func charge() {
+        var new = SubjectBudget.Charge()
+        new.total = (loader == nil ? index?.byteCount : index?.allocatedBytes) ?? 0
+        new.unwritten = isLasting ? index?.unwrittenBytes ?? 0 : 0
+        new.small = new.total <= budget.smallBytes ? new.total : 0
+        new.optional = isRequired ? 0 : new.total - new.small
+        budget.change(from: charged, to: new, in: account)
+        charged = new
+    }
+
+    /// Drops the rows from `end` on, or the whole index if some of them are in files.
+    mutating func truncate(from end: Sequence) {
+        guard end >= index?.storedBefore ?? .zero else { return replaceIndex(with: nil) }
+        index?.truncate(from: end)
+        charge()
+    }
+
+    /// Forgets a leader's loads and deferred deletions, and returns whether it had such deletions.
+    mutating func stopLeading() -> Bool {
+        let hadRemovals = !deferred.isEmpty
+        deferred = DeferredRemovals()
+        loader = stored.map(SubjectLoader.init)
+        index?.unpinAll()
+        return hadRemovals
+    }
+
+    // MARK: Index files
+
+    var stored: (any StoredRows)? { loader?.files }
+
+    /// Whether the index must not grow until some of its rows are in a file.
+    var awaitsWrite: Bool { loader != nil && budget.hasTooManyUnwritten(charged) }
+
+    /// Attaches the files that have the rows before `end`, and keeps the memory if it joins them.
+    mutating func use(_ files: (any StoredRows)?, before end: Sequence) {
+        guard isWanted else { return }
+        if index.map({ $0.evictedBefore <= end && end <= $0.next }) == true {
+            index?.setStored(before: end)
+        } else {
+            let adopted = end > .zero ? MessageIndex(storedBefore: end, seed: budget.seed) : nil
+            replaceIndex(with: adopted)
+        }
+        if files !== stored { loader = files.map(SubjectLoader.init) }
+        charge()
+    }
+
+    /// Evicts for about `most` steps while the cache is too large, and returns the steps taken.
+    mutating func evict(most: Int) -> Int {
+        guard loader != nil, budget.needsEviction else { return 0 }
+        let excess = budget.cacheBytes - budget.cacheShare
+        let isMild = excess < budget.cacheShare / 8
+        let kept = 2 * depth
+        let steps = index?.evict(bytes: excess, most: most, keptRows: kept, sparesRecent: isMild)
+        charge()
+        return steps ?? 0
+    }
+
+    /// Evicts in proportion to a number of new messages, so that no topic outruns the sweeps.
+    mutating func makeSpace(after messageCount: Int) {
+        charge()
+        guard loader != nil, budget.hasTooManyCached(charged) else { return }
+        // As an argument of a method, this call would see a shared index, and copy all of it.
+        let steps = evict(most: 2 * MessageIndex.evictionSteps * messageCount)
+        count(steps: steps)
+    }
+
+    /// The work that the node has not charged to its turn yet.
+    var steps: Int { budget.steps }
 
     /// Counts work in the index, which the node charges to its turn.
     func count(steps: Int) { budget.steps &+= steps }
@@ -127,13 +246,22 @@ struct TopicSubjects {
 
     /// Indexes the next message, and returns the number of its subject.
     @discardableResult
-    mutating func add(
+    mutating func add(_ body: MessageBody, _ row: MessageIndex.Row, isNew: Bool) -> Int? {
+        guard let jobs else { return append(body.subject, row, isNew: isNew) }
+        guard !body.isRemnant else {
+            index?.skip(to: row.sequence.next)
+            return nil
+        }
+        let number = append(body.subject, row, isNew: isNew)
+        if let name = jobs.indexName(of: body) { index?.addAlias(name, row, isNew: isNew) }
+        return number
+    }
+
+    private mutating func append(
         _ subject: UnsafeRawBufferPointer?,
         _ row: MessageIndex.Row,
         isNew: Bool
-    )
-        -> Int?
-    {
+    ) -> Int? {
         if let subject { return index?.append(subject, row, isNew: isNew) }
         return name.withUnsafeBytes { index?.append($0, row, isNew: isNew) }
     }
@@ -150,6 +278,7 @@ struct TopicSubjects {
             return true
         }
         index?.skip(to: chunk.header.nextSequence)
+        makeSpace(after: Int(chunk.header.count))
         return true
     }
 
@@ -159,42 +288,13 @@ struct TopicSubjects {
         index?.skip(to: message.sequence)
         let length = UInt32(clamping: message.length)
         let row = MessageIndex.Row(sequence: message.sequence, length: length)
-        add(message.body.subject, row, isNew: false)
+        add(message.body, row, isNew: false)
     }
 
     /// The number of a message's subject, or `nil` if the subject is not indexed.
     func number(of body: MessageBody) -> Int? {
         if let subject = body.subject { return index?.number(of: subject) }
         return name.withUnsafeBytes { index?.number(of: $0) }
-    }
-
-    /// The sequence of a subject's newest message, or 0 if it has none.
-    func newest(_ number: Int?, isGone: (Sequence) -> Bool) -> Sequence {
-        guard let number else { return .zero }
-        let row = index?.newest(number) { sequence in
-            count(steps: 1)
-            return isGone(sequence)
-        }
-        return row?.sequence ?? .zero
-    }
-
-    /// The same for all subjects that match a pattern; `nil` if there are too many to check.
-    func newest(matching pattern: [UInt8], isGone: (Sequence) -> Bool) -> Sequence? {
-        var walk = SubjectWalk(pattern: pattern)
-        let numbers = advance(&walk, most: Self.wildcardSubjectsMax)
-        guard walk.isDone else { return nil }
-        return numbers.reduce(.zero) { max($0, newest($1, isGone: isGone)) }
-    }
-
-    /// The subjects whose messages a rollup deletes, or `nil` if more than `most` must be checked.
-    ///
-    /// As in nats-server, wildcards in the message's subject select all subjects that match.
-    func rolledUp(by body: MessageBody, most: Int = .max) -> [Int]? {
-        guard let subject = body.subject, !Subject.isLiteral(subject), Subject.isValid(subject)
-        else { return number(of: body).map { [$0] } ?? [] }
-        var walk = SubjectWalk(pattern: Array(subject))
-        let numbers = advance(&walk, most: most)
-        return walk.isDone ? numbers : nil
     }
 
     // MARK: Sweeping
@@ -221,5 +321,7 @@ struct TopicSubjects {
 
 extension TopicConfiguration {
     /// Whether the topic cannot work without its subject index.
-    var needsSubjectIndex: Bool { retention.maxPerSubject != nil || stream.isCounter }
+    var needsSubjectIndex: Bool {
+        retention.maxPerSubject != nil || stream.isCounter || stream.queue != nil
+    }
 }

@@ -5,6 +5,9 @@ import WiberBase
 /// A chunk holds a few thousand removals. The rest wait in the leader's memory for later chunks. If
 /// a term ends with chunks that are full of removals, some may therefore have been lost. Every
 /// replica can tell this from the committed headers alone, even at startup.
+///
+/// A chunk also counts as full while the leader reads a rollup's rows from the index files. The
+/// chunk of such a rollup always has a removal.
 struct UnfinishedRollups {
     private typealias Messages = (start: Sequence, end: Sequence)
 
@@ -33,7 +36,7 @@ struct UnfinishedRollups {
             add(messages, from: header.firstSequence)
         }
         guard header.kind == .messages || header.removalCount > 0 else { return }
-        if !header.isFullOfRemovals {
+        if !header.isFullOfRemovals, !header.continuesRollup {
             open = nil
         } else if header.kind == .messages {
             let start = open?.messages.start ?? header.baseSequence
@@ -45,6 +48,35 @@ struct UnfinishedRollups {
         ranges.removeAll { $0.end <= first }
         guard ranges.count >= Self.rangesMax else { return ranges.append(messages) }
         ranges[ranges.count - 1].end = messages.end
+    }
+}
+
+/// The encoding in a ``TopicCheckpoint``, which omits the progress of a leader.
+extension UnfinishedRollups {
+    init(from reader: inout ByteReader) throws(CodecError) {
+        self.init()
+        let term = try reader.identifier(Term.self)
+        let messages = try reader.sequences()
+        if term > .zero { open = (term, (messages.lowerBound, messages.upperBound)) }
+        let count = try reader.integer(UInt8.self)
+        guard count <= Self.rangesMax else {
+            throw .invalid(field: "rollups", value: UInt64(count))
+        }
+        for _ in 0..<count {
+            let range = try reader.sequences()
+            ranges.append((range.lowerBound, range.upperBound))
+        }
+    }
+
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendInteger(open?.term.rawValue ?? 0)
+        bytes.appendInteger(open?.messages.start.rawValue ?? 0)
+        bytes.appendInteger(open?.messages.end.rawValue ?? 0)
+        bytes.append(UInt8(ranges.count))
+        for range in ranges {
+            bytes.appendInteger(range.start.rawValue)
+            bytes.appendInteger(range.end.rawValue)
+        }
     }
 }
 

@@ -44,6 +44,7 @@ public enum ImportChunks {
         for index in objects.ranges.indices { objects.ranges[index].asOf = objects.asOf }
         (header.kind, header.baseSequence) = (.archive, sequences.upperBound)
         header.baseTime = max(time, topic.tail.lastTime)
+        header.isSwept = false
         header.liveMessages &+= totals.messages
         header.liveBytes &+= totals.bytes
         return Chunk.control(header, bytes: objects.encoded)

@@ -48,6 +48,7 @@ extension TopicState {
         var open = chunk
         header.baseSequence = first.sequence
         header.baseLamport = first.lamport
+        header.isSwept = false
         let count = open.count
         if !first.isRemnant {
             header.liveMessages &+= UInt64(count)

@@ -16,7 +16,7 @@ extension TopicState {
         switch command {
         case .purge(let before): min(before, tail.nextSequence) > floor
         case .keep(let count):
-            start(ofNewest: count, in: tail) { removals.takenCount(from: $0, to: $1) } > floor
+            tail.start(ofNewest: count) { removals.takenCount(from: $0, to: $1) } > floor
         case .purgeSubject(let purge): min(purge.before, tail.nextSequence) > floor
         case .remove(let sequence): sequence >= floor
         case .erase(let sequence): sequence >= floor && isLive(sequence)
@@ -25,14 +25,14 @@ extension TopicState {
     }
 
     /// Whether a rollup would delete messages that are under the retention hold.
-    func reachesFloor(_ rollup: PublishConditions.Rollup?, _ body: MessageBody) -> Bool {
+    func reachesFloor(
+        _ rollup: PublishConditions.Rollup?,
+        _ body: MessageBody
+    ) throws(AdmissionRefusal) -> Bool {
         switch rollup {
         case nil: false
         case .all: openChunk.next > floor
-        case .subject:
-            (subjects.rolledUp(by: body) ?? []).contains { number in
-                subjects.newest(number) { !isLive($0) } >= floor
-            }
+        case .subject: try CachedSubject.rolledUp(by: body, in: self).newest(in: self) >= floor
         }
     }
 }

@@ -53,8 +53,9 @@ extension TopicState {
         trim(&header, next: tail.nextSequence, expiry: expiry)
         let keepsTime = configuration.importsMessages || tail.isFenced
         let time = keepsTime ? tail.lastTime : max(wall, tail.lastTime.next)
-        guard header.firstSequence > before || !removals.isEmpty || areIDsDue(min(wall, time))
-        else { return nil }
+        // While retention is paused no ID expires, so each entry would cause another one.
+        let areIDsDue = !limitsWait && ids.areDue(at: min(wall, time))
+        guard header.firstSequence > before || !removals.isEmpty || areIDsDue else { return nil }
         header.kind = .trim
         header.baseTime = time
         header.removalCount = UInt16(removals.count)
@@ -132,13 +133,12 @@ extension TopicState {
 
     /// Whether a message is exempt from `max_age`; `nil` until its TTL is loaded.
     func isPermanent(_ sequence: Sequence) -> Bool? {
-        guard configuration.allowsTimeToLive else { return false }
-        return sequence < deadlines?.next ?? .zero ? deadlines?.permanent.contains(sequence) : nil
+        configuration.allowsTimeToLive ? deadlines.isPermanent(sequence) : false
     }
 
     /// Queues the removal of the messages beyond `max_age` that follow a permanent one.
     mutating func expireBehindPermanent(_ expiry: Timestamp) {
-        let permanentCount = deadlines?.permanent.count ?? 0
+        let permanentCount = deadlines.permanentCount
         guard permanentCount + head.parkedCount > 0, !limitsWait else { return }
         head.drop(before: tail.firstSequence)
         while let row = head.firstUnparked, row.sequence < min(floor, tail.nextSequence),

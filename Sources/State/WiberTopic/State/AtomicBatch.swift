@@ -47,7 +47,7 @@ public struct AtomicBatch {
         let time = topic.openChunk.nextTime(at: wall)
         var digests: Set<Digest128> = []
         for message in messages {
-            if let original = topic.original(of: message.digest, message.earlier, at: time) {
+            if let original = topic.ids.original(of: message.digest, message.earlier, at: time) {
                 return .duplicate(of: original.sequence, at: original.index)
             }
             if let digest = message.digest, !digests.insert(digest).inserted {
@@ -58,11 +58,12 @@ public struct AtomicBatch {
             if let refusal = topic.refusalForMemory(message.body) { return .refused(refusal) }
         }
         topic.beginIndexIfEmpty()
-        return overQuota(&topic).map { .refused($0) }
+        do { return try overQuota(&topic).map { .refused($0) } } catch { return .refused(error) }
     }
 
     /// The refusal for a batch that exceeds a quota, or `nil` if all of it fits.
-    private func overQuota(_ topic: inout TopicState) -> AdmissionRefusal? {
+    private func overQuota(_ topic: inout TopicState) throws(AdmissionRefusal) -> AdmissionRefusal?
+    {
         let isPerSubject = topic.configuration.stream.discardsNewPerSubject
         guard isPerSubject || !topic.configuration.quota.isUnlimited else { return nil }
         let perSubjectMax = topic.configuration.retention.maxPerSubject ?? .max
@@ -77,8 +78,8 @@ public struct AtomicBatch {
             let subject = message.body.subject.map { Array($0) }
             let (count, rollup) = (counts[subject, default: 0] + 1, message.conditions.rollup)
             counts[subject] = count
-            let rows =
-                startsAgain ? [] : topic.replacedMessages(by: message.body, rollup, adding: count)
+            let cached = CachedSubject(of: message.body, in: topic)
+            let rows = startsAgain ? [] : try cached.replaced(by: rollup, adding: count, in: &topic)
             if isPerSubject, rollup == nil, !rows.isEmpty || count > perSubjectMax {
                 return .quotaOfSubject
             }

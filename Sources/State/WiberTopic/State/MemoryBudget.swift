@@ -2,6 +2,8 @@
 package protocol MemoryBudget {
     /// The bytes that all topics use together.
     var used: Int { get }
+    /// The part of ``used`` that is a cache.
+    var cachedBytes: Int { get }
     /// The limit, in bytes.
     var limit: Int { get }
     /// Whether a message that needs more of this memory cannot be admitted now.
@@ -9,11 +11,13 @@ package protocol MemoryBudget {
 }
 
 extension DedupBudget: MemoryBudget {
+    package var cachedBytes: Int { used }
     package var isExhausted: Bool { !hasSpace }
 }
 
 extension SubjectBudget: MemoryBudget {
-    package var isExhausted: Bool { used >= limit }
+    package var cachedBytes: Int { usesFiles ? used : 0 }
+    package var isExhausted: Bool { usesFiles ? unwrittenBytes > unwrittenLimit : used >= limit }
 }
 
 extension DeadlineBudget: MemoryBudget {

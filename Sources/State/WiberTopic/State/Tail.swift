@@ -22,6 +22,10 @@ public struct Tail: Equatable, Sendable {
     public var hasState = false
     /// Whether the topic was closed, and no leader has confirmed that it is open again.
     public var isFenced = false
+    /// Whether all replicas keep the subject index, because requests need it.
+    public var isIndexed = false
+    /// Whether no subject exceeds the limit that the last sweep has logged.
+    public var isSwept = false
 
     /// Creates the state of an empty log.
     public init() {}
@@ -59,6 +63,8 @@ public struct Tail: Equatable, Sendable {
         header.awaitsTimeEntry = awaitsTimeEntry
         header.hasState = hasState
         header.isFenced = isFenced
+        header.isIndexed = isIndexed
+        header.isSwept = isSwept
         return header
     }
 
@@ -66,6 +72,13 @@ public struct Tail: Equatable, Sendable {
     public func fenceChunk(_ isFenced: Bool, group: GroupID, entry: EntryID) -> Chunk {
         var header = header(group: group, entry: entry)
         header.isFenced = isFenced
+        return trimChunk(header, [])
+    }
+
+    /// Builds the entry that makes all replicas keep the subject index, and leaves log time alone.
+    public func indexChunk(group: GroupID, entry: EntryID) -> Chunk {
+        var header = header(group: group, entry: entry)
+        header.isIndexed = true
         return trimChunk(header, [])
     }
 
@@ -84,5 +97,29 @@ public struct Tail: Equatable, Sendable {
         awaitsTimeEntry = header.awaitsTimeEntry
         hasState = header.hasState
         isFenced = header.isFenced
+        isIndexed = header.isIndexed
+        isSwept = header.isSwept
+    }
+
+    /// The sequence at which the newest `count` messages begin, given the removals in each range.
+    func start(ofNewest count: UInt64, gone: (Sequence, Sequence) -> UInt64) -> Sequence {
+        var end = nextSequence
+        var missing = count
+        // Take larger steps backwards while the range is sparse.
+        var reach: UInt64 = 1
+        while missing > 0, end > firstSequence {
+            let most = end.rawValue - firstSequence.rawValue
+            var start = Sequence(end.rawValue - min(max(missing, reach), most))
+            var live = end.rawValue - start.rawValue - gone(start, end)
+            if live >= missing {
+                start = Sequence(end.rawValue - min(missing, most))
+                live = end.rawValue - start.rawValue - gone(start, end)
+                reach = 1
+            }
+            missing -= live
+            end = start
+            reach = min(reach * 2, 1 << 40)
+        }
+        return end
     }
 }

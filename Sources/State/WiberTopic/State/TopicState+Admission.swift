@@ -32,7 +32,7 @@ extension TopicState {
         var time = openChunk.nextTime(at: wall)
         if Mutant.timeNotAfterLast.isOn, openChunk.isEmpty { time = wall }
         var rollup = conditions.rollup
-        if !conditions.isExempt, let original = original(of: digest, earlier, at: time) {
+        if !conditions.isExempt, let original = ids.original(of: digest, earlier, at: time) {
             return .duplicate(of: original.sequence, at: original.index)
         }
         if let refusal = Self.refusal(of: body) { return .refused(refusal) }
@@ -45,42 +45,33 @@ extension TopicState {
         let sequence = openChunk.next
         beginIndexIfEmpty()
         let isIndexed = subjects.index?.next == sequence
-        let isTimed = deadlines?.next == sequence
-        if isLimited, let refusal = overQuota(body, rollup, isIndexed: isIndexed) {
-            return .refused(refusal)
+        let isTimed = deadlines.next == sequence
+        do {
+            if isLimited { try checkQuota(body, rollup, isIndexed: isIndexed) }
+        } catch {
+            return .refused(error)
         }
         if let old = conditions.replaced, isLive(old.sequence) {
             removals.addRolledUp(MessageIndex.Row(sequence: old.sequence, length: old.length))
             subjects.index?.goneFromWithin()
         }
         let length = openChunk.append(body, time: time, rollsUpAll: rollup == .all)
-        if let digest {
-            dedup.insert(IDRecord(digest: digest, sequence: sequence, time: time, index: Self.open))
-        }
+        if let digest { ids.addOpen(digest, of: sequence, at: time) }
         if mayTrim {
             let row = HeadCursor.Row(sequence: sequence, time: time, length: UInt32(length))
             head.admit(row, from: tail.firstSequence)
         }
-        if isTimed {
-            deadlines?.append(sequence, time, body.timeToLive, UInt32(clamping: length))
-            noteDeadlineMemory()
+        if isTimed { deadlines.addOpen(sequence, time, body.timeToLive, UInt32(clamping: length)) }
+        if isIndexed {
+            addOpen(body, sequence, UInt32(clamping: length), rollup)
+        } else if configuration.retention.maxPerSubject != nil {
+            didLeaveExcess()
         }
-        if isIndexed { addOpen(body, sequence, UInt32(clamping: length), rollup) }
         return .accepted(sequence, time)
     }
 
     /// Whether the removal of a replaced message is certain to fit the open chunk.
     public var mayReplace: Bool { removals.urgentCount < ChunkHeader.removalsMax / 2 }
-
-    /// Returns the record of the message that a publish at `time` duplicates, if any.
-    @inline(__always)
-    func original(of digest: Digest128?, _ earlier: IDRecord?, at time: Timestamp) -> IDRecord? {
-        // A mirror may not skip a message. It only records IDs, for the time after a promotion.
-        guard let digest, let original = dedup.record(of: digest) ?? earlier,
-            original.time >= windowStart(time), !configuration.isMirror
-        else { return nil }
-        return original
-    }
 
     private mutating func addOpen(
         _ body: MessageBody,
@@ -89,30 +80,39 @@ extension TopicState {
         _ rollup: PublishConditions.Rollup?
     ) {
         let row = MessageIndex.Row(sequence: sequence, length: length)
-        guard let number = subjects.add(body.subject, row, isNew: true) else { return }
+        guard let number = subjects.add(body, row, isNew: true) else { return }
         if rollup == .subject {
-            rollUp(body, before: sequence)
-        } else {
-            limit(number, most: Self.excessMax)
+            CachedSubject.rollUp(body, before: sequence, in: &self)
+        } else if let limit = configuration.retention.maxPerSubject {
+            CachedSubject(number, in: self).enforce(limit, in: &self)
         }
         noteIndexMemory()  // This may drop the index.
     }
 
     /// Checks the conditions of a publish, and returns the outcome if one of them fails.
     mutating func check(_ conditions: PublishConditions, _ body: MessageBody) -> Admission? {
+        do { return try evaluate(conditions, body) } catch { return .refused(error) }
+    }
+
+    private mutating func evaluate(
+        _ conditions: PublishConditions,
+        _ body: MessageBody
+    ) throws(AdmissionRefusal) -> Admission? {
         if conditions.replaced != nil, !mayReplace { return .refused(.subjectsUnknown) }
         if conditions.needsIndex || configuration.stream.discardsNewPerSubject {
             if awaitsIndex() { return .refused(.subjectsUnknown) }
             guard isIndexComplete else { return .refused(.subjectMemoryFull) }
         }
+        if subjectLoader != nil, configuration.stream.copying.republish != nil {
+            _ = try newestSequence(of: body)  // The republished message names it.
+        }
         if let expected = conditions.lastSubjectSequence {
             let newest =
                 if let pattern = conditions.subject {
-                    subjects.newest(matching: pattern) { !isLive($0) }
+                    try CachedSubject.matching(pattern, in: self).newest(in: self)
                 } else {
-                    Optional(newestSequence(of: body))
+                    try newestSequence(of: body)
                 }
-            guard let newest else { return .refused(.wildcardTooCostly) }
             if newest.rawValue != expected { return .conflict(actual: newest) }
         }
         if let refusal = conditions.refusal { return .refused(refusal) }
@@ -126,19 +126,15 @@ extension TopicState {
             guard knowsLastID else { return .refused(.lastIDUnknown) }
             if !openChunk.lastID.is(expected) { return .otherID(actual: openChunk.next.previous) }
         }
-        if conditions.rollup == .subject,
-            subjects.rolledUp(by: body, most: Self.wildcardSubjectsMax) == nil
-        {
-            return .refused(.wildcardTooCostly)
-        }
-        return reachesFloor(conditions.rollup, body) ? .refused(.kept) : nil
+        return try reachesFloor(conditions.rollup, body) ? .refused(.kept) : nil
     }
 
     /// The refusal for a message that a memory budget has no space for.
     func refusalForMemory(_ body: MessageBody) -> AdmissionRefusal? {
         guard hasSpace(for: body) else { return .subjectMemoryFull }
-        let needsSpace = body.timeToLive != nil && !configuration.stream.isDelayQueue
-        return !needsSpace || deadlineBudget.fits(configuration) ? nil : .deadlineMemoryFull
+        // An expiry time can be forgotten, unlike a schedule or a message that never expires.
+        let isPinned = body.timeToLive ?? 0 >= MessageBody.timeToLiveMax
+        return isPinned && !deadlines.hasSpace ? .deadlineMemoryFull : nil
     }
 
     /// The refusal for a body that the chunk format cannot hold.
@@ -151,16 +147,19 @@ extension TopicState {
     /// Discards the open chunk, and all deletions that are not in the log yet.
     public mutating func discardBuilder() {
         openChunk.discard()
-        dedup.truncate(from: Self.open)
+        ids.discardOpen()
+        limitSweep.reset()
         head.discard(from: tail.nextSequence)
-        let hadRemovals = removals.discard()
+        let hadDeferred = subjects.stopLeading()
+        let hadRemovals = removals.discard() || hadDeferred
         // The rows of messages that were to expire behind a permanent one are gone.
         if hadRemovals, configuration.allowsTimeToLive { head.reset() }
         if hadRemovals || index.map({ $0.next > tail.nextSequence }) == true {
-            subjects.index?.truncate(from: tail.nextSequence)
+            subjects.truncate(from: tail.nextSequence)
             sweepSubjectsAgain()
         }
-        discardDeadlines()
+        markers = MarkerChecks()
+        deadlines.discardOpen(from: tail.nextSequence, at: openChunk.time)
         resetOpen()
     }
 
@@ -182,7 +181,8 @@ extension TopicState {
         expireBehindPermanent(expiry)
         let removals = takeRemovals(&header, most: openChunk.removalsMax)
         trim(&header, next: openChunk.next, expiry: expiry)
-        dedup.finish(entry.index, open: Self.open)
+        ids.finishOpen(as: entry.index)
+        limitSweep.stamp(&header, hasPending: removalQueueCount > 0 || hasDeferredRemovals)
         return openChunk.finish(header, removals: removals)
     }
 

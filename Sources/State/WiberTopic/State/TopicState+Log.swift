@@ -7,13 +7,13 @@ extension TopicState {
     ///
     /// `digester` is called only if the topic deduplicates.
     public mutating func appended(_ chunk: Chunk, digester: Digester) {
-        rememberIDs(chunk, digester)
+        ids.remember(chunk, digester)
         if chunk.header.baseSequence > tail.nextSequence {  // A mirror has left a gap.
             if index?.next == tail.nextSequence {
                 subjects.index?.skip(to: chunk.header.baseSequence)
             }
-            if deadlines?.next == tail.nextSequence {
-                deadlines?.skip(to: chunk.header.baseSequence)
+            if deadlines.next == tail.nextSequence {
+                deadlines.skip(to: chunk.header.baseSequence)
             }
         }
         tail = Tail(
@@ -23,17 +23,21 @@ extension TopicState {
         )
         followLastID(chunk)
         followEventTimes(chunk)
+        limitSweep.appended(chunk)
+        if tail.isIndexed { askForIndex() }
         removals.appended(chunk)
         if chunk.header.removalCount > 0, chunk.header.kind == .trim || configuration.isSupervised {
             subjects.index?.goneFromWithin()
         }
-        feedIndex(chunk)
+        if deadlines.feed(chunk) { pruneDeadlines() }
+        // An index that waits for a file falls behind, and later continues from the log.
+        if !subjects.awaitsWrite, subjects.feed(chunk) { noteIndexMemory() }
         if openChunk.isEmpty { resetOpen() }
     }
 
     /// Replays a committed chunk at startup, faster than appending and then applying it.
     public mutating func recovered(_ chunk: Chunk, digester: Digester) {
-        rememberIDs(chunk, digester)
+        ids.remember(chunk, digester)
         tail = Tail(
             after: chunk.header,
             lastTime: max(tail.lastTime, chunk.lastTime),
@@ -41,10 +45,22 @@ extension TopicState {
         )
         committed = tail
         followLastID(chunk)
+        // The replay may have omitted the bodies.
+        if chunk.header.hasIDs, chunk.header.count > 0,
+            chunk.header.erasedCount == chunk.header.count
+        {
+            tailID.forget()
+        }
         lastEventStamp = nil  // A replay skips some chunks.
-        removals.recovered(chunk)
-        unfinishedRollups.committed(chunk.header)
-        expireIDs()
+        if chunk.header.index > removals.restoredThrough {
+            removals.recovered(chunk)
+            unfinishedRollups.committed(chunk.header)
+            limitSweep.appended(chunk)
+        } else {
+            removals.skipped(chunk.header)
+        }
+        if tail.isIndexed { askForIndex() }
+        ids.expire(at: committed.lastTime)
         resetOpen()
     }
 
@@ -53,7 +69,8 @@ extension TopicState {
     /// `last` is the chunk before them, or `nil` if the log is now empty.
     public mutating func truncated(from index: LogIndex, last: Chunk?) {
         discardBuilder()
-        forgetIDs(from: index)
+        ids.truncate(from: index)
+        limitSweep.truncated(from: index)
         head.reset()
         removals.truncated(from: index)
         tail =
@@ -61,9 +78,8 @@ extension TopicState {
             ?? Tail()
         truncateLastID(last)
         lastEventStamp = nil
-        deadlines?.truncate(from: tail.nextSequence)
-        noteDeadlineMemory()
-        subjects.index?.truncate(from: tail.nextSequence)
+        deadlines.truncate(from: tail.nextSequence)
+        subjects.truncate(from: tail.nextSequence)
         noteIndexMemory()
         sweepSubjectsAgain()
         resetOpen()
@@ -85,9 +101,10 @@ extension TopicState {
         if hasGone || committed.firstSequence > first {
             sweepSubjectsAgain()
             pruneDeadlines()
+            subjects.didShrink(to: committed.liveMessages)
         }
         // While the configuration may be stale, the real window may be longer than the known one.
-        if !limitsWait { expireIDs() }
+        if !limitsWait { ids.expire(at: committed.lastTime) }
     }
 
     /// The log time from which the log must be replayed at startup, to rebuild the dedup table.
@@ -102,13 +119,8 @@ extension TopicState {
         if Mutant.idsForgotten.isOn { return nil }
         return switch configuration.dedupKey {
         case .none: nil
-        case .id, .content: windowStart(committed.baseTime)
+        case .id, .content: ids.windowStart(committed.baseTime)
         }
-    }
-
-    private mutating func forgetIDs(from index: LogIndex) {
-        if Mutant.idsKeptAfterTruncation.isOn { return }
-        dedup.truncate(from: index)
     }
 
     private mutating func followEventTimes(_ chunk: Chunk) {

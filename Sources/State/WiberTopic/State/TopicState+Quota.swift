@@ -7,29 +7,30 @@ import WiberSubject
 /// excludes messages that the leader has decided to delete, that the publish itself replaces, or
 /// that the retention limits on messages and bytes will delete.
 extension TopicState {
-    /// The refusal for a publish that exceeds a quota, or `nil` if it fits.
+    /// Throws the refusal for a publish that exceeds a quota.
     ///
     /// A publish can replace earlier messages of its subject only if it `isIndexed`.
-    mutating func overQuota(
+    mutating func checkQuota(
         _ body: MessageBody,
         _ rollup: PublishConditions.Rollup?,
         isIndexed: Bool
-    ) -> AdmissionRefusal? {
-        if Mutant.quotaIgnored.isOn { return nil }
+    ) throws(AdmissionRefusal) {
+        if Mutant.quotaIgnored.isOn { return }
         if configuration.stream.discardsNewPerSubject, rollup == nil, isIndexed,
-            !replacedMessages(by: body, nil).isEmpty
+            try !CachedSubject(of: body, in: self).replaced(by: nil, in: &self).isEmpty
         {
-            return .quotaOfSubject
+            throw .quotaOfSubject
         }
-        guard !configuration.quota.isUnlimited else { return nil }
-        let length = UInt64(body.encodedLength)
-        if rollup == .all { return excess(Usage(messages: 1, bytes: length)) }
-        var usage = openUsage
+        guard !configuration.quota.isUnlimited else { return }
+        var usage = rollup == .all ? Usage(messages: 0, bytes: 0) : openUsage
         usage.messages &+= 1
-        usage.bytes &+= length
+        usage.bytes &+= UInt64(body.encodedLength)
         // The exact count below is expensive, and only needed near the quota.
-        guard excess(usage) != nil else { return nil }
-        return excess(usage, replacing: isIndexed ? replacedMessages(by: body, rollup) : [])
+        guard let refusal = excess(usage) else { return }
+        guard rollup != .all else { throw refusal }
+        let subject = CachedSubject(of: body, in: self)
+        let rows = isIndexed ? try subject.replaced(by: rollup, in: &self) : []
+        if let refusal = excess(usage, replacing: rows) { throw refusal }
     }
 
     /// Like ``excess(_:)``, without `rows` and the other messages that are about to be deleted.
@@ -84,29 +85,5 @@ extension TopicState {
 
     func excess(_ usage: Usage) -> AdmissionRefusal? {
         usage.excess(in: configuration, limitsWait: limitsWait)
-    }
-
-    /// The earlier messages of the same subject that `count` publishes delete.
-    mutating func replacedMessages(
-        by body: MessageBody,
-        _ rollup: PublishConditions.Rollup?,
-        adding count: UInt64 = 1
-    ) -> [MessageIndex.Row] {
-        guard let number = number(of: body) else { return [] }
-        let end = openChunk.next
-        if rollup == .subject {
-            return decide { index, isGone in
-                index.oldest(number, before: end, keep: 0, most: .max, isGone: isGone)
-            }
-        }
-        guard let limit = configuration.retention.maxPerSubject, !limitsWait else { return [] }
-        return decide { index, isGone in
-            index.excess(
-                number,
-                limit: limit - min(limit, count),
-                most: Self.excessMax,
-                isGone: isGone
-            )
-        }
     }
 }

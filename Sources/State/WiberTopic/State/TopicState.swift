@@ -22,16 +22,14 @@ public struct TopicState {
     public static let open = LogIndex(.max)
 
     /// The topic's settings, as this node last learned them.
-    public internal(set) var configuration: TopicConfiguration
+    public private(set) var configuration: TopicConfiguration
     /// The state after the last appended chunk.
     public internal(set) var tail = Tail()
     /// The state after the last applied chunk.
     public internal(set) var committed = Tail()
     @usableFromInline var openChunk = OpenChunk()
-    var dedup: DedupTable
-    var spilledIDs = SpilledIDs()
-    /// The time before which all IDs have left the deduplication window for good.
-    public internal(set) var idsExpiredBefore = Timestamp.zero
+    /// The message IDs in the deduplication window.
+    public var ids: TopicIDs
     var head = HeadCursor()
     /// A purge deletes the messages before this sequence.
     ///
@@ -41,20 +39,15 @@ public struct TopicState {
     var removals = Removals()
     var unfinishedRollups = UnfinishedRollups()
     var subjects: TopicSubjects
+    let rowWatchers = RowWatchers()
     /// The expiry times of messages with a TTL, if the topic allows them.
-    var deadlines: Deadlines?
-    /// Counts how often the timers were forgotten or this node was elected, with the time then.
-    ///
-    /// A repeating schedule may already have run at any earlier time of the topic.
-    public internal(set) var timerEpoch = (number: UInt64(0), start: Timestamp.zero)
-    /// The bytes charged to ``deadlineBudget``.
-    var deadlineBytes = 0
-    let deadlineBudget: DeadlineBudget
+    public internal(set) var deadlines: TopicDeadlines
     /// The expired messages that may still need a delete marker.
     var markers = MarkerChecks()
     /// The ID of the last message in the log.
     var tailID = LastID()
     var rate = RateMeter()
+    var limitSweep = LimitSweep()
     /// An upper bound on the timestamp of the last message with an event time, if known.
     var lastEventStamp: Timestamp?
 
@@ -70,8 +63,8 @@ public struct TopicState {
     ) {
         self.configuration = configuration
         self.subjects = TopicSubjects(configuration, budget: subjects)
-        deadlineBudget = deadlines
-        dedup = DedupTable(budget: budget)
+        self.deadlines = TopicDeadlines(configuration, budget: deadlines)
+        ids = TopicIDs(configuration, budget: budget)
     }
 
     /// Applies new settings, or ignores them if they would change the deduplication key.
@@ -82,11 +75,11 @@ public struct TopicState {
         if configuration.standby != nil, openChunk.isEmpty, tail.skip(to: start) {
             committed.skip(to: start)
             subjects.index?.skip(to: start)
-            deadlines?.skip(to: start)
+            deadlines.skip(to: start)
             resetOpen()
         }
         // The primary has run the repeating schedules since this node was elected.
-        if configuration.standby != nil { timerEpoch.start = max(timerEpoch.start, tail.lastTime) }
+        if configuration.standby != nil { deadlines.skipSchedules(to: tail.lastTime) }
         configuration = new
         // These messages expire again, with their markers, once the topic is active.
         if new.isInert { markers = MarkerChecks() }
@@ -94,8 +87,9 @@ public struct TopicState {
         if !mayTrim || head.parkedCount > 0 { head.reset() }
         subjects.configure(new)
         subjects.index?.goneFromWithin()
-        if !wantsDeadlines { dropDeadlines() }
-        deadlines?.release()
+        deadlines.configure(new, at: openChunk.time)
+        ids.configure(new)
+        LimitSweep.review(&self)
         sweepSubjectsAgain()
     }
 
@@ -111,7 +105,7 @@ public struct TopicState {
         switch command {
         case .purge(let before): target = min(before, next)
         case .keep(let count):
-            target = start(ofNewest: count, in: tail) { removals.takenCount(from: $0, to: $1) }
+            target = tail.start(ofNewest: count) { removals.takenCount(from: $0, to: $1) }
         case .purgeSubject, .remove, .erase, .importBlock: return .zero
         }
         purgeTarget = max(purgeTarget, target)

@@ -221,13 +221,13 @@ struct Replica {
     func check(_ comment: Comment) {
         #expect(topic.tail == expected(through: lastIndex), comment)
         #expect(topic.committed == expected(through: applied), comment)
-        let start = topic.windowStart(topic.committed.lastTime)
+        let start = topic.ids.windowStart(topic.committed.lastTime)
         // Without optimization, a closure that uses `self` copies the whole replica for each row.
         let remembered = rows.count { [forgotten] in
             $0.digest != nil && $0.time >= start && $0.index > forgotten
         }
         checkRemovals(comment)
-        #expect(topic.idCount == remembered + open.count { $0.digest != nil }, comment)
+        #expect(topic.ids.count == remembered + open.count { $0.digest != nil }, comment)
     }
 
     /// Checks the removals, except in files that were already deleted at the last restart.

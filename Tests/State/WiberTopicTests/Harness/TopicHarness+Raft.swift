@@ -113,7 +113,7 @@ extension TopicHarness {
         let applied = replicas.map(\.applied).min() ?? .zero
         let first = replica.topic.firstSequence
         let keep = replica.log.first { $0.header.nextSequence > first }?.header.index
-        var below = min(applied, keep ?? applied, replica.topic.oldestIDIndex ?? applied)
+        var below = min(applied, keep ?? applied, replica.topic.ids.oldestIndex ?? applied)
         below = min(
             below,
             LogIndex(replica.applied.rawValue > 4 ? replica.applied.rawValue - 4 : 0)

@@ -251,8 +251,7 @@ struct TopicHarness {
             }
             guard let chunk else { return }
             // Just after a restart, the first message may be in a deleted file.
-            replicas[node].topic.skipIndex(to: chunk.header.baseSequence)
-            replicas[node].topic.feedIndex(chunk)
+            replicas[node].topic.feedIndex(chunk, from: next)
             guard completely || isExact || Bool.random(using: &random) else { return }
         }
         for chunk in replicas[node].log where chunk.header.index > replicas[node].applied {

@@ -104,4 +104,22 @@ struct ErasureTests {
         erasures.add(Removal(first: Sequence(1), count: 1), LogIndex(1))
         #expect(erasures.isEmpty, "it is not to be erased")
     }
+
+    @Test(arguments: [false, true])
+    func `a walk reaches each segment, and each deleted message with an ID`(hasIDs: Bool) throws {
+        var topic = TopicState(configuration: configuration(window: 1 << 40))
+        for number in 1...10 {
+            _ = topic.publish("text", id: hasIDs ? "id\(number)" : nil, subject: "t", wall: 1)
+        }
+        topic.applied(topic.finished(at: 1))
+        let deleted: [UInt64] = [2, 3, 5, 6, 7, 8, 9]
+        for number in deleted { topic.remove(Sequence(number), length: 5) }
+        topic.follow(try trimmed(&topic, at: 2))
+        var walk = ErasureWalk([Sequence(1)..<Sequence(11)])
+        var found: [Sequence] = []
+        while !walk.isDone {
+            found += walk.next(most: 2, of: topic) { _ in [Sequence(1), Sequence(5)] }
+        }
+        #expect(found.map(\.rawValue).sorted() == (hasIDs ? deleted : [3, 7, 8, 9]))
+    }
 }

@@ -1,16 +1,30 @@
 import Testing
 import WiberBase
+import WiberSubject
 
 @testable import WiberTopic
 
 @Suite("Lookups by subject")
 struct SubjectLookupTests {
     private func newest(_ subject: String, _ topic: TopicState) -> UInt64? {
-        topic.newest(of: Array(subject.utf8))?.rawValue
+        find(.newest, subject, from: 0, topic)
     }
 
     private func first(_ subject: String, from start: UInt64, _ topic: TopicState) -> UInt64? {
-        topic.first(of: Array(subject.utf8), from: Sequence(start))?.rawValue
+        find(.oldest, subject, from: start, topic)
+    }
+
+    private func find(
+        _ goal: MessageSearch.Goal,
+        _ subject: String,
+        from start: UInt64,
+        _ topic: TopicState
+    ) -> UInt64? {
+        let walk = SubjectWalk(pattern: Array(subject.utf8))
+        var search = MessageSearch(goal, walks: [walk], in: Sequence(start)..<Sequence(.max))
+        _ = search.advance(in: topic, most: 1_000)
+        #expect(search.isDone)
+        return search.popFirst()?.rawValue
     }
 
     @Test func `lookups ignore uncommitted messages and removals`() {

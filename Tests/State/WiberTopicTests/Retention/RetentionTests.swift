@@ -138,7 +138,7 @@ struct RetentionTests {
         #expect(trim(&topic, at: 151) == nil)
         topic.limitsWait = false
         if let due = trim(&topic, at: 151) { topic.follow(due) }
-        #expect(topic.idCount == 0)
+        #expect(topic.ids.count == 0)
         #expect(topic.firstSequence == Sequence(1))
         #expect(trim(&topic, at: 900, entry: 3) == nil)
     }

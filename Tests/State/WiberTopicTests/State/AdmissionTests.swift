@@ -74,7 +74,7 @@ struct AdmissionTests {
         var topic = TopicState(configuration: configuration())
         let id = String(repeating: "x", count: 65_536)
         #expect(topic.publish("a", id: id, wall: 50) == .refused(.fieldTooLong))
-        #expect(topic.idCount == 0)
+        #expect(topic.ids.count == 0)
     }
 
     @Test func `only a topic with more than its share waits for the memory budget`() {
@@ -83,12 +83,12 @@ struct AdmissionTests {
         var two = TopicState(configuration: configuration(), budget: budget)
         _ = two.publish("a", id: "x", wall: 50)
         for number in 1...7 {
-            #expect(one.hasSpaceForIDs)
+            #expect(one.ids.hasSpace)
             _ = one.publish("a", id: "\(number)", wall: 50)
         }
-        #expect(!budget.hasSpace && !one.hasSpaceForIDs && two.hasSpaceForIDs)
+        #expect(!budget.hasSpace && !one.ids.hasSpace && two.ids.hasSpace)
         one.discardBuilder()
-        #expect(budget.used == DedupBudget.bytesPerID && one.hasSpaceForIDs)
+        #expect(budget.used == DedupBudget.bytesPerID && one.ids.hasSpace)
     }
 
     @Test func `a control chunk's timestamp does not pass those of open messages`() {

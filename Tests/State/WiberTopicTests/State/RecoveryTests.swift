@@ -56,15 +56,15 @@ struct RecoveryTests {
 
     @Test func `the topic reports the entry of its oldest remembered ID`() {
         var topic = TopicState(configuration: configuration(window: 100))
-        #expect(topic.oldestIDIndex == nil)
+        #expect(topic.ids.oldestIndex == nil)
         _ = topic.publish("a", id: "x", wall: 50)
         topic.applied(topic.finished(at: 1))
         _ = topic.publish("a", id: "y", wall: 60)
         topic.applied(topic.finished(at: 2))
-        #expect(topic.oldestIDIndex == LogIndex(1))
+        #expect(topic.ids.oldestIndex == LogIndex(1))
         _ = topic.publish("a", wall: 155)
         topic.applied(topic.finished(at: 3))
-        #expect(topic.oldestIDIndex == LogIndex(2))
+        #expect(topic.ids.oldestIndex == LogIndex(2))
     }
 
     @Test func `a follower computes no digests for a chunk without IDs`() {
@@ -88,6 +88,6 @@ struct RecoveryTests {
             Issue.record("a second digest")
             return Digest128(high: 0, low: 0)
         }
-        #expect(leader.idCount == 1)
+        #expect(leader.ids.count == 1)
     }
 }

@@ -1,0 +1,55 @@
+public import WiberBase
+
+/// Computes the digests by which a topic recognizes duplicates.
+///
+/// In a job queue, a digest also covers the job's key, so that tenants share no IDs (decision 125).
+public struct DedupRule {
+    private let key: TopicConfiguration.DedupKey
+    private let jobs: JobReader?
+
+    /// Creates the rule of a topic.
+    public init(_ topic: borrowing TopicConfiguration) {
+        key = topic.dedupKey
+        jobs = JobReader(topic)
+    }
+
+    /// Returns whether any of some messages has a digest, given whether any has an ID.
+    public func applies(hasIDs: Bool) -> Bool { key == .content || key == .id && hasIDs }
+
+    /// Returns the digest of a publish or a stored message, or `nil` if it is not deduplicated.
+    public func digest(of body: MessageBody, _ digester: Digester) -> Digest128? {
+        guard let jobs, body.internalID == nil else { return key.digest(of: body, digester) }
+        // A delayed job gets its timer together with the prefix of its subject.
+        let name = body.id.flatMap { jobs.indexName(of: body, id: $0, isStored: body.timer != nil) }
+        return name?.withUnsafeBytes(digester)
+    }
+
+    /// Calls `visit` for each deduplicated message of a chunk, from the time `start` on.
+    public func forEachRecord(
+        in chunk: Chunk,
+        since start: Timestamp,
+        _ digester: Digester,
+        _ visit: (IDRecord) -> Void
+    ) {
+        guard applies(hasIDs: chunk.header.hasIDs) else { return }
+        let index = chunk.header.index
+        chunk.forEachMessage(since: start) { message in
+            if let digest = digest(of: message.body, digester) {
+                let (sequence, time) = (message.sequence, message.time)
+                visit(IDRecord(digest: digest, sequence: sequence, time: time, index: index))
+            }
+            return true
+        }
+    }
+}
+
+extension JobIdentity {
+    /// Returns the digest of the job's publish or, with an outcome, of its remnant.
+    ///
+    /// The outcome replaces the first byte of ``indexName``, which no client can choose.
+    public func digest(_ outcome: JobOutcome?, _ digester: Digester) -> Digest128 {
+        var name = indexName
+        if let outcome { name[0] = outcome.rawValue }
+        return name.withUnsafeBytes(digester)
+    }
+}

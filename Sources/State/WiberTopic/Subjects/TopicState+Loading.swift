@@ -1,0 +1,39 @@
+public import WiberBase
+
+/// The leader's use of subjects whose rows are in index files.
+extension TopicState {
+    /// The loader that admission must use first, or `nil` if there is nothing to load.
+    public var subjectLoader: SubjectLoader? {
+        isIndexInMemory || !isIndexComplete ? nil : subjects.loader
+    }
+
+    /// Unpins the subjects of `count` messages after their admission, and makes space for them.
+    public mutating func releaseSubjects(of purpose: SubjectLoader.Purpose, count: Int) {
+        guard let loader = subjects.loader else { return }
+        loader.release(purpose, in: &subjects.index)
+        subjects.makeSpace(after: count)
+    }
+
+    /// Records that a subject may exceed its limit, and that only a sweep will find it.
+    ///
+    /// Subjects also exceed their limits while ``hasDeferredRemovals``, but those need no sweep.
+    mutating func didLeaveExcess() {
+        sweepSubjectsAgain()
+        limitSweep.didLeaveExcess()
+    }
+
+    /// Whether rollups or limits continue in the background.
+    public var hasDeferredRemovals: Bool { !subjects.deferred.isEmpty }
+
+    /// Whether a rollup that this leader has acknowledged may have removals that are not in the log.
+    public var owesRemovals: Bool { removalQueueCount > 0 || subjects.deferred.hasRollups }
+
+    /// Whether ``continueSubjectWork(now:most:)`` has anything to do.
+    public var hasSubjectWork: Bool { hasDeferredRemovals || subjects.loader?.isInUse == true }
+
+    /// Continues large rollups and limits for about `most` steps, and drops abandoned loads.
+    public mutating func continueSubjectWork(now: Instant, most: Int) {
+        if let loader = subjects.loader { loader.expire(at: now, in: &subjects.index) }
+        DeferredRemovals.advance(in: &self, most: most)
+    }
+}

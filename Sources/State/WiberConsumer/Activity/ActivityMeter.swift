@@ -62,7 +62,7 @@ public struct ActivityMeter {
             pace.nanoseconds -= pace.nanoseconds / 16
             pace = max(pace, min(silence, Self.paceMax))
         case .inProgress: lastExtension = now
-        case .nak, .unknown: break
+        case .nak, .fail, .unknown: break
         }
         lastAnswer = now
     }
@@ -127,16 +127,52 @@ public struct ActivityMeter {
         let backlog = info.pending + info.ackPending
         history.describe(backlog: backlog, in: &report)
         report.ackRate = history.rate(of: acknowledged)
-        let isOld = backlog > 0 && Int64(clamping: backlog) > history.growth
-        report.isStuck = isStuck(info, report.oldestUnacked, hasOldBacklog: isOld, now)
+        report.planned = PlannedWaits(info, of: dispatcher, now: now)
+        judge(&report, info, growth: history.growth, of: dispatcher, host)
         if !report.isStuck, let failing = failingKey(of: dispatcher, host),
+            !report.planned.explains(failing, info),
             isStuck(info, failing, hasOldBacklog: false, now)
         {
             (report.isStuck, report.oldestUnacked) = (true, failing)
         }
-        if report.isStuck || last.isPaused, backlog > 0 { report.drainMilliseconds = nil }
+        if report.isStuck || last.isPaused || report.planned.paused > 0, backlog > 0 {
+            report.drainMilliseconds = nil
+        }
         info.condition = condition(info, report, now)
         info.activity = report
+    }
+
+    /// Decides whether the consumer is stuck, apart from the messages that wait on purpose.
+    private func judge(
+        _ report: inout ActivityReport,
+        _ info: ConsumerInfo,
+        growth: Int64,
+        of dispatcher: borrowing Dispatcher,
+        _ host: any DispatchHost
+    ) {
+        let backlog = info.pending + info.ackPending
+        let rest = backlog - min(backlog, report.planned.total)
+        var isOld = rest > 0 && Int64(clamping: rest) > growth
+        var suspect = report.oldestUnacked
+        if let oldest = suspect, report.planned.explains(oldest, info) {
+            suspect = nil
+            if let next = dispatcher.progress.open.first(
+                from: .zero,
+                where: { $0.isTimed && $0.wait != .delay }
+            ) {
+                suspect =
+                    dispatcher.unacked(from: next.sequence, limit: 1, since: start, host).first
+            }
+        }
+        // A message whose planned wait has just ended is old, although no worker is late for it.
+        if report.planned.total > 0 || report.oldestUnacked != nil {
+            let isPulling = isRecent(lastPull, within: Self.absence, host.now)
+            if info.condition == .delivering || info.condition == .noPullRequest && isPulling {
+                isOld = false
+            }
+        }
+        report.isStuck = isStuck(info, suspect, hasOldBacklog: isOld, host.now)
+        if report.isStuck, let suspect { report.oldestUnacked = suspect }
     }
 
     /// Returns the first message that keeps failing and blocks its key, which need not be the oldest.
@@ -144,14 +180,21 @@ public struct ActivityMeter {
         of dispatcher: borrowing Dispatcher,
         _ host: any DispatchHost
     ) -> UnackedMessage? {
-        guard let keys = dispatcher.keys, dispatcher.progress.open.redeliveredCount > 0 else {
-            return nil
+        guard let keys = dispatcher.keys else { return nil }
+        var failing: Sequence?
+        if dispatcher.progress.open.redeliveredCount > 0 {
+            let open = dispatcher.progress.open.first(from: .zero) {
+                $0.deliveries > 2 && keys.scheduler.isBlocking($0.sequence)
+            }
+            failing = open?.sequence
         }
-        let failing = dispatcher.progress.open.first(from: .zero) {
-            $0.deliveries > 2 && keys.scheduler.isBlocking($0.sequence)
+        if failing == nil {
+            let oldest = dispatcher.progress.retries(from: .zero, limit: 4_096)
+            failing =
+                oldest.first { $0.deliveries > 2 && keys.scheduler.isBlocked($0.key) }?.sequence
         }
         guard let failing else { return nil }
-        return dispatcher.unacked(from: failing.sequence, limit: 1, since: start, host).first
+        return dispatcher.unacked(from: failing, limit: 1, since: start, host).first
     }
 
     /// Returns a limit in milliseconds, which is longer for workers that are known to be slow.
@@ -183,7 +226,7 @@ public struct ActivityMeter {
             if quiet >= allowing(Self.patienceWithFailure) { return true }
             // One key can be stuck while the others make progress.
             let most = info.configuration.ackPendingMax
-            let isKey = most == 0 || info.ackPending < most
+            let isKey = most == 0 || info.placesUsed < most
             if isKey, keepsFailing, oldest.ageMilliseconds >= allowing(Self.patience) {
                 return true
             }
@@ -191,15 +234,17 @@ public struct ActivityMeter {
         if oldest.state == .inProgress || isRecent(lastExtension, within: Self.patience, now) {
             return false
         }
-        guard !oldest.isBlocking else { return quiet >= allowing(Self.patience) }
-        // A worker has asked for this delay.
-        if oldest.state == .delayed, info.pending == 0, !keepsFailing { return false }
         return quiet >= allowing(Self.patience)
     }
 
     /// Whether a worker is within the ack wait for a message that does not keep failing.
     private static func hasLease(_ message: UnackedMessage?, _ info: ConsumerInfo) -> Bool {
-        guard let message, message.state == .inFlight else { return false }
+        guard let message else { return false }
+        // With a retry policy, a late attempt is as regular as the first.
+        guard info.configuration.retryDelays == nil else {
+            return message.state == .inFlight || message.state == .inProgress
+        }
+        guard message.state == .inFlight else { return false }
         let isLong = info.configuration.ackWait(afterDelivery: 2) > longJob.nanoseconds
         return message.deliveries <= (isLong ? 2 : 1)
     }
@@ -209,6 +254,13 @@ public struct ActivityMeter {
         _ report: ActivityReport,
         _ now: Instant
     ) -> ConsumerCondition {
+        if report.planned.paused > 0, report.planned.paused >= info.pending {
+            if case .keysBusy = info.condition { return .keysPaused }
+            let isIdle = report.planned.total >= info.pending + info.ackPending
+            if isIdle, info.condition == .delivering || info.condition == .noPullRequest {
+                return .keysPaused
+            }
+        }
         let oldest = report.oldestUnacked
         // The times of the last delivery and acknowledgement are logged, and survive a failover.
         let sinceAck = report.lastAckMilliseconds ?? .max
@@ -239,7 +291,7 @@ extension ConsumerCondition {
     /// Whether the consumer waits because of its settings or the server, and not for a worker.
     fileprivate var isDeliberateWait: Bool {
         switch self {
-        case .paused, .scanning, .reordering, .throttled, .archiveUnreadable: true
+        case .paused, .scanning, .reordering, .throttled, .archiveUnreadable, .keysPaused: true
         case .deadLettersBlocked, .noSubscriber, .workerBusy, .ackPendingFull, .memoryFull,
             .keysBusy, .caughtUp, .noPullRequest, .standingBy, .flowControlStalled, .congested,
             .delivering:

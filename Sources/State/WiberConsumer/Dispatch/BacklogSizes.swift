@@ -166,8 +166,11 @@ extension Dispatcher {
     /// Whether ``limitBacklog(to:_:)`` applies to the consumer now.
     public var hasBacklogToLimit: Bool {
         guard let backlog, backlog.scanPosition == nil else { return false }
-        return !backlog.candidates.isEmpty || !due.isEmpty
+        return backlog.count > 0 || redelivery.hasDue
     }
+
+    /// Lets the backlog shrink again, because no limit applies to it now.
+    public mutating func endBacklogLimit() { backlog?.listsAll = false }
 
     /// Drops the oldest waiting messages of a consumer with filters, if all exceed `limit` bytes.
     ///
@@ -181,6 +184,8 @@ extension Dispatcher {
         }
         var sizes = self.sizes.take() ?? BacklogSizes()
         defer { (self.sizes, self.backlog) = (sizes, backlog) }
-        return sizes.enforce(limit, on: &backlog, &tracker, hasOverdue: !due.isEmpty, host)
+        backlog.listsAll = true
+        guard backlog.isComplete else { return (0, 0, false) }
+        return sizes.enforce(limit, on: &backlog, &tracker, hasOverdue: redelivery.hasDue, host)
     }
 }

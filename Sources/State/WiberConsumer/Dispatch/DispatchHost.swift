@@ -16,6 +16,10 @@ public protocol DispatchHost: AnyObject {
     var hasSpareMemory: Bool { get }
     /// Whether the cluster has feature level 2, whose records can state any number of waiting messages.
     var hasSecondLevel: Bool { get }
+    /// Whether the cluster has feature level 3, whose records can state waiting retries and errors.
+    var hasThirdLevel: Bool { get }
+    /// Draws a number from the shard's seeded generator.
+    func random() -> UInt64
 
     /// The sequence after the topic's last message.
     var nextSequence: Sequence { get }

@@ -17,19 +17,12 @@ extension Dispatcher {
         tracker.finish(at: position, as: Outcome(tracker.progress.open.cause(ofDeath: sequence)))
     }
 
-    /// Makes an open message dead, or returns `false` if the consumer has no dead-letter topic.
-    mutating func markDead(at position: Int, _ cause: DeathCause) -> Bool {
-        guard definition.configuration.deadLetterTopic != nil else { return false }
-        tracker.markDead(at: position, cause)
-        return true
-    }
-
     /// Gives up on the dead messages if the consumer no longer has a dead-letter topic.
     mutating func releaseDeadLetters() {
         guard progress.deadCount > 0, configuration.deadLetterTopic == nil else { return }
         for sequence in progress.open.deadSequences {
             guard let position = tracker.progress.open.position(of: sequence) else { continue }
-            if tracker.progress.open.cause(ofDeath: sequence) == .exhausted {
+            if tracker.progress.open.cause(ofDeath: sequence)?.isExhaustion == true {
                 tracker.exhaust(at: position)
             } else {
                 tracker.finish(at: position, as: .terminated)

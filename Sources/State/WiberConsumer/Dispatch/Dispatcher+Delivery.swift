@@ -2,81 +2,62 @@ import WiberBase
 
 /// Sending messages, and the timers.
 extension Dispatcher {
-    /// The bytes that one run may send, because Raft shares the connections between nodes.
-    private static let runBytes = 256 << 10
-
-    /// The next step of a run.
-    enum Step {
-        /// Delivers the next unread message, or a waiting one.
-        case deliver(Sequence)
-        /// Delivers the open message at this position.
-        case deliverOpen(Int)
-        /// Reads a message to order it by event time.
-        case hold(Sequence)
-        /// Reads a message that an earlier leader had opened.
-        case resume(OpenMessage)
-        /// Does nothing more, because the scheduler has reserved a message or dropped a deleted one.
-        case none
-        case stop(Stop)
-    }
-
-    /// The values that stay known during one pass of ``run(_:)``, because the topic does not change meanwhile.
-    struct Pass {
-        let now: Instant
-        let time: Timestamp
-        let end: Sequence
-        let hasMemory: Bool
-        let readsAhead: Bool
-        /// The number of matching messages from the cursor on.
-        var unread: UInt64
-        /// The number of messages that may be reserved; 0 unless deliveries are logged first.
-        var demand: UInt64 = 0
-        var budget = Dispatcher.runBytes
-        var stop: Stop?
-    }
-
     /// Runs the timers that are due, and delivers as much as the clients and the limits allow.
     ///
     /// The results are in ``stop`` and ``deadline``.
     public mutating func run(_ host: any DispatchHost) {
         let now = host.now
-        if !pulls.isEmpty || push?.isBound == true { lastActive = now }
+        if !pulls.isEmpty || push?.isBound == true { inactivity.restart(at: now) }
         if pulls.deadline <= now || push != nil { skipUnmatched(host) }
         let last = tracker.progress.marks.heartbeatPosition
-        if ackDeadline <= now { expireDeliveries(host) }
+        if redelivery.ackDeadline <= now { redelivery.expireLeases(&tracker, host) }
         if pulls.deadline <= now { pulls.runTimers(host, last: last) }
         if priority.deadline <= now { priority.unpin(isTimeout: true, &pulls, host) }
         guard isStarted else {
-            deadline = min(ackDeadline, pulls.deadline)
+            deadline = min(redelivery.ackDeadline, pulls.deadline)
             return
         }
         if push != nil { tendSubscriber(host) }
         if keys != nil { updateKeys(host) }
+        redelivery.schedule.run(&tracker, keys, host)
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused
-        if stop == .ackPendingFull, repeatInherited(at: now) {
+        if stop == .ackPendingFull, case let most = definition.configuration.ackPendingMax,
+            redelivery.repeatInherited(at: now, ackPendingMax: most, &tracker)
+        {
             if keys != nil { updateKeys(host) }
             stop = deliver(host)
         }
-        if !reservations.isEmpty,
-            stop == .caughtUp || stop == .ackPendingFull
-                || isRateLimited && reservations.awaitsCommit
-        {
-            stop = .committing
-        }
+        let tokenTime = reservations.isEmpty ? .distantFuture : awaitReservations(at: now)
         if !pulls.isEmpty,
             stop == .caughtUp || stop == .standingBy || isRateLimited
                 || stop == .paused && !hasMessages(host)
         {
             pulls.endNoWait(host)
         }
-        deadline = min(ackDeadline, pulls.deadline, push?.deadline ?? priority.deadline)
+        deadline = min(redelivery.ackDeadline, pulls.deadline, push?.deadline ?? priority.deadline)
+        deadline = min(deadline, redelivery.schedule.deadline)
         if case .throttled(let until) = stop { deadline = min(deadline, until) }
-        if let keys { deadline = min(deadline, keys.deadline) }
-        if stop == .ackPendingFull { deadline = min(deadline, inheritedDeadline ?? .distantFuture) }
+        deadline = min(deadline, tokenTime, keys?.deadline ?? .distantFuture)
+        if stop == .ackPendingFull {
+            deadline = min(deadline, redelivery.inheritedDeadline ?? .distantFuture)
+        }
         if !reservations.isEmpty { expireReservations(at: now) }
-        let next = pauseEnd ?? inactivityDeadline(host)
+        let next = pauseEnd ?? inactivity.deadline(tracker.progress, push, &pulls, host)
         if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
+    }
+
+    /// Keeps the requests waiting for the reserved messages, and returns when a token is next due.
+    private mutating func awaitReservations(at now: Instant) -> Instant {
+        let token = tokenTime(after: now)
+        var next = token ?? .distantFuture
+        if case .throttled(let until) = stop, !reservations.awaitsCommit { next = min(next, until) }
+        if stop == .caughtUp || stop == .ackPendingFull
+            || isRateLimited && (reservations.awaitsCommit || token != nil)
+        {
+            stop = .committing
+        }
+        return next
     }
 
     /// Whether the last run has stopped at a limit, and the consumer has one on messages per second.
@@ -89,7 +70,7 @@ extension Dispatcher {
     private mutating func pauseEnd(_ host: any DispatchHost) -> Instant? {
         guard let until = definition.configuration.pauseUntil, until > host.time else {
             if wasPaused {
-                lastActive = host.now
+                inactivity.restart(at: host.now)
                 host.report(.paused(until: nil))
             }
             wasPaused = false
@@ -99,39 +80,19 @@ extension Dispatcher {
         return host.now.adding(limit: until.rawValue - host.time.rawValue)
     }
 
-    /// Returns the time at which the consumer has been without a client for too long.
-    ///
-    /// A pull consumer is active while a request waits, or an acknowledgement is not overdue. Any
-    /// consumer stays until its dead letters are copied.
-    private mutating func inactivityDeadline(_ host: any DispatchHost) -> Instant {
-        let threshold = definition.configuration.inactiveThreshold
-        guard threshold > 0, push?.isBound != true, tracker.progress.deadCount == 0 else {
-            return .distantFuture
-        }
-        if lastActive.adding(limit: threshold) <= host.now, push == nil {
-            tracker.progress.open.visitAll { message in
-                if message.isTimed { lastActive = max(lastActive, message.deadline) }
-            }
-        }
-        if !pulls.isEmpty, nextInterestCheck <= host.now {
-            pulls.dropAbandoned(host)
-            nextInterestCheck = host.now.adding(limit: threshold)
-        }
-        return pulls.isEmpty ? lastActive.adding(limit: threshold) : nextInterestCheck
-    }
-
     // MARK: Choosing the next message
 
-    private mutating func deliver(_ host: any DispatchHost) -> Stop {
+    private mutating func deliver(_ host: any DispatchHost) -> DeliveryStop {
         guard push?.isBound ?? !pulls.isEmpty else { return .noClient }
         runCount += 1
-        var pass = Pass(
+        var pass = DeliveryPass(
             now: host.now,
             time: host.time,
             end: host.nextSequence,
             hasMemory: host.hasMemory,
             readsAhead: backlog?.candidates.isDense(64, within: 256) ?? true,
-            unread: unreadCount(host)
+            unread: unreadCount(host),
+            doubt: backlog?.counted.doubt ?? 0
         )
         if logsFirst, case let most = Reservations.countMax {
             pass.demand =
@@ -149,7 +110,8 @@ extension Dispatcher {
     }
 
     /// Returns why no client can take a message now, or `nil` if one can.
-    private mutating func obstacle(_ pass: Pass, _ host: any DispatchHost) -> Stop? {
+    private mutating func obstacle(_ pass: DeliveryPass, _ host: any DispatchHost) -> DeliveryStop?
+    {
         if push?.isStalled == true { return .stalled }
         switch push?.reach ?? findPull(pass, host) {
         case .none: return pulls.isEmpty ? .noClient : .standingBy
@@ -158,13 +120,13 @@ extension Dispatcher {
         }
     }
 
-    private mutating func findPull(_ pass: Pass, _ host: any DispatchHost) -> Reach {
+    private mutating func findPull(_ pass: DeliveryPass, _ host: any DispatchHost) -> Reach {
         guard let rank = rank(pass) else { return pulls.findReachable(host, run: runCount) }
         return pulls.findReachable(host, run: runCount, rank: rank)
     }
 
     /// Returns the order in which a priority policy serves the requests, if there is one.
-    private func rank(_ pass: Pass) -> ((PullRequest) -> UInt8?)? {
+    private func rank(_ pass: DeliveryPass) -> ((PullRequest) -> UInt8?)? {
         let policy = definition.configuration.priority.policy
         guard policy != .none else { return nil }
         let pending = pass.unread + tracker.progress.heldCount
@@ -175,26 +137,43 @@ extension Dispatcher {
     }
 
     /// Redeliveries are exempt from `max_ack_pending`, and go first unless keys take turns.
-    private mutating func nextStep(_ pass: inout Pass, _ host: any DispatchHost) -> Step {
+    private mutating func nextStep(
+        _ pass: inout DeliveryPass,
+        _ host: any DispatchHost
+    ) -> DeliveryStep {
         if !reservations.isEmpty {
-            if let position = nextGranted() { return .deliverOpen(position) }
+            if let position = nextGranted(at: pass.now) { return .deliverOpen(position) }
             if reservations.count >= max(1, pass.demand) { return .stop(.committing) }
         }
         if let keys { return nextTurn(keys, obstacle: limitOnFirstDeliveries(pass), &pass) }
-        if !due.isEmpty, let position = nextDue() { return .deliverOpen(position) }
+        if redelivery.hasDue, let position = redelivery.nextDue(in: tracker.progress.open) {
+            return .deliverOpen(position)
+        }
         if let stop = limitOnFirstDeliveries(pass) { return .stop(stop) }
+        if dueRetryCount > 0,
+            let retry = redelivery.schedule.popDue(in: tracker.progress.retryTable)
+        {
+            return .readmit(retry)
+        }
         if order != nil { return nextOrderedStep(pass, host) }
         return nextUnread(pass, host).map { .deliver($0) } ?? .stop(catchUp(pass))
     }
 
-    private func limitOnFirstDeliveries(_ pass: Pass) -> Stop? {
-        let ackPending = UInt64(tracker.progress.open.deliveredCount) + reservations.count
-        guard ackPending > 0, pass.unread > 0 || tracker.progress.heldCount > 0 else { return nil }
+    private func limitOnFirstDeliveries(_ pass: DeliveryPass) -> DeliveryStop? {
+        var ackPending = UInt64(tracker.progress.open.deliveredCount) + reservations.count
+        if Mutant.retryHoldsPlace.isOn, dueRetryCount == 0 {
+            ackPending += UInt64(progress.retryingCount)
+        }
+        guard ackPending > 0, pass.unread > 0 || tracker.progress.heldCount > 0 || dueRetryCount > 0
+        else { return nil }
         let most = definition.configuration.ackPendingMax
         return most > 0 && ackPending >= most ? .ackPendingFull : pass.hasMemory ? nil : .memoryFull
     }
 
-    private mutating func nextOrderedStep(_ pass: Pass, _ host: any DispatchHost) -> Step {
+    private mutating func nextOrderedStep(
+        _ pass: DeliveryPass,
+        _ host: any DispatchHost
+    ) -> DeliveryStep {
         if let start = order?.resumeFrom {
             if let message = tracker.progress.open.first(from: start, where: { $0.deliveries == 0 })
             {
@@ -204,7 +183,7 @@ extension Dispatcher {
         }
         if let position = nextReleased() { return .deliverOpen(position) }
         if let sequence = nextUnread(pass, host) { return .hold(sequence) }
-        guard backlog?.scanPosition == nil else { return .stop(.scanning) }
+        guard backlog?.isComplete != false else { return .stop(.scanning) }
         order?.advance(to: host.logTime, unread: max(pass.end, tracker.progress.marks.cursor))
         guard let position = nextReleased() else { return .stop(catchUp(pass)) }
         noteWatermark()
@@ -233,7 +212,7 @@ extension Dispatcher {
         tracker.updateMarks(.soon) { $0.watermark = watermark }
     }
 
-    private func nextUnread(_ pass: Pass, _ host: any DispatchHost) -> Sequence? {
+    private func nextUnread(_ pass: DeliveryPass, _ host: any DispatchHost) -> Sequence? {
         guard pass.unread > 0 else { return nil }
         guard backlog == nil else { return backlog?.next }
         let cursor = tracker.progress.marks.cursor
@@ -242,8 +221,8 @@ extension Dispatcher {
     }
 
     /// Moves the cursor past the messages of other subjects, which a later filter must not revive.
-    mutating func catchUp(_ pass: Pass) -> Stop {
-        guard backlog?.scanPosition == nil else { return .scanning }
+    mutating func catchUp(_ pass: DeliveryPass) -> DeliveryStop {
+        guard backlog?.isComplete != false else { return .scanning }
         if backlog != nil, pass.unread == 0, tracker.progress.marks.cursor < pass.end {
             tracker.updateMarks(.whenever) { $0.cursor = pass.end }
         }
@@ -254,8 +233,8 @@ extension Dispatcher {
 
     /// Performs a step, or returns `false` if its message must first be read from disk.
     private mutating func perform(
-        _ step: Step,
-        _ pass: inout Pass,
+        _ step: DeliveryStep,
+        _ pass: inout DeliveryPass,
         _ host: any DispatchHost
     ) -> Bool {
         switch step {
@@ -263,6 +242,10 @@ extension Dispatcher {
             pass.stop = stop
             return true
         case .none:
+            pass.budget -= 64
+            return true
+        case .readmit(let retry):
+            readmit(retry, host)
             pass.budget -= 64
             return true
         case .deliver(let sequence):
@@ -273,14 +256,15 @@ extension Dispatcher {
         case .deliverOpen(let position):
             let open = tracker.progress.open[position]
             let readsAhead =
-                keys?.readsAhead(for: open.sequence) ?? (open.deliveries == 0 || due.count > 8)
+                keys?.readsAhead(for: open.sequence)
+                ?? (open.deliveries == 0 || redelivery.dueCount > 8)
             return host.withMessage(at: open.sequence, readsAhead: readsAhead) {
                 send($0, at: position, &pass, host)
             }
         case .hold(let sequence):
             return host.withMessage(at: sequence, readsAhead: pass.readsAhead) { message in
                 var open = OpenMessage(sequence: sequence)
-                open.isLate = order?.hold(message) ?? false
+                if order?.hold(message) == true { open.mark = .late }
                 take(open, &pass)
                 noteWatermark()
                 pass.budget -= message.holdingCost
@@ -293,17 +277,21 @@ extension Dispatcher {
         }
     }
 
-    mutating func take(_ open: OpenMessage, _ pass: inout Pass) {
+    mutating func take(_ open: OpenMessage, _ pass: inout DeliveryPass) {
         noteRead(open.sequence, &pass)
         tracker.take(open)
     }
 
-    private mutating func take(_ done: FinishedMessage, as outcome: Outcome, _ pass: inout Pass) {
+    private mutating func take(
+        _ done: FinishedMessage,
+        as outcome: Outcome,
+        _ pass: inout DeliveryPass
+    ) {
         noteRead(done.sequence, &pass)
         tracker.take(done, as: outcome)
     }
 
-    private mutating func noteRead(_ sequence: Sequence, _ pass: inout Pass) {
+    private mutating func noteRead(_ sequence: Sequence, _ pass: inout DeliveryPass) {
         guard sequence >= tracker.progress.marks.cursor else { return }
         backlog?.remove(from: .zero, to: sequence.next)
         pass.unread -= 1
@@ -313,7 +301,7 @@ extension Dispatcher {
     private mutating func send(
         _ message: Message,
         at position: Int?,
-        _ pass: inout Pass,
+        _ pass: inout DeliveryPass,
         _ host: any DispatchHost
     ) {
         if message.body.internalID != nil, host.isForAnotherConsumer(message) {
@@ -326,10 +314,7 @@ extension Dispatcher {
             notes.pin = priority.pinID(at: pass.time)
         }
         let isReserved = open?.stage == .reserved
-        let promised = isReserved ? 0 : reservations.count
-        if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1, after: promised),
-            until > pass.now
-        {
+        if pacer != nil, let until = paceEnd(for: message, open, pass), until > pass.now {
             pass.stop = .throttled(until: until)
             return
         }
@@ -345,9 +330,11 @@ extension Dispatcher {
             sequence: message.sequence,
             consumerSequence: tracker.progress.marks.delivered.consumer &+ 1,
             time: message.time,
-            pending: pass.unread + tracker.progress.heldCount - (count == 1 ? 1 : 0)
+            pending: pass.unread - pass.doubt + tracker.progress.heldCount - (count == 1 ? 1 : 0)
         )
-        if delivery.pending == 0, count == 1, open != nil || keys != nil, scanPosition != nil {
+        if delivery.pending == 0, count == 1, open != nil || keys != nil,
+            backlog?.isComplete == false
+        {
             // Clients take 0 to mean that they have caught up.
             pass.stop = .scanning
             return
@@ -368,11 +355,26 @@ extension Dispatcher {
         didSend(delivery, size: size, wasReserved: isReserved, &pass, host)
     }
 
+    /// Returns the time from which the pacer lets a message be reserved, or else be sent.
+    private func paceEnd(
+        for message: Message,
+        _ open: OpenMessage?,
+        _ pass: DeliveryPass
+    ) -> Instant? {
+        let isReserved = open?.stage == .reserved
+        return pacer?.earliest(
+            for: message,
+            isFirstDelivery: open?.deliveries ?? 0 == 0,
+            after: isReserved ? 0 : reservations.count,
+            lead: isReserved || pass.demand == 0 ? RateLimiter.Lead() : lead
+        )
+    }
+
     private mutating func didSend(
         _ delivery: Delivery,
         size: Int,
         wasReserved: Bool,
-        _ pass: inout Pass,
+        _ pass: inout DeliveryPass,
         _ host: any DispatchHost
     ) {
         pass.budget -= size + 32
@@ -395,7 +397,7 @@ extension Dispatcher {
     }
 
     /// Makes a message done without a delivery.
-    private mutating func skip(_ message: Message, at position: Int?, _ pass: inout Pass) {
+    private mutating func skip(_ message: Message, at position: Int?, _ pass: inout DeliveryPass) {
         pass.budget -= 64
         if let position {
             tracker.finish(at: position, as: .unknown)
@@ -410,11 +412,10 @@ extension Dispatcher {
         _ delivery: Delivery,
         length: UInt32,
         at position: Int?,
-        _ pass: inout Pass
+        _ pass: inout DeliveryPass
     ) {
         var urgency = LogUrgency.soon
-        if let position { urgency = self.urgency(ofDeliveryAfter: tracker.progress.open[position]) }
-        if urgency == .whenever, isLogTrusted { (urgency, isLogTrusted) = (.soon, false) }
+        if let position { urgency = redelivery.noteDelivery(of: tracker.progress.open[position]) }
         tracker.updateMarks(urgency) { marks in
             marks.delivered.consumer = delivery.consumerSequence
             marks.delivered.stream = max(marks.delivered.stream, delivery.sequence)
@@ -426,14 +427,14 @@ extension Dispatcher {
             take(done, as: .acknowledged, &pass)
             return tracker.raiseFloor()
         }
-        let deadline = pass.now.adding(limit: ackWait(afterDelivery: delivery.count))
-        ackDeadline = min(ackDeadline, deadline)
+        let deadline = redelivery.beginLease(ofDelivery: delivery.count, at: pass.now)
         let dueAt = Timestamp(deadline: deadline, now: pass.now, time: pass.time)
         let sent = CoarseInstant(pass.now)
         func mark(_ open: inout OpenMessage) {
             if delivery.count == 1 {
                 (open.firstDelivery, open.firstSent) = (delivery.consumerSequence, sent)
             }
+            open.time = delivery.time
             (open.deliveries, open.length) = (UInt32(clamping: delivery.count), length)
             (open.deadline, open.dueAt, open.wait, open.stage) = (deadline, dueAt, .ack, .waiting)
         }
@@ -441,20 +442,6 @@ extension Dispatcher {
         var open = OpenMessage(sequence: delivery.sequence)
         mark(&open)
         take(open, &pass)
-    }
-
-    /// Returns how soon the next delivery of an open message must be in the log.
-    ///
-    /// A redelivery after a plain ack wait is logged only when its count doubles, unless a setting
-    /// depends on the count.
-    func urgency(ofDeliveryAfter open: OpenMessage) -> LogUrgency {
-        let count = UInt64(open.deliveries) + 1
-        guard count > 1, !logsFirst else { return .soon }
-        if Mutant.everyRedeliveryLogged.isOn { return .now }
-        let steps = definition.configuration.backoff.count
-        if definition.configuration.deliveriesMax > 0 || count <= steps { return .now }
-        if count.nonzeroBitCount == 1 { return .now }
-        return steps > 0 || open.wait != .ack ? .soon : .whenever
     }
 }
 

@@ -5,7 +5,8 @@ extension Dispatcher {
     /// Acknowledges the deliveries up to `last`, which a flow control reply reports as stored.
     public mutating func acknowledgeFlow(through last: Sequence, _ host: any DispatchHost) {
         guard definition.configuration.ackPolicy == .flowControl else { return }
-        (lastActive, lastAck) = (host.now, host.now)
+        inactivity.restart(at: host.now)
+        lastAck = host.now
         let cursor = tracker.progress.marks.cursor
         tracker.finish(from: .zero, to: last < cursor ? last.next : cursor, as: .acknowledged)
     }

@@ -4,7 +4,8 @@ import WiberBase
 extension Dispatcher {
     /// Returns the number of matching messages that have not been delivered yet.
     ///
-    /// It is too low while ``scanPosition`` is not `nil`.
+    /// It is too low while ``scanPosition`` is not `nil`. After deletions from a shrunk backlog, it
+    /// is too high until ``requestRecount()`` has been served.
     public func pendingCount(_ host: any DispatchHost) -> UInt64 {
         unreadCount(host) + tracker.progress.heldCount
     }
@@ -18,12 +19,17 @@ extension Dispatcher {
         info.ackFloor = tracker.progress.marks.ackFloor
         let times = tracker.progress.activity.updated(with: (lastDelivery, lastAck), host)
         (info.lastDelivery, info.lastAck) = (times.lastDelivery, times.lastAck)
-        info.ackPending = UInt64(tracker.progress.open.deliveredCount)
-        info.redelivered = UInt64(tracker.progress.open.redeliveredCount)
+        info.ackPending = UInt64(tracker.progress.unackedCount)
+        info.retrying = UInt64(tracker.progress.retryingCount)
+        info.retriesLackMemory = redelivery.schedule.lacksMemory
+        info.redelivered = UInt64(
+            progress.open.redeliveredCount + progress.retryTable.redeliveredCount
+        )
         if configuration.deliveriesMax != 1 { info.redelivered += tracker.progress.exhausted.count }
         info.waiting = UInt64(pulls.count)
         info.pending = pendingCount(host)
         info.unscheduled = keys?.unscheduledCount(tracker.progress, unread: unreadCount(host)) ?? 0
+        info.keyless = keys?.keylessCount ?? 0
         info.deadLetters.waiting = UInt64(tracker.progress.deadCount)
         if configuration.deadLetterTopic == nil {
             info.dropped = tracker.progress.deadLetterCounts.lost
@@ -44,11 +50,12 @@ extension Dispatcher {
     }
 
     func unreadCount(_ host: any DispatchHost) -> UInt64 {
-        backlog?.candidates.count ?? host.liveCount(from: tracker.progress.marks.cursor)
+        backlog?.count ?? host.liveCount(from: tracker.progress.marks.cursor)
     }
 
     mutating func hasMessages(_ host: any DispatchHost) -> Bool {
-        nextDue() != nil || backlog?.scanPosition != nil || pendingCount(host) > 0
+        redelivery.nextDue(in: tracker.progress.open) != nil || backlog?.scanPosition != nil
+            || pendingCount(host) > 0 || dueRetryCount > 0
             || !reservations.isEmpty || keys?.scheduler.retryCount ?? 0 > 0
     }
 
@@ -65,11 +72,11 @@ extension Dispatcher {
         let ofKeys = keys?.condition(tracker.progress, unread: unreadCount(host), now: host.now)
         if keys?.scheduler.retryCount ?? 0 > 0 {
             if reservations.isEmpty, ofKeys == .throttled { return .throttled }
-        } else if nextDue() == nil, reservations.isEmpty {
+        } else if redelivery.nextDue(in: tracker.progress.open) == nil, reservations.isEmpty {
             let most = configuration.ackPendingMax
-            if most > 0, info.ackPending >= most { return .ackPendingFull }
-            if info.pending == 0 {
-                return .caughtUp(nextRedelivery: progress.open.nextRedelivery(after: host.now))
+            if most > 0, info.placesUsed >= most { return .ackPendingFull }
+            if info.pending == 0, dueRetryCount == 0 {
+                return .caughtUp(nextRedelivery: progress.nextRedelivery(host))
             }
             if stop == .memoryFull { return .memoryFull }
             if let ofKeys { return ofKeys }
@@ -86,12 +93,12 @@ extension Dispatcher {
     }
 }
 
-extension OpenMessages {
+extension ConsumerProgress {
     /// Returns the time until the first message is due again, in nanoseconds.
-    fileprivate func nextRedelivery(after now: Instant) -> UInt64? {
-        var earliest = Instant.distantFuture
-        visitAll { earliest = min(earliest, $0.deadline) }
-        return earliest == .distantFuture ? nil : earliest.since(now).nanoseconds
+    fileprivate func nextRedelivery(_ host: any DispatchHost) -> UInt64? {
+        var earliest = host.instant(of: retryTable.earliest)
+        open.visitAll { earliest = min(earliest, $0.deadline) }
+        return earliest == .distantFuture ? nil : earliest.since(host.now).nanoseconds
     }
 }
 

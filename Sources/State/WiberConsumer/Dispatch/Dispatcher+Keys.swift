@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// Turns among keys, and priorities (decision 101).
 extension Dispatcher {
@@ -11,21 +11,28 @@ extension Dispatcher {
     /// Starts afresh with the current settings, if there is anything to schedule.
     mutating func restartScheduling(_ host: any DispatchHost) {
         let settings = definition.configuration.scheduling
-        hasLimits = settings.hasLimits
         guard keys != nil || settings.reorders || !tracker.progress.waiting.isEmpty else { return }
         tracker.listClosed()
+        tracker.withRetryTable { $0.unlistAll() }
         keys = ReadAhead(settings, tracker, now: host.now)
     }
 
     /// Tells the scheduler of the messages that have become due, and reads further keys.
     mutating func updateKeys(_ host: any DispatchHost) {
-        if keys?.isOversized(tracker.progress) == true { restartScheduling(host) }
-        while let sequence = due.popFirst() { keys?.take(due: sequence, &tracker, now: host.now) }
+        if keys?.isOversized(tracker.progress, host) == true { restartScheduling(host) }
+        if let keys { keys.scheduler.lead = lead }
+        while let sequence = redelivery.popDue() {
+            keys?.take(due: sequence, &tracker, now: host.now)
+        }
         keys?.run(&tracker, &backlog, host)
     }
 
     /// Returns the next step, which is a redelivery if an `obstacle` keeps other messages back.
-    mutating func nextTurn(_ keys: ReadAhead, obstacle: Stop?, _ pass: inout Pass) -> Step {
+    mutating func nextTurn(
+        _ keys: ReadAhead,
+        obstacle: DeliveryStop?,
+        _ pass: inout DeliveryPass
+    ) -> DeliveryStep {
         guard let step = keys.nextStep(tracker.progress, obstacle: obstacle, now: pass.now) else {
             return .stop(catchUp(pass))
         }
@@ -33,6 +40,20 @@ extension Dispatcher {
         // The message is read only once, when it is sent.
         reserve(sequence, storedFrom: keys.oldestTime, at: nil, &pass)
         return .none
+    }
+
+    /// Pauses, resumes or limits a key, also for the messages that are reserved.
+    ///
+    /// - Precondition: The key has one of the ``KeyRecords/keyLengths``, and there is space for it.
+    public mutating func setLimits(_ limits: KeyLimits, of key: ByteString, at now: Instant) {
+        releaseReservations(at: now)
+        tracker.changeKey(KeyRecords.Entry(key: key, limits: limits))
+        keys?.scheduler.setLimits(limits, of: key, now: now)
+    }
+
+    /// Describes one key, as far as the leader has read its messages.
+    public func keyBacklog(of key: ByteString, _ host: any DispatchHost) -> KeyBacklog {
+        keys?.scheduler.backlog(of: key, now: host.now, time: host.time) ?? KeyBacklog()
     }
 
     /// Describes the keys that have messages to deliver, in a time that follows their number.

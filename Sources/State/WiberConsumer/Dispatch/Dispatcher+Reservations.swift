@@ -1,31 +1,41 @@
-import WiberBase
+public import WiberBase
 
 /// Deliveries that are logged before they are sent (docs/invariants.md, "Leases").
 extension Dispatcher {
     /// The time for which reservations wait for a client, such as one whose request has expired.
     private static let reservationWait = Instant.Span.seconds(5)
 
-    /// Whether users rely on one worker at a time or on a limit, so that no delivery may precede its record.
-    var logsFirst: Bool {
-        definition.configuration.ackPolicy != .none
-            && (hasLimits || definition.configuration.ackPendingMax == 1)
-    }
+    var logsFirst: Bool { redelivery.policy.logsFirst || !tracker.progress.keyRecords.isEmpty }
 
-    /// The argument for ``grantReservations(before:)``, or `nil` if no message waits for a commit.
+    /// The argument for ``grantReservations(before:at:)``, or `nil` if no message waits for a commit.
     public var uncommittedReservations: UInt64? {
         reservations.awaitsCommit ? reservations.end : nil
     }
 
     /// Lets reserved messages go out, once the state of the moment at which
     /// ``uncommittedReservations`` was `end` is committed.
-    public mutating func grantReservations(before end: UInt64) { reservations.grant(before: end) }
+    public mutating func grantReservations(before end: UInt64, at now: Instant) {
+        reservations.grant(before: end, at: now)
+    }
+
+    /// How early a rate limit lets a message be reserved.
+    var lead: RateLimiter.Lead {
+        RateLimiter.Lead(span: reservations.lead, staysWithinInterval: pulls.hasNoWait)
+    }
+
+    /// Returns the time for whose token the oldest reservation waits, if it is granted.
+    func tokenTime(after now: Instant) -> Instant? {
+        guard let sequence = reservations.granted else { return nil }
+        let time = max(pacer?.tokenTime ?? .zero, keys?.scheduler.tokenTime(of: sequence) ?? .zero)
+        return time > now ? time : nil
+    }
 
     /// Reserves a message, which is open at `position` or else is waiting or the next unread one.
     mutating func reserve(
         _ sequence: Sequence,
         storedFrom time: Timestamp,
         at position: Int?,
-        _ pass: inout Pass
+        _ pass: inout DeliveryPass
     ) {
         func mark(_ open: inout OpenMessage) {
             (open.stage, open.wait, open.dueAt) = (.reserved, .send, .zero)
@@ -40,16 +50,19 @@ extension Dispatcher {
             take(open, &pass)
         }
         keys?.endTurn(now: pass.now)
-        reservations.append(sequence)
-        reservations.lastUse = pass.now
+        reservations.append(sequence, at: pass.now)
         pass.budget -= 64
-        if Mutant.sentBeforeReserved.isOn { reservations.grant(before: reservations.end) }
+        if Mutant.sentBeforeReserved.isOn {
+            reservations.grant(before: reservations.end, at: pass.now)
+        }
     }
 
     /// Returns the position of the oldest reserved message, if it may be sent.
-    mutating func nextGranted() -> Int? {
+    mutating func nextGranted(at now: Instant) -> Int? {
         while let sequence = reservations.granted {
-            if let position = reservedPosition(of: sequence) { return position }
+            if let position = reservedPosition(of: sequence) {
+                return tokenTime(after: now) == nil ? position : nil
+            }
             reservations.popFirst()
         }
         return nil
@@ -71,7 +84,7 @@ extension Dispatcher {
                 keys.giveBack(at: position, &tracker, now: now)
             } else {
                 tracker.update(at: position, .soon) { $0.wait = .delay }
-                queue(at: position)
+                redelivery.queue(at: position, &tracker)
             }
         }
     }

@@ -6,10 +6,16 @@ public struct FinishedMessage: Sendable {
     public let sequence: Sequence
     /// The size of the message's body, in bytes; 0 if the dispatcher does not know it.
     public let length: UInt32
+    /// The end that a job queue remembers, if any.
+    public internal(set) var outcome: JobOutcome?
 }
 
 extension FinishedMessage {
     init(_ open: OpenMessage) { self.init(sequence: open.sequence, length: open.length) }
+
+    func ending(as outcome: Outcome) -> Self {
+        Self(sequence: sequence, length: length, outcome: JobOutcome(outcome))
+    }
 }
 
 /// The facts that work-queue and interest retention need (decision 36).
@@ -43,12 +49,13 @@ extension Dispatcher {
     }
 
     /// Counts the consumer as active until the time by which its copy sends the next request.
-    public mutating func keepActive(until end: Instant) { lastActive = max(lastActive, end) }
+    public mutating func keepActive(until end: Instant) { inactivity.keepActive(until: end) }
 
     /// Returns the end of a run of messages from `sequence` on that the consumer may still need.
     ///
     /// The result is `sequence` itself if the consumer does not need that message. An exhausted
-    /// message is needed, and so is one that the scan has not reached.
+    /// message is needed, and so is one that the scan has not reached. Matches that are only counted
+    /// are left to ``countedEnd(from:)``.
     ///
     /// - Precondition: The message is applied.
     public func neededEnd(from sequence: Sequence) -> Sequence {

@@ -9,13 +9,13 @@ extension Dispatcher {
             isPaused: stop == .paused,
             lastDelivery: lastDelivery
         )
-        if scanPosition == nil, let unread = backlog?.candidates.count {
+        if scanPosition == nil, let unread = backlog?.count {
             reading.filteredBacklog = unread + tracker.progress.unfinishedCount
         }
         return reading
     }
 
-    /// Returns up to `limit` unacknowledged messages from `start` on, without their subjects.
+    /// Returns up to `limit` unacknowledged messages from `start` on, without subjects and errors.
     ///
     /// The age of a message that an earlier leader has delivered counts from `takeover`.
     public func unacked(
@@ -26,43 +26,38 @@ extension Dispatcher {
     ) -> [UnackedMessage] {
         let (count, most) = (tracker.progress.open.deliveredCount, configuration.ackPendingMax)
         let isFull = most > 0 && count >= most && pendingCount(host) > 0
-        var messages: [UnackedMessage] = []
-        var next = tracker.progress.open.position(from: start)
-        while let position = next, messages.count < min(limit, count) {
-            let open = tracker.progress.open[position]
-            next = tracker.progress.open.position(after: position)
-            guard open.deliveries > 0 else { continue }
-            var message = UnackedMessage(open, takeover: takeover, now: host.now)
-            if isLastDelivery(open) { message.nextAttemptMilliseconds = nil }
-            message.isBlocking = isFull || keys?.scheduler.isBlocking(open.sequence) == true
-            messages.append(message)
-        }
-        return messages
+        let list = UnackedList(progress, redelivery.policy, keys, isFull: isFull)
+        return list.page(from: start, limit: limit, since: takeover, host)
     }
 
-    /// Applies an operator's decision, as if the worker with the last delivery had made it.
+    /// Applies an operator's decision about a delivered message.
     public mutating func intervene(
         _ intervention: Intervention,
         in sequence: Sequence,
         _ host: any DispatchHost
     ) throws(Intervention.Refusal) {
-        guard let position = tracker.progress.open.position(of: sequence),
-            case let open = tracker.progress.open[position], open.deliveries > 0
+        let position = tracker.progress.open.position(of: sequence)
+        let waiting = tracker.progress.retryTable[sequence]
+        guard
+            let open = position.map({ tracker.progress.open[$0] })
+                ?? waiting.map({ OpenMessage($0) }),
+            open.deliveries > 0
         else { throw .notPending }
         guard open.stage != .dead else { throw .dead }
-        if intervention == .retry, isLastDelivery(open) { throw .lastDelivery }
-        let workerAck = lastAck
-        _ = acknowledge(intervention.verdict, of: Delivery(last: open), host)
-        lastAck = workerAck  // An operator is no sign of a worker.
-    }
-}
-
-extension Intervention {
-    fileprivate var verdict: Acknowledgement {
-        switch self {
-        case .retry: .nak(delay: 0)
-        case .terminate(let reason): .terminate(reason: reason)
+        if case .terminate(let reason) = intervention {
+            let workerAck = lastAck
+            _ = acknowledge(.terminate(reason: reason), of: Delivery(last: open), host)
+            lastAck = workerAck  // An operator is no sign of a worker.
+            return
         }
+        if redelivery.policy.isLastDelivery(open) { throw .lastDelivery }
+        inactivity.restart(at: host.now)
+        guard open.stage != .reserved else { return }
+        host.report(.naked(Delivery(last: open)))
+        if let position { redelivery.retry(at: position, after: 0, &tracker, host) }
+        guard var retry = waiting else { return }
+        retry.dueAt = min(retry.dueAt, host.time)
+        tracker.store(retry)
     }
 }
 
@@ -75,23 +70,5 @@ extension Delivery {
             time: Timestamp(.max),
             pending: 0
         )
-    }
-}
-
-extension UnackedMessage {
-    fileprivate init(_ open: OpenMessage, takeover: Instant, now: Instant) {
-        self.init()
-        (sequence, deliveries) = (open.sequence.rawValue, UInt64(open.deliveries))
-        ageMilliseconds = now.since(open.firstSent.instant ?? takeover).milliseconds
-        isAgeMinimum = open.firstSent.instant == nil
-        switch open.stage {
-        case .dead, .done: state = .dead
-        case .due, .reserved: (state, nextAttemptMilliseconds) = (.due, 0)
-        case .waiting, .inherited:
-            state =
-                open.wait == .delay ? .delayed : open.wait == .progress ? .inProgress : .inFlight
-            guard open.deadline != .distantFuture else { break }
-            nextAttemptMilliseconds = open.deadline.since(now).milliseconds
-        }
     }
 }

@@ -5,10 +5,10 @@ extension Dispatcher {
     /// Whether the consumer has any message that is open, waiting, exhausted or known to match its filters.
     public var holdsMessages: Bool {
         tracker.progress.unfinishedCount > 0 || !tracker.progress.exhausted.isEmpty
-            || backlog?.candidates.isEmpty == false
+            || backlog?.count ?? 0 > 0
     }
 
-    /// Returns the first of these messages from `start` on.
+    /// Returns the first of these messages from `start` on, except for those that are only counted.
     public func firstHeld(from start: Sequence) -> Sequence? {
         tracker.progress.firstNotDone(from: start) ?? backlog?.candidates.first(from: start)
     }

@@ -18,40 +18,6 @@ public struct Dispatcher {
         case copy
     }
 
-    /// The reason why a run has stopped delivering.
-    public enum Stop: Equatable, Sendable {
-        /// The client has not been told yet that the consumer exists.
-        case notStarted
-        /// The consumer is paused.
-        case paused
-        /// No pull request or subscriber wants a message.
-        case noClient
-        /// A client wants messages, and there are none. A commit may change that.
-        case caughtUp
-        /// Requests wait, but the priority policy serves none of them. A commit may change that.
-        case standingBy
-        /// The next messages wait until their reservations are committed.
-        case committing
-        /// The matching messages are still being searched.
-        case scanning
-        /// The next message is being read from disk.
-        case reading
-        /// Too many messages wait for an acknowledgement.
-        case ackPendingFull
-        /// The node has no memory for more open messages.
-        case memoryFull
-        /// The client has not answered a flow control request.
-        case stalled
-        /// The connection is full. The owner runs the dispatcher again once that may have changed.
-        case congested
-        /// The rate limit or the replay policy delays the next message until this time.
-        case throttled(until: Instant)
-        /// The run has used its budget. The owner runs the dispatcher again in the next turn.
-        case yielded
-        /// The consumer has had no client for its inactive threshold, and must be deleted.
-        case inactive
-    }
-
     /// The amount by which a new leader raises the consumer sequence of a volatile consumer.
     ///
     /// The copy may be behind or ahead of the client. An ordered client sees the jump as a gap,
@@ -63,7 +29,7 @@ public struct Dispatcher {
     /// The time at which ``run(_:)`` is next due without any input.
     public internal(set) var deadline = Instant.distantFuture
     /// The result of the last run.
-    public internal(set) var stop = Stop.notStarted
+    public internal(set) var stop = DeliveryStop.notStarted
 
     var tracker: ProgressTracker
     /// The matching messages, or `nil` without a filter.
@@ -74,30 +40,17 @@ public struct Dispatcher {
     var order: EventTimeOrder?
     /// `nil` unless the consumer has, or has had, a key or priorities.
     var keys: ReadAhead?
-    /// The value of ``Scheduling/hasLimits``.
-    var hasLimits = false
     var priority = PriorityGroup()
     /// `nil` unless the unread messages are being measured against a limit.
     var sizes: BacklogSizes?
-    /// The messages to deliver again, and some that were acknowledged meanwhile.
-    var due = Heap<Sequence>()
-    /// No acknowledgement is overdue before this time.
-    var ackDeadline = Instant.distantFuture
-    /// The time from which recent deliveries of the last leader are repeated if they block others.
-    var inheritedDeadline: Instant?
+    var redelivery: Redelivery
     var reservations = Reservations()
     /// Whether a message was acknowledged since the changes were last written.
     var hasUnloggedAcks = false
-    /// Whether the log may end with a handover, so that a new leader would not expect a redelivery
-    /// to be missing from it.
-    var isLogTrusted: Bool
     var isStarted: Bool
     var wasPaused = false
     var runCount: UInt64 = 0
-    /// The last time at which the consumer had a client.
-    var lastActive: Instant
-    /// The time at which the waiting pull requests are next checked for a subscriber.
-    var nextInterestCheck = Instant.zero
+    var inactivity: InactivityTimer
     var lastDelivery: Instant?
     var lastAck: Instant?
     /// Grows by the sample percentage with each acknowledgement; a sample costs 100.
@@ -111,8 +64,8 @@ public struct Dispatcher {
         tracker = ProgressTracker(stored.progress)
         isStarted = origin != .created
         isDefinitionLogged = origin == .failover || origin == .handover
-        isLogTrusted = origin == .handover
-        lastActive = host.now
+        redelivery = Redelivery(RetryPolicy(configuration))
+        inactivity = InactivityTimer(threshold: configuration.inactiveThreshold, now: host.now)
         push = configuration.isPush ? PushTarget(configuration) : nil
         pacer = Pacer(configuration, end: host.nextSequence, now: host.now)
         if configuration.reorderWindow > 0 {
@@ -120,7 +73,7 @@ public struct Dispatcher {
         }
         restartScan(host)
         restartScheduling(host)
-        inheritDeliveries(isHandover: origin == .handover, host)
+        redelivery.inherit(isHandover: origin == .handover, isOrdered: order != nil, &tracker, host)
         releaseDeadLetters()
         if !host.deletions.explainsGaps { tracker.counter.restart() }
         settleOutcomes(host)
@@ -142,8 +95,10 @@ public struct Dispatcher {
 
     /// An estimate of the memory that the consumer uses, in bytes.
     public var memoryBytes: Int {
-        tracker.memoryBytes + pulls.memoryBytes + (backlog?.memoryBytes ?? 0)
-            + (order?.memoryBytes ?? 0) + (keys?.scheduler.memoryBytes ?? 0) + due.count * 8
+        let own = tracker.memoryBytes + pulls.memoryBytes + redelivery.schedule.memoryBytes
+        return own + (backlog?.memoryBytes ?? 0)
+            + (order?.memoryBytes ?? 0) + (keys?.scheduler.memoryBytes ?? 0) + redelivery.dueCount
+            * 8
             + Int(reservations.count) * 8 + (sizes?.memoryBytes ?? 0)
     }
 
@@ -155,7 +110,7 @@ public struct Dispatcher {
     /// Allows deliveries, once the client has the response to its create request.
     public mutating func start(at now: Instant) {
         isStarted = true
-        lastActive = now
+        inactivity.restart(at: now)
     }
 
     /// Replaces the settings, which must differ only in ways that an update allows.
@@ -167,27 +122,31 @@ public struct Dispatcher {
         let old = configuration
         definition.configuration = new
         isDefinitionLogged = false
-        lastActive = host.now
+        inactivity.restart(at: host.now)
         if new.filters != old.filters {
             tracker.updateMarks(.soon) { $0.scanFrom = .zero }
             restartScan(host)
             tracker.counter.restart()
             settleOutcomes(host)
         }
+        redelivery.update(RetryPolicy(new), &tracker, host)
         if new.push != old.push { push = new.isPush ? PushTarget(new) : nil }
-        if new.push.subject != old.push.subject { abandonDeliveries(host) }
+        if new.push.subject != old.push.subject { redelivery.abandonLeases(&tracker, host) }
         if new.push.rateMax != old.push.rateMax || new.scheduling.rate != old.scheduling.rate {
             pacer = Pacer(new, end: host.nextSequence, now: host.now)
         }
         if new.scheduling != old.scheduling {
             releaseReservations(at: host.now)
-            hasLimits = new.scheduling.hasLimits
             if keys?.changeLimits(to: new.scheduling, now: host.now) != true {
                 restartScheduling(host)
             }
         }
         if new.priority != old.priority { unpin(host) }
-        if new.ackWait != old.ackWait || new.backoff != old.backoff { capAckDeadlines(host) }
+        // A pull without a valid group could take the pin, and its worker could never use it.
+        if !new.priority.admitsPulls(of: old.priority) {
+            pulls.endAll(with: .leadershipChange, host)
+        }
+        inactivity.setThreshold(new.inactiveThreshold)
         releaseDeadLetters()
     }
 
@@ -206,7 +165,7 @@ public struct Dispatcher {
     /// If that reader `hasLeft`, its unacknowledged messages are due again at once.
     public mutating func endResumingPulls(hasLeft: Bool, _ host: any DispatchHost) {
         pulls.endResuming(host)
-        if hasLeft { abandonDeliveries(host) }
+        if hasLeft { redelivery.abandonLeases(&tracker, host) }
     }
 
     /// Tells the waiting clients that the consumer no longer exists.
@@ -229,14 +188,18 @@ public struct Dispatcher {
         horizon: Sequence,
         _ host: any DispatchHost
     ) {
-        lastActive = host.now
+        inactivity.restart(at: host.now)
         if request.resumeAfter != nil { pulls.endAll(with: .leadershipChange, host) }
         if let status = refusal(of: request, host) {
             // A client with heartbeats notices the silence, and would retry at once after a status.
             if status != .tooManyWaiting || request.heartbeat == 0 { host.send(status, to: inbox) }
             return
         }
-        if let last = request.resumeAfter { resume(after: last, to: inbox, host) }
+        if let last = request.resumeAfter {
+            pulls.add(steps: redelivery.resume(after: last, &tracker, host))
+            // The heartbeat tells the reader which delivery precedes the repeated ones.
+            host.send(.heartbeat(last: tracker.progress.marks.delivered, stalledOn: nil), to: inbox)
+        }
         pulls.append(PullQueue.Pull(request, inbox: inbox, horizon: horizon, now: host.now))
     }
 
@@ -256,7 +219,9 @@ public struct Dispatcher {
         guard request.isNoWait, request.expiry == 0, !pulls.isEmpty,
             definition.configuration.priority.policy == .none
         else { return nil }
-        let available = pendingCount(host) + UInt64(due.count + (keys?.scheduler.retryCount ?? 0))
+        let available =
+            pendingCount(host)
+            + UInt64(redelivery.dueCount + dueRetryCount + (keys?.scheduler.retryCount ?? 0))
         return available > 0 && available <= pulls.demand ? .requestsPending : nil
     }
 
@@ -273,7 +238,7 @@ public struct Dispatcher {
         guard stop == .caughtUp, let backlog, backlog.scanPosition == nil, order == nil else {
             return
         }
-        let next = backlog.candidates.first ?? host.nextSequence
+        let next = backlog.start ?? host.nextSequence
         if tracker.progress.marks.cursor < next {
             tracker.updateMarks(.whenever) { $0.cursor = next }
         }
@@ -312,9 +277,11 @@ public struct Dispatcher {
         if Mutant.deletedStillPending.isOn {
             return tracker.forget(from: start, to: end, as: .deleted)
         }
-        tracker.counter.add(.deleted, backlog?.remove(from: start, to: end) ?? 0)
+        let bytes = backlog?.memoryBytes
+        tracker.counter.add(.deleted, backlog?.didDelete(from: start, to: end) ?? 0)
         if Mutant.deletedStillOpen.isOn { return false }
-        return tracker.forget(from: start, to: end, as: .deleted)
+        return tracker.forget(from: start, to: end, as: .deleted) || backlog?.memoryBytes != bytes
+            || backlog?.needsRefill == true
     }
 
     /// Moves the reported positions up to the stream's first message after a purge, as nats-server
@@ -325,7 +292,7 @@ public struct Dispatcher {
         guard backlog?.isChoosingLatest != true else { return }
         var start = min(host.firstKept(from: .zero), host.nextSequence)
         if ofAllFilters, let backlog, backlog.scanPosition == nil {
-            start = max(start, backlog.candidates.first ?? host.nextSequence)
+            start = max(start, backlog.start ?? host.nextSequence)
         }
         tracker.skip(to: start)
     }
@@ -375,7 +342,13 @@ public struct Dispatcher {
         isFinal: Bool = true,
         _ host: any DispatchHost
     ) {
-        if !isDefinitionLogged { writer.append(.define(definition)) }
+        if !isDefinitionLogged {
+            writer.append(.define(definition))
+            // After a reset, the definition replaces a consumer whose pauses must not be lost.
+            for record in KeyRecords.records(of: progress.keyRecords.all, id: definition.id) {
+                writer.appendToSamePiece(record)
+            }
+        }
         // A consumer that stays idle needs counts in the log, from which to find its losses.
         if !isDefinitionLogged, writer.hasSecondLevel { tracker.raise(to: .whenever) }
         isDefinitionLogged = true
@@ -403,7 +376,7 @@ public struct Dispatcher {
         let activity = tracker.progress.activity.updated(with: (lastDelivery, lastAck), host)
         tracker.setActivity(activity.inWholeSeconds)
         guard let backlog, !backlog.isChoosingLatest else { return }
-        let first = backlog.candidates.first ?? backlog.scanPosition ?? host.nextSequence
+        let first = backlog.start ?? host.nextSequence
         tracker.updateMarks(.none) { $0.scanFrom = first }
     }
 }

@@ -8,10 +8,23 @@ enum Outcome {
     case terminated
     case givenUp
     case deleted
+    /// The message is a job that was canceled, which counts as a deletion.
+    case canceled
     /// The message was meant for another consumer, or a failover has lost its outcome.
     case unknown
 
-    init(_ cause: DeathCause?) { self = cause == .exhausted ? .givenUp : .terminated }
+    init(_ cause: DeathCause?) { self = cause?.isExhaustion == true ? .givenUp : .terminated }
+}
+
+extension JobOutcome {
+    /// Returns `nil` for an end that a job queue does not remember.
+    init?(_ outcome: Outcome) {
+        switch outcome {
+        case .acknowledged: self = .done
+        case .canceled: self = .canceled
+        case .terminated, .givenUp, .deleted, .unknown: return nil
+        }
+    }
 }
 
 /// The deletions in a topic, as its leader has seen them.
@@ -52,7 +65,7 @@ struct OutcomeCounter {
         case .acknowledged: counts.outcomes.acknowledged &+= count
         case .terminated: counts.outcomes.terminated &+= count
         case .givenUp: counts.outcomes.givenUp &+= count
-        case .deleted: counts.outcomes.deleted &+= count
+        case .deleted, .canceled: counts.outcomes.deleted &+= count
         case .unknown: counts.excluded &+= count
         }
     }

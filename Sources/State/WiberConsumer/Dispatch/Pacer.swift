@@ -32,13 +32,27 @@ struct Pacer {
     var limitsMessages: Bool { messageRate != nil }
 
     /// Whether the limit on messages has no token left.
-    func isExhausted(at now: Instant) -> Bool {
-        messageRate.map { limiter.earliest(at: $0, after: 0) > now } ?? false
+    func isExhausted(at now: Instant) -> Bool { tokenTime > now }
+
+    /// Whether that is so, or was a moment ago.
+    func isLimiting(at now: Instant) -> Bool {
+        messageRate.map { limiter.isLimiting(at: $0, now: now) } ?? false
     }
 
+    /// The time from which the limit on messages has a token.
+    var tokenTime: Instant { messageRate.map { limiter.earliest(at: $0, after: 0) } ?? .zero }
+
     /// Returns the earliest time at which a message may be sent, after `promised` reserved ones.
-    func earliest(for message: Message, isFirstDelivery: Bool, after promised: UInt64) -> Instant {
-        var earliest = messageRate.map { limiter.earliest(at: $0, after: promised) } ?? .zero
+    ///
+    /// With a `lead`, it is the time at which the message may be reserved.
+    func earliest(
+        for message: Message,
+        isFirstDelivery: Bool,
+        after promised: UInt64,
+        lead: RateLimiter.Lead
+    ) -> Instant {
+        var earliest =
+            messageRate.map { limiter.earliest(at: $0, after: promised, lead: lead) } ?? .zero
         if rate > 0, credit < 0 {
             let wait = Instant.Span(nanoseconds: UInt64(min(-credit / rate, 1e18)))
             earliest = max(earliest, creditTime + wait)

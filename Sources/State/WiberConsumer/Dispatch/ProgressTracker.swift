@@ -1,17 +1,5 @@
 import WiberBase
 
-/// How soon a consumer's changes must be in the log.
-public enum LogUrgency: Comparable, Sendable {
-    /// Nothing has changed.
-    case none
-    /// The changes need no entry of their own, so that an idle topic's log stops growing.
-    case whenever
-    /// The changes belong into the next periodic entry.
-    case soon
-    /// The changes belong into an entry at the end of the turn.
-    case now
-}
-
 /// The leader's copy of a consumer's progress, and the changes that are not in the log yet.
 struct ProgressTracker {
     private(set) var progress: ConsumerProgress
@@ -25,6 +13,9 @@ struct ProgressTracker {
     private var newlyExhausted: [Sequence] = []
     /// The messages that stopped being open since ``takeClosed()``; `nil` unless keys take turns.
     private var closed: [Sequence]?
+    /// The keys that may have got their first waiting retry, or have lost their last.
+    private var retryKeys: [Int] = []
+    private var errorLog = ErrorLog()
     /// The waiting messages before the logged cursor that were deleted in bulk.
     private var removedWaiting = SequenceBitmap()
     /// The number of waiting messages that this leader has seen deleted.
@@ -35,10 +26,13 @@ struct ProgressTracker {
     private var newDeaths: [Sequence]
     private var loggedCounts: DeadLetterCounts
     private var loggedActivity: ConsumerActivity
+    /// The keys whose pause or limits have changed.
+    private var changedKeys: Set<ByteString> = []
     var counter: OutcomeCounter
 
     init(_ progress: ConsumerProgress) {
         self.progress = progress
+        self.progress.retryTable.unlistAll()  // It may have the pages of an earlier term's leader.
         logged = progress.marks
         newDeaths = progress.open.deadSequences
         loggedCounts = progress.deadLetterCounts
@@ -51,7 +45,8 @@ struct ProgressTracker {
 
     var memoryBytes: Int {
         progress.open.memoryBytes + progress.exhausted.memoryBytes + progress.waitingBytes
-            + changedRoom.slots(for: changed.count) * 8
+            + changedRoom.slots(for: changed.count) * 8 + progress.keyRecords.memoryBytes
+            + progress.retryBytes
     }
 
     // MARK: Changes
@@ -92,7 +87,7 @@ struct ProgressTracker {
     mutating func take(_ message: FinishedMessage, as outcome: Outcome) {
         _ = pass(message.sequence)
         counter.add(outcome)
-        finished?.append(message)
+        finished?.append(message.ending(as: outcome))
     }
 
     /// Moves the cursor past a message or ends its wait, and returns whether that is a listed change.
@@ -128,7 +123,7 @@ struct ProgressTracker {
         let message = progress.open[position]
         let wasFirst = progress.open.first?.sequence == message.sequence
         close(at: position, as: outcome)
-        finished?.append(FinishedMessage(message))
+        finished?.append(FinishedMessage(message).ending(as: outcome))
         if wasFirst || progress.open.deliveredCount == 0 { raiseFloor() }
     }
 
@@ -165,6 +160,12 @@ struct ProgressTracker {
     /// Sets the times that the next record states, without asking for a record.
     mutating func setActivity(_ activity: ConsumerActivity) { progress.activity = activity }
 
+    mutating func changeKey(_ entry: KeyRecords.Entry) {
+        progress.keyRecords.apply(entry)
+        changedKeys.insert(entry.key)
+        raise(to: .now)
+    }
+
     mutating func countCopiedDeadLetter() { progress.deadLetterCounts.copied &+= 1 }
 
     /// Moves the cursor past an unread message that will never be delivered.
@@ -184,7 +185,12 @@ struct ProgressTracker {
     /// - Returns: Whether there were any.
     @discardableResult
     mutating func finish(from start: Sequence, to end: Sequence, as outcome: Outcome) -> Bool {
-        if finished != nil { listFinished(from: start, to: end) }
+        if let first = finished?.count {
+            listFinished(from: start, to: end)
+            for index in first..<(finished?.count ?? first) {
+                finished?[index].outcome = JobOutcome(outcome)
+            }
+        }
         return forget(from: start, to: end, as: outcome)
     }
 
@@ -194,6 +200,10 @@ struct ProgressTracker {
             finished?.append(FinishedMessage(progress.open[found]))
             position = progress.open.position(after: found)
         }
+        progress.retryTable.visit(from: start) { retry in
+            if retry.sequence < end { finished?.append(FinishedMessage(OpenMessage(retry))) }
+            return retry.sequence < end
+        }
         var next = start
         while let sequence = progress.exhausted.first(from: next), sequence < end {
             finished?.append(FinishedMessage(sequence: sequence, length: 0))
@@ -201,7 +211,7 @@ struct ProgressTracker {
         }
     }
 
-    /// Drops the open, waiting and exhausted messages in `start..<end`, without listing them as finished.
+    /// Drops the unfinished and exhausted messages in `start..<end`, without listing them as finished.
     ///
     /// A dead message among them counts as lost.
     ///
@@ -225,6 +235,7 @@ struct ProgressTracker {
             deletedWaitingCount += before - progress.waiting.count
             if waiting < logged.cursor { changed.append(waiting) }
         }
+        if !progress.retryTable.isEmpty { removeRetries(from: start, to: end) }
         counter.add(outcome, count - progress.unfinishedCount)
         let exhausted = progress.exhausted.isEmpty ? nil : progress.exhausted.first(from: start)
         if let exhausted, exhausted < end {
@@ -287,29 +298,6 @@ struct ProgressTracker {
         return closed ?? []
     }
 
-    /// Moves the positions up to `start`, or to an unfinished message before it.
-    mutating func skip(to start: Sequence) {
-        let start = min(start, progress.firstUnfinished ?? start)
-        guard start > progress.marks.ackFloor.stream.next else { return }
-        updateMarks(.soon) { marks in
-            marks.cursor = max(marks.cursor, start)
-            marks.delivered.stream = max(marks.delivered.stream, start.previous)
-        }
-        raiseFloor()
-    }
-
-    /// Drops the open messages that the topic deleted before the earlier leader could log that.
-    mutating func finishMissing(_ host: any DispatchHost) {
-        var deleted: [Sequence] = []
-        progress.open.visitAll { open in
-            if host.firstKept(from: open.sequence) != open.sequence {
-                deleted.append(open.sequence)
-            }
-        }
-        let outcome: Outcome = host.deletions.explainsGaps ? .deleted : .unknown
-        for sequence in deleted { finish(from: sequence, to: sequence.next, as: outcome) }
-    }
-
     /// Moves the ack floor up to the first open or waiting message.
     mutating func raiseFloor() {
         let marks = progress.marks
@@ -319,6 +307,7 @@ struct ProgressTracker {
         }
         let stream = min(first.previous, marks.delivered.stream)
         progress.marks.ackFloor.stream = max(marks.ackFloor.stream, stream)
+        guard progress.retryTable.isEmpty else { return }  // It has no consumer sequences.
         if progress.open.deliveredCount == 0 {
             progress.marks.ackFloor.consumer = marks.delivered.consumer
         } else if marks.watermark == .zero, closed == nil,
@@ -338,6 +327,59 @@ struct ProgressTracker {
         raise(to: .soon)
     }
 
+    // MARK: Retries
+
+    mutating func addError(_ text: String, _ host: any DispatchHost) -> ErrorID {
+        errorLog.add(text, to: &progress, host)
+    }
+
+    mutating func setError(_ text: String, at position: Int, _ host: any DispatchHost) {
+        let error = addError(text, host)
+        progress.open.setError(error, of: progress.open[position].sequence)
+        update(at: position, .whenever) { _ in }
+    }
+
+    /// Makes an open message a waiting retry.
+    mutating func moveToTable(at position: Int, _ key: MessageKey?, dueAt: Timestamp) {
+        let retry = WaitingRetry(at: position, in: progress.open, key, dueAt: dueAt)
+        progress.open.remove(at: position)
+        closed?.append(retry.sequence)
+        if let hash = key?.hash { retryKeys.append(hash) }
+        store(retry)
+    }
+
+    /// Adds or replaces a waiting retry.
+    mutating func store(_ retry: WaitingRetry) {
+        progress.retryTable.insert(retry)
+        if retry.sequence < logged.cursor { changed.append(retry.sequence) }
+        raise(to: .soon)
+    }
+
+    /// Makes a waiting retry an open message without a timer, and returns its position.
+    mutating func reopen(_ retry: WaitingRetry) -> Int? {
+        removeRetries(from: retry.sequence, to: retry.sequence.next)
+        take(OpenMessage(retry))
+        progress.open.setError(retry.error, of: retry.sequence)
+        return progress.open.position(of: retry.sequence)
+    }
+
+    /// Lends the table for changes that are only the leader's.
+    mutating func withRetryTable<Value>(_ body: (inout RetryTable) -> Value) -> Value {
+        body(&progress.retryTable)
+    }
+
+    mutating func takeRetryKeys() -> [Int] { exchange(&retryKeys, with: []) }
+
+    private mutating func removeRetries(from start: Sequence, to end: Sequence) {
+        guard let first = progress.retryTable.first(from: start)?.sequence, first < end else {
+            return
+        }
+        if first < logged.cursor { changed.append(first) }
+        progress.retryTable.remove(from: start, to: end) {
+            if closed != nil { retryKeys.append($0) }
+        }
+    }
+
     // MARK: Logging
 
     /// Makes the next record state the entire progress, for a log that knows nothing of it.
@@ -351,6 +393,9 @@ struct ProgressTracker {
     /// Writes all changes since the last call.
     mutating func writeChanges(id: UInt64, to writer: inout RecordWriter) {
         guard urgency > .none else { return }
+        errorLog.writeChanges(of: &progress, id: id, to: &writer)
+        if !changedKeys.isEmpty { progress.keyRecords.write(changedKeys, id: id, to: &writer) }
+        changedKeys = []
         // An old run and a new one must stay apart, for the cursor of a partial record.
         var runs = takeChangedRuns(allowsMasks: writer.hasSecondLevel)
         runs += takeNewRuns(allowsMasks: writer.hasSecondLevel)
@@ -379,6 +424,7 @@ struct ProgressTracker {
             loggedActivity = progress.activity
             writer.append(.activity(id: id, loggedActivity))
         }
+        writer.sharedRetries.add(progress.retryTable, id: id)
         logged = progress.marks
         urgency = .none
     }
@@ -389,7 +435,9 @@ struct ProgressTracker {
         progress.open.visitAll(from: logged.cursor) {
             runs.appendMerging(ProgressRun($0, in: progress.open))
         }
-        if !newlyExhausted.isEmpty {
+        let retries = progress.retries(from: logged.cursor, limit: .max)
+        if !newlyExhausted.isEmpty || !retries.isEmpty {
+            runs += retries.map { ProgressRun($0) }
             for sequence in newlyExhausted where progress.exhausted.contains(sequence) {
                 runs.append(ProgressRun(.exhausted, first: sequence, end: sequence.next))
             }
@@ -419,6 +467,8 @@ struct ProgressTracker {
             if let position = progress.open.position(of: sequence) {
                 progress.open.update(at: position) { $0.isChanged = false }
                 open.appendMerging(ProgressRun(progress.open[position], in: progress.open))
+            } else if let retry = progress.retryTable[sequence] {
+                ended.append(ProgressRun(retry))
             } else if !progress.waiting.isEmpty, progress.waiting.contains(sequence) {
                 ended.appendMerging(ProgressRun(.open, first: sequence, end: end))
             } else if !progress.exhausted.isEmpty, progress.exhausted.contains(sequence) {

@@ -6,6 +6,8 @@ import WiberBase
 struct Reservations {
     /// The most reservations for one consumer.
     static let countMax: UInt64 = 4_096
+    /// The longest ``lead``, for which an early reservation can also delay the later ones.
+    private static let leadMax = Instant.Span.milliseconds(250)
 
     /// The reserved messages, and some that were finished meanwhile.
     private var queue = RingBuffer<Sequence>()
@@ -15,6 +17,12 @@ struct Reservations {
     private var grantedEnd: UInt64 = 0
     /// The last time at which a reservation was made or used.
     var lastUse = Instant.zero
+    /// The time since which the reservations that are not granted have waited for their commit.
+    private var commitStart = Instant.zero
+    /// The duration of the last commit.
+    private var lastCommit = Instant.Span(nanoseconds: 0)
+    /// The time that a reservation should expect to wait: for the running commit, and for its own.
+    private(set) var lead = Instant.Span(nanoseconds: 0)
 
     var isEmpty: Bool { queue.isEmpty }
     var count: UInt64 { UInt64(queue.count) }
@@ -24,9 +32,20 @@ struct Reservations {
     /// The oldest message, if it may be sent.
     var granted: Sequence? { grantedEnd > start ? queue.first : nil }
 
-    mutating func append(_ sequence: Sequence) { queue.append(sequence) }
+    mutating func append(_ sequence: Sequence, at now: Instant) {
+        if !awaitsCommit { commitStart = now }
+        lastUse = now
+        queue.append(sequence)
+    }
 
-    mutating func grant(before end: UInt64) { grantedEnd = max(grantedEnd, end) }
+    mutating func grant(before end: UInt64, at now: Instant) {
+        grantedEnd = max(grantedEnd, end)
+        let duration = now.since(commitStart)
+        // The shorter of two commits ignores a single stall.
+        lead = min(min(duration, lastCommit).scaled(by: 2), Self.leadMax)
+        lastCommit = duration
+        commitStart = now
+    }
 
     /// Removes all reservations, and returns their messages.
     mutating func removeAll() -> [Sequence] {

@@ -36,6 +36,8 @@ public struct ActivityReport: Equatable, Sendable {
     public var oldestUnacked: UnackedMessage?
     /// Whether the consumer has a backlog, and makes no progress.
     public var isStuck = false
+    /// The part of the backlog that waits on purpose.
+    public var planned = PlannedWaits()
     /// How the messages have ended, under any leader.
     public var outcomes = MessageOutcomes()
     /// The number of given-up messages that the topic still has, without dead letters.

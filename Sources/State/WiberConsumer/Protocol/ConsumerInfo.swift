@@ -36,6 +36,8 @@ public enum ConsumerCondition: Equatable, Sendable {
     case memoryFull
     /// No message is due, and this many are held until the event-time window has passed.
     case reordering(held: UInt64)
+    /// The messages to deliver belong to paused keys.
+    case keysPaused
     /// No message is due, and this many are held behind earlier messages with the same key.
     case keysBusy(held: UInt64)
     /// No message is due. Unacknowledged ones are due again in `nextRedelivery` nanoseconds.
@@ -70,6 +72,10 @@ public struct ConsumerInfo: Equatable, Sendable {
     public var lastAck: Timestamp?
     /// The number of messages that are delivered and not acknowledged.
     public var ackPending: UInt64 = 0
+    /// The number of these that wait for a retry, and do not count toward `max_ack_pending`.
+    public var retrying: UInt64 = 0
+    /// Whether further failed messages keep their places, because `consumer_memory` is short.
+    public var retriesLackMemory = false
     /// The number of unacknowledged messages that were delivered more than once.
     public var redelivered: UInt64 = 0
     /// The number of pull requests that wait for messages.
@@ -80,6 +86,8 @@ public struct ConsumerInfo: Equatable, Sendable {
     public var dropped: UInt64 = 0
     /// The number of pending messages that get no turns, because there is no space for their keys.
     public var unscheduled: UInt64 = 0
+    /// The number of the newest messages that all lack the consumer's key; 0 if they are few.
+    public var keyless: UInt64 = 0
     /// Whether a client subscribes to the deliver subject of a push consumer.
     public var isPushBound = false
     /// The pinned client, if there is one.
@@ -96,6 +104,9 @@ public struct ConsumerInfo: Equatable, Sendable {
         self.configuration = configuration
         self.created = created
     }
+
+    /// The number of messages that count toward `max_ack_pending`.
+    public var placesUsed: UInt64 { ackPending - min(ackPending, retrying) }
 
     /// Records why the dead-letter topic stores no copies, which matters once a message waits.
     public mutating func setDeadLetterProblem(_ problem: String) {

@@ -6,14 +6,25 @@ public enum DeathCause: Equatable, Sendable {
     case exhausted
     /// A client has terminated the message with this text, which may be empty.
     case terminated(String)
+    /// The last permitted delivery has failed with this error. Needs feature level 3.
+    case failed(String)
+
+    /// Whether the message has used up its deliveries.
+    public var isExhaustion: Bool { if case .terminated = self { false } else { true } }
+
+    /// The client's text or the last error; empty if there is none.
+    public var text: String {
+        switch self {
+        case .exhausted: ""
+        case .terminated(let text), .failed(let text): text
+        }
+    }
 
     /// The maximum length of a client's text in the log, in bytes.
     static let textLengthMax = 4_096
 
     /// The size of the client's text, in bytes.
-    var textLength: Int {
-        if case .terminated(let text) = self { text.utf8.count } else { 0 }
-    }
+    var textLength: Int { text.utf8.count }
 
     /// The approximate memory that the cause of one message needs, in bytes.
     var memoryBytes: Int { 64 + textLength }

@@ -12,6 +12,8 @@ public struct KeyBacklog: Equatable, Sendable {
         case ackPending
         /// The consumer has used up `wiber.rate`.
         case rate
+        /// An operator has paused the key.
+        case paused
     }
 
     /// The first 64 bytes of the key; empty for the messages without a key.
@@ -26,6 +28,10 @@ public struct KeyBacklog: Equatable, Sendable {
     public var oldestAgeSeconds: UInt64 = 0
     /// The limit that holds the key back.
     public var limit = Limit.none
+    /// The key's own rate, or `unlimited`; empty if it has the consumer's.
+    public var ownRate = ""
+    /// The key's own limit on messages in flight, or `unlimited`; empty if it has the consumer's.
+    public var ownInFlight = ""
 
     /// Creates the backlog of a key without messages.
     public init() {}
@@ -35,6 +41,8 @@ public struct KeyBacklog: Equatable, Sendable {
 public struct KeyReport: Equatable, Sendable {
     /// The maximum length of ``largest``.
     public static let largestCount = 10
+    /// The maximum length of ``overrides``.
+    public static let overridesMax = 256
 
     /// The number of keys.
     public var count: UInt64 = 0
@@ -42,6 +50,12 @@ public struct KeyReport: Equatable, Sendable {
     public var heldByInFlight: UInt64 = 0
     /// The number of keys that have used up their rate.
     public var heldByRate: UInt64 = 0
+    /// The number of keys that have messages, and are paused.
+    public var heldByPause: UInt64 = 0
+    /// The number of keys that are paused or have their own limits, with or without messages.
+    public var overrideCount: UInt64 = 0
+    /// The first of those keys with their full names: the paused ones first, and then by name.
+    public var overrides: [KeyBacklog] = []
     /// The keys with the most waiting messages, in descending order.
     public var largest: [KeyBacklog] = []
     /// The key with the oldest waiting message.

@@ -30,6 +30,8 @@ public struct UnackedMessage: Equatable, Sendable {
     public var nextAttemptMilliseconds: UInt64?
     /// Whether other messages wait for this one, because of `max_ack_pending` or its key.
     public var isBlocking = false
+    /// The error of the last failed attempt; empty if the consumer has none.
+    public var lastError = ""
 
     /// Creates a description without values.
     public init() {}
@@ -47,7 +49,7 @@ public enum Intervention: Equatable, Sendable {
         case lastDelivery
     }
 
-    /// Deliver the message again at once, as after a worker's `-NAK`.
+    /// Deliver the message again at once, whatever the retry policy says.
     case retry
     /// Never deliver the message again, as after a worker's `+TERM`.
     case terminate(reason: String)

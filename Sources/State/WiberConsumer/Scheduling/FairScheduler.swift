@@ -14,23 +14,8 @@ struct FairScheduler {
         fileprivate let level: Int
         /// The line in which the key stood; `nil` if only redeliveries were allowed.
         fileprivate let line: Int?
-    }
-
-    private struct Key {
-        /// `false` for the messages without a key.
-        var hasLimits = false
-        var limiter = RateLimiter()
-        /// The time of the key's entry in ``timers``.
-        var wakeAt = Instant.distantFuture
-        /// The messages that are due again, and some that no longer are.
-        var retries = ListPool<Sequence>.List()
-        var inFlight: UInt32 = 0
-        /// The messages that have had their turn, and have yet to use their token.
-        var unsent: UInt32 = 0
-        var share = PriorityShare()
-        var isUsed = true
-        /// The round of the key's last turn.
-        var round: UInt32 = 0
+        /// Whether the message is a due entry of the ``RetryTable``, which must first be opened.
+        var isFromTable = false
     }
 
     /// A message that has had a turn, and is not finished.
@@ -43,7 +28,7 @@ struct FairScheduler {
         var isListedAsRetry = false
     }
 
-    private struct Timer: Comparable {
+    struct Timer: Comparable {
         let time: Instant
         let slot: Int
 
@@ -56,10 +41,14 @@ struct FairScheduler {
     private static let sortedKeyCount = 1_024
 
     private(set) var settings: Scheduling
-    private let levelCount: Int
-    private var keys: [Key] = []
-    private var slots = KeySlots()
-    private var queues = KeyQueues()
+    /// How early a key with a rate limit gets its turn.
+    var lead = RateLimiter.Lead()
+    let levelCount: Int
+    private(set) var keys: [Key] = []
+    private(set) var slots = KeySlots()
+    /// The pauses and limits of single keys, by their hash.
+    private(set) var ownLimits: [Int: KeyLimits] = [:]
+    private(set) var queues = KeyQueues()
     private var taken: [Sequence: Taken] = [:]
     private var takenRoom = CapacityEstimate()
     private var retries = ListPool<Sequence>()
@@ -68,7 +57,7 @@ struct FairScheduler {
     private var retrying = WaitingLines()
     private var share = PriorityShare()
     private var round = (number: UInt32(1), turnsLeft: FairScheduler.sortedKeyCount)
-    private var timers = Heap<Timer>()
+    private(set) var timers = Heap<Timer>()
     /// The key that ``prune(steps:isWaiting:now:)`` examines next.
     private var pruneSlot = 0
     /// The number of listed redeliveries.
@@ -85,6 +74,8 @@ struct FairScheduler {
     var slotCount: Int { keys.count }
     /// The number of waiting messages, including some deleted ones.
     var waitingCount: UInt64 { queues.totalCount }
+    /// Whether any key may have a rate limit.
+    var hasRates: Bool { settings.keyRate != nil || !ownLimits.isEmpty }
     /// The time at which ``runTimers(at:)`` is due.
     var deadline: Instant { timers.first?.time ?? .distantFuture }
 
@@ -99,9 +90,20 @@ struct FairScheduler {
         let isNewRate = new.keyRate != settings.keyRate
         settings = new
         for slot in keys.indices where keys[slot].isUsed {
-            if isNewRate { keys[slot].limiter = RateLimiter() }
+            if isNewRate, limits(of: slot).rate == .inherited { keys[slot].limiter = RateLimiter() }
             update(slot, now)
         }
+    }
+
+    /// Applies the pause and the limits of one key.
+    mutating func setLimits(_ new: KeyLimits, of key: ByteString, now: Instant) {
+        let hash = MessageKey.hash(of: key.utf8)
+        let old = ownLimits[hash] ?? KeyLimits()
+        ownLimits[hash] = new == KeyLimits() ? nil : new
+        guard let slot = slots.slot(ofHash: hash) else { return }
+        keys[slot].hasRecord = new != KeyLimits()
+        if new.rate(in: settings) != old.rate(in: settings) { keys[slot].limiter = RateLimiter() }
+        update(slot, now)
     }
 
     // MARK: Messages
@@ -162,6 +164,38 @@ struct FairScheduler {
         return isFull(slot) && waitingLevels(of: slot) != 0
     }
 
+    // MARK: Waiting retries
+
+    func key(ofInFlight sequence: Sequence) -> MessageKey? {
+        guard let message = taken[sequence] else { return nil }
+        let priority = levelCount > 1 ? MessagePriority(rawValue: message.level) : nil
+        return MessageKey(hash: slots.keyHash(of: Int(message.slot)), priority: priority ?? .normal)
+    }
+
+    /// Notes whether the table has messages of a key, for which an ordered key's later ones wait.
+    mutating func setHasWaitingRetries(_ hasAny: Bool, for key: MessageKey, now: Instant) {
+        guard let slot = slots.slot(of: key), keys[slot].hasWaitingRetries != hasAny else { return }
+        keys[slot].hasWaitingRetries = hasAny
+        while !hasAny, !keys[slot].due.isEmpty { retries.removeFirst(of: &keys[slot].due) }
+        update(slot, now)
+    }
+
+    /// Lets a due entry of the table go before the key's waiting messages.
+    mutating func add(due retry: WaitingRetry, now: Instant) {
+        let slot = makeSlot(for: retry.key)
+        let others = keys[slot].due.isEmpty ? .max : keys[slot].dueLevel
+        keys[slot].dueLevel = min(others, UInt8(level(of: retry.key)))
+        keys[slot].hasWaitingRetries = true
+        retries.append(retry.sequence, to: &keys[slot].due)
+        update(slot, now)
+    }
+
+    /// Returns whether a waiting retry keeps other messages of its key waiting.
+    mutating func isBlocked(_ key: MessageKey) -> Bool {
+        guard let slot = slots.slot(of: key) else { return false }
+        return awaitsRetry(slot) && waitingLevels(of: slot) != 0
+    }
+
     // MARK: Turns
 
     /// Returns the message whose turn it is; without `allowsFirst`, only a redelivery has one.
@@ -173,6 +207,16 @@ struct FairScheduler {
         if let sequence = retries.first(of: keys[slot].retries) {
             return Turn(sequence: sequence, isRetry: true, slot: slot, level: 0, line: line)
         }
+        if let due = retries.first(of: keys[slot].due) {
+            return Turn(
+                sequence: due,
+                isRetry: false,
+                slot: slot,
+                level: 0,
+                line: line,
+                isFromTable: true
+            )
+        }
         return nextWaiting(of: slot).map {
             Turn(sequence: $1.sequence, isRetry: false, slot: slot, level: $0, line: line)
         }
@@ -182,10 +226,13 @@ struct FairScheduler {
     mutating func discard(_ turn: Turn, now: Instant) {
         if turn.isRetry {
             removeRetry(of: turn.slot)
+        } else if turn.isFromTable {
+            retries.removeFirst(of: &keys[turn.slot].due)
         } else {
             queues.removeFirst(of: turn.slot * levelCount + turn.level)
         }
         update(turn.slot, now)
+        if turn.isFromTable { ready.moveToFront(turn.slot) }  // Opening it may have filled the key.
     }
 
     /// Ends the turn that `next` has just returned, which ``didSend(_:now:)`` follows now or later.
@@ -242,15 +289,21 @@ struct FairScheduler {
         }
     }
 
+    /// Returns the time from which the key of a reserved message has a token, if it needs one.
+    func tokenTime(of sequence: Sequence) -> Instant? {
+        guard hasRates, let slot = taken[sequence].map({ Int($0.slot) }) else { return nil }
+        return rate(of: slot).map { keys[slot].limiter.earliest(at: $0, after: 0) }
+    }
+
     /// Charges a delivery to the rate limit of its key.
     mutating func didSend(_ sequence: Sequence, now: Instant) {
-        guard let rate = settings.keyRate, let message = taken[sequence], message.isUnsent else {
+        guard hasRates, let message = taken[sequence], message.isUnsent else {
             return
         }
         let slot = Int(message.slot)
         taken[sequence]?.isUnsent = false
         keys[slot].unsent -= 1
-        keys[slot].limiter.take(at: rate, now: now)
+        if let rate = rate(of: slot) { keys[slot].limiter.take(at: rate, now: now) }
         update(slot, now)
     }
 
@@ -269,13 +322,15 @@ struct FairScheduler {
     private mutating func update(_ slot: Int, _ now: Instant) {
         let retry = retries.first(of: keys[slot].retries)
         var levels = waitingLevels(of: slot)
-        guard retry != nil || !isFull(slot) && nextWaiting(of: slot) != nil else {
+        if !keys[slot].due.isEmpty { levels |= 1 << keys[slot].dueLevel }
+        guard retry != nil || !isFull(slot) && wantsPlace(slot) else {
             leaveLines(slot)
             guard levels == 0, keys[slot].inFlight == 0 else { return }
             if Mutant.idleKeyForgetsRate.isOn { return release(slot) }
             let fullAt = keys[slot].limiter.fullAt
             return fullAt > now ? wake(slot, at: fullAt) : release(slot)
         }
+        guard !limits(of: slot).isPaused else { return leaveLines(slot) }
         if let until = throttleEnd(of: slot), until > now {
             leaveLines(slot)
             return wake(slot, at: until)
@@ -287,50 +342,6 @@ struct FairScheduler {
             retrying.remove(slot)
         }
         ready.add(slot, toLine: levels.trailingZeroBitCount)
-    }
-
-    /// Returns the key's next waiting message, unless it has none or that must first be read.
-    private func nextWaiting(of slot: Int) -> (level: Int, entry: KeyQueues.Entry)? {
-        var level = 0
-        if levelCount > 1 {
-            let levels = waitingLevels(of: slot)
-            guard levels != 0 else { return nil }
-            var isOrdered = settings.keepsKeyOrder && keys[slot].hasLimits
-            if Mutant.priorityOvertakesInKey.isOn { isOrdered = false }
-            level = isOrdered ? oldestLevel(of: slot) : keys[slot].share.choice(among: levels)
-        }
-        return queues.first(of: slot * levelCount + level).map { (level, $0) }
-    }
-
-    private func waitingLevels(of slot: Int) -> UInt8 {
-        var levels: UInt8 = 0
-        for level in 0..<levelCount where queues.count(of: slot * levelCount + level) > 0 {
-            levels |= 1 << level
-        }
-        return levels
-    }
-
-    private func oldestLevel(of slot: Int) -> Int {
-        var oldest = (level: 0, sequence: Sequence(.max))
-        for level in 0..<levelCount where queues.count(of: slot * levelCount + level) > 0 {
-            let start = queues.start(of: slot * levelCount + level).sequence
-            if start < oldest.sequence { oldest = (level, start) }
-        }
-        return oldest.level
-    }
-
-    private func isFull(_ slot: Int) -> Bool {
-        guard var most = settings.keyInFlightMax, keys[slot].hasLimits else { return false }
-        if Mutant.keyLimitExceeded.isOn, most > 1 { most += 1 }
-        return keys[slot].inFlight >= most
-    }
-
-    private func rate(of slot: Int) -> MessageRate? {
-        keys[slot].hasLimits ? settings.keyRate : nil
-    }
-
-    private func throttleEnd(of slot: Int) -> Instant? {
-        rate(of: slot).map { keys[slot].limiter.earliest(at: $0, after: UInt64(keys[slot].unsent)) }
     }
 
     private mutating func wake(_ slot: Int, at time: Instant) {
@@ -358,13 +369,17 @@ struct FairScheduler {
     }
 
     private mutating func makeSlot(for key: MessageKey) -> Int {
-        if let slot = slots.slot(of: key) { return slot }
+        if let slot = slots.slot(of: key) {
+            slots.learnName(of: key, in: slot)
+            return slot
+        }
         let slot = slots.add(key)
         if slot == keys.count {
             keys.append(Key())
             queues.addQueues(levelCount)
         }
         keys[slot] = Key(hasLimits: key.hash != nil)
+        keys[slot].hasRecord = key.hash.flatMap { ownLimits[$0] } != nil
         return slot
     }
 
@@ -411,71 +426,5 @@ extension FairScheduler {
             if left > 0 { pruneSlot = (pruneSlot + 1) % keys.count }
             left -= 1
         }
-    }
-}
-
-/// The operator's view.
-extension FairScheduler {
-    /// Describes the keys that have waiting messages or redeliveries.
-    func report(now: Instant, time: Timestamp) -> KeyReport {
-        var report = KeyReport()
-        var largest: [(count: UInt64, slot: Int)] = []
-        var oldest: (sequence: Sequence, slot: Int)?
-        for slot in keys.indices where keys[slot].isUsed {
-            let count = waitingCount(of: slot)
-            guard count > 0 || !keys[slot].retries.isEmpty else { continue }
-            report.count += 1
-            switch limit(of: slot, now) {
-            case .inFlight: report.heldByInFlight += 1
-            case .keyRate: report.heldByRate += 1
-            case .none, .ackPending, .rate: break
-            }
-            if largest.count < KeyReport.largestCount || count > largest[largest.count - 1].count {
-                largest.insert((count, slot), at: largest.count { $0.count >= count })
-                if largest.count > KeyReport.largestCount { largest.removeLast() }
-            }
-            if let first = oldestEntry(of: slot),
-                first.sequence < oldest?.sequence ?? Sequence(.max)
-            {
-                oldest = (first.sequence, slot)
-            }
-        }
-        report.largest = largest.map { backlog(of: $0.slot, now, time) }
-        report.oldest = oldest.map { backlog(of: $0.slot, now, time) }
-        return report
-    }
-
-    /// Whether a rate limit keeps any key from its turn.
-    func isThrottling(at now: Instant) -> Bool {
-        timers.unordered.contains { keys[$0.slot].isUsed && limit(of: $0.slot, now) == .keyRate }
-    }
-
-    private func backlog(of slot: Int, _ now: Instant, _ time: Timestamp) -> KeyBacklog {
-        var backlog = KeyBacklog()
-        backlog.key = slots.name(of: slot)
-        (backlog.waiting, backlog.inFlight) = (waitingCount(of: slot), UInt64(keys[slot].inFlight))
-        backlog.limit = limit(of: slot, now)
-        guard let first = oldestEntry(of: slot) else { return backlog }
-        let seconds = time.rawValue / 1_000_000_000
-        backlog.oldestSequence = first.sequence.rawValue
-        backlog.oldestAgeSeconds = seconds - min(seconds, UInt64(first.seconds))
-        return backlog
-    }
-
-    private func limit(of slot: Int, _ now: Instant) -> KeyBacklog.Limit {
-        if keys[slot].retries.isEmpty {
-            if waitingLevels(of: slot) == 0 { return .none }
-            if isFull(slot) { return .inFlight }
-        }
-        return throttleEnd(of: slot) ?? now > now ? .keyRate : .none
-    }
-
-    private func waitingCount(of slot: Int) -> UInt64 {
-        (0..<levelCount).reduce(0) { $0 + queues.count(of: slot * levelCount + $1) }
-    }
-
-    private func oldestEntry(of slot: Int) -> KeyQueues.Entry? {
-        guard waitingLevels(of: slot) != 0 else { return nil }
-        return queues.start(of: slot * levelCount + oldestLevel(of: slot))
     }
 }

@@ -1,11 +1,12 @@
 /// Gives each key a small number, which is used again once the key is removed.
 ///
-/// Keys are told apart by a secret 64-bit hash, so that a long key takes no more memory than a short one.
+/// Keys are told apart by a 64-bit hash, so that a long key takes no more memory than a short one.
 struct KeySlots {
     private struct Entry {
         /// `nil` for the messages without a key.
         let hash: Int?
-        let name: String
+        /// `nil` until a message of the key has been read.
+        var name: String?
     }
 
     /// The bytes of a key's name that are kept for operators.
@@ -30,6 +31,10 @@ struct KeySlots {
     /// The start of the key in a slot; empty for the messages without a key.
     func name(of slot: Int) -> String { entries[slot]?.name ?? "" }
 
+    func keyHash(of slot: Int) -> Int? { entries[slot]?.hash }
+
+    func slot(ofHash hash: Int) -> Int? { slots[hash].map(Int.init) }
+
     mutating func slot(of key: MessageKey) -> Int? {
         if let last, last.hash == key.hash { return last.slot }
         guard let slot = slots[key.hash].map(Int.init) else { return nil }
@@ -39,20 +44,27 @@ struct KeySlots {
 
     /// Adds a key, and returns its slot, which is a free one or else the next higher number.
     mutating func add(_ key: MessageKey) -> Int {
-        var name = key.name.map { String(decoding: $0.prefix(Self.nameLengthMax), as: UTF8.self) }
-        if key.name?.count ?? 0 > Self.nameLengthMax { name?.append("...") }
         if free.isEmpty { entries.append(nil) }
         let slot = free.popLast().map(Int.init) ?? entries.count - 1
-        entries[slot] = Entry(hash: key.hash, name: name ?? "")
+        entries[slot] = Entry(hash: key.hash)
         slots[key.hash] = Int32(slot)
-        nameBytes += Self.heapBytes(of: name ?? "")
+        learnName(of: key, in: slot)
         return slot
+    }
+
+    /// Stores the name of a key, unless its slot has one.
+    mutating func learnName(of key: MessageKey, in slot: Int) {
+        guard entries[slot]?.name == nil, let bytes = key.name else { return }
+        var name = String(decoding: bytes.prefix(Self.nameLengthMax), as: UTF8.self)
+        if bytes.count > Self.nameLengthMax { name.append("...") }
+        entries[slot]?.name = name
+        nameBytes += Self.heapBytes(of: name)
     }
 
     mutating func remove(_ slot: Int) {
         guard let entry = entries[slot].take() else { return }
         (slots[entry.hash], last) = (nil, nil)
-        nameBytes -= Self.heapBytes(of: entry.name)
+        nameBytes -= Self.heapBytes(of: entry.name ?? "")
         free.append(Int32(slot))
     }
 

@@ -4,9 +4,7 @@ public import WiberBase
 public struct MessageKey {
     /// The key, which is valid only during the call that lends it; `nil` if the message has none.
     let name: UnsafeRawBufferPointer?
-    /// The SipHash of the key under a secret of the process, so that no publisher can choose a collision.
-    ///
-    /// It differs in each process. Only compare it for equality, and never store or send it.
+    /// The ``StableHash`` of the key, which is never 0; `nil` without a key.
     let hash: Int?
     let priority: MessagePriority
     /// The time at which the message was stored.
@@ -15,11 +13,19 @@ public struct MessageKey {
     /// Describes a message that was stored at `time`.
     public init(name: UnsafeRawBufferPointer?, priority: MessagePriority, time: Timestamp) {
         (self.name, self.priority, self.time) = (name, priority, time)
-        hash = name.map { bytes in
-            var hasher = Hasher()
-            hasher.combine(bytes: bytes)
-            return hasher.finalize()
-        }
+        hash = name.map { Self.hash(of: $0) }
+    }
+
+    /// Describes a message that was not read, and of whose key only the hash is known.
+    init(hash: Int?, priority: MessagePriority) {
+        name = nil
+        self.hash = hash
+        self.priority = priority
+        time = .zero
+    }
+
+    static func hash(of name: some Collection<UInt8>) -> Int {
+        Int(truncatingIfNeeded: max(1, StableHash.of(name)))
     }
 
     /// The ``time`` in seconds since 1970.

@@ -20,6 +20,8 @@ final class ReadAhead {
 
     /// The most keys of one consumer, and the number that it may have however short memory is.
     private static let keyCounts = 1_024...262_144
+    /// The words of waiting messages that a consumer may have however short memory is.
+    private static let waitingWordsMin = 1_024
     /// The number of messages that one run reads for new keys, and again for a sweep.
     private static let stepsMax = 8_192
     /// The time for which a new leader delivers nothing new while it looks for urgent messages.
@@ -44,10 +46,17 @@ final class ReadAhead {
     private var lastSent = (sequence: Sequence.zero, size: 0)
     /// No waiting message that the scheduler knows was stored before this time.
     private(set) var oldestTime = Timestamp(.max)
+    /// The number of messages that were read since the last one with a key.
+    private var keylessStreak: UInt64 = 0
+    private var hasSeenKey = false
 
     init(_ settings: Scheduling, _ tracker: borrowing ProgressTracker, now: Instant) {
         scheduler = FairScheduler(settings)
         prunedCount = tracker.deletedWaitingCount
+        for record in tracker.progress.keyRecords.all {
+            if Mutant.keyRecordsForgotten.isOn { break }
+            scheduler.setLimits(record.limits, of: record.key, now: now)
+        }
         if settings.hasPriorities { headStartEnd = now + Self.headStart }
     }
 
@@ -58,18 +67,24 @@ final class ReadAhead {
     var deadline: Instant { min(scheduler.deadline, retryAt, headStartEnd ?? .distantFuture) }
 
     /// Whether most of the memory is for keys that are gone, and starting again would cost little.
-    func isOversized(_ progress: borrowing ConsumerProgress) -> Bool {
+    func isOversized(_ progress: borrowing ConsumerProgress, _ host: any DispatchHost) -> Bool {
         let (keys, slots, count) = (scheduler.keyCount, scheduler.slotCount, progress.waiting.count)
-        return slots > 4_096 && keys < slots / 16 && count < slots / 4 && state == .complete
-            && progress.open.heldCount == 0
-            && (keys == 0 || scheduler.settings.keyRate == nil)
+        guard slots > 4_096, count < slots / 4, state == .complete, progress.open.heldCount == 0,
+            progress.retryTable.listedCount == 0
+        else { return false }
+        if keys < slots / 16, keys == 0 || !scheduler.hasRates { return true }
+        // Without memory there are no turns, which would remove the keys of deleted messages.
+        guard !host.hasMemory, progress.open.count < slots / 16 else { return false }
+        let settings = scheduler.settings
+        return settings.keyRate == nil
+            && scheduler.ownLimits.values.allSatisfy { $0.rate(in: settings) == nil }
     }
 
     /// Tells the scheduler of the messages that have ended, and reads as much as one run may.
     func run(_ tracker: inout ProgressTracker, _ backlog: inout Backlog?, _ host: any DispatchHost)
     {
         let now = host.now
-        for sequence in tracker.takeClosed() { scheduler.close(sequence, now: now) }
+        noteEnded(&tracker, now: now)
         scheduler.runTimers(at: now)
         scheduler.limitQueues(toShareOf: host.hasSpareMemory ? host.memoryLimit : 0)
         prune(tracker.progress, deletedCount: tracker.deletedWaitingCount, now)
@@ -78,7 +93,9 @@ final class ReadAhead {
         if state == .complete { state = readWaiting(&tracker, host) }
         if state == .complete { state = readNew(&tracker, &backlog, host) }
         retryAt = state == .full ? now + .seconds(1) : .distantFuture
-        let isBehind = state == .unfinished || state == .reading || backlog?.scanPosition != nil
+        let isBehind =
+            state == .unfinished || state == .reading || backlog?.scanPosition != nil
+            || backlog?.needsRefill == true
         if let end = headStartEnd, end <= now || !isBehind { headStartEnd = nil }
     }
 
@@ -89,6 +106,40 @@ final class ReadAhead {
         return true
     }
 
+    /// Tells the scheduler of the messages that have ended, or that have begun to wait for a retry.
+    func noteEnded(_ tracker: inout ProgressTracker, now: Instant) {
+        for hash in tracker.takeRetryKeys() {
+            let hasAny = tracker.progress.retryTable.count(ofKey: hash) > 0
+            scheduler.setHasWaitingRetries(
+                hasAny,
+                for: MessageKey(hash: hash, priority: .normal),
+                now: now
+            )
+        }
+        for sequence in tracker.takeClosed() { scheduler.close(sequence, now: now) }
+    }
+
+    // MARK: Waiting retries
+
+    /// Gives the scheduler a due entry of the table, or returns `false` if its key has no space.
+    func add(due retry: WaitingRetry, _ host: any DispatchHost) -> Bool {
+        guard hasSpace(for: retry.key, host) else { return false }
+        scheduler.add(due: retry, now: host.now)
+        return true
+    }
+
+    /// Notes that an entry of the table is in flight again, unless the reading will find it.
+    func add(reopened retry: WaitingRetry, now: Instant) {
+        guard retry.sequence < openFrom ?? Sequence(.max) else { return }
+        scheduler.add(inFlight: retry.sequence, retry.key, now: now)
+    }
+
+    /// Ends a step that has opened an entry of the table, whose key keeps the turn.
+    func endReadmission(_ tracker: inout ProgressTracker, now: Instant) {
+        if let turn = turn.take() { scheduler.discard(turn, now: now) }
+        noteEnded(&tracker, now: now)
+    }
+
     // MARK: Turns
 
     /// Returns the next step, or `nil` if all messages have been read, and none may have a turn.
@@ -96,9 +147,9 @@ final class ReadAhead {
     /// An `obstacle` allows only redeliveries.
     func nextStep(
         _ progress: borrowing ConsumerProgress,
-        obstacle: Dispatcher.Stop?,
+        obstacle: DeliveryStop?,
         now: Instant
-    ) -> Dispatcher.Step? {
+    ) -> DeliveryStep? {
         // Without the keys of all messages in flight, a turn could exceed a limit.
         guard openFrom == nil else { return .stop(isReading ? .reading : .yielded) }
         guard let turn = scheduler.next(allowsFirst: obstacle == nil && headStartEnd == nil) else {
@@ -107,13 +158,17 @@ final class ReadAhead {
             return state == .full ? .stop(.caughtUp) : nil
         }
         self.turn = turn
-        if !turn.isRetry {
+        if turn.isFromTable {
+            if let retry = progress.retryTable[turn.sequence], retry.isListed {
+                return .readmit(retry)
+            }
+        } else if !turn.isRetry {
             if progress.waiting.contains(turn.sequence) { return .deliver(turn.sequence) }
         } else if let position = progress.open.position(of: turn.sequence) {
             if progress.open[position].stage == .due { return .deliverOpen(position) }
         }
         scheduler.discard(turn, now: now)
-        return Dispatcher.Step.none
+        return DeliveryStep.none
     }
 
     /// Ends the turn of the last step, because its message is reserved or sent.
@@ -178,6 +233,14 @@ final class ReadAhead {
         return unread + progress.waiting.count(from: knownEnd, to: Sequence(.max))
     }
 
+    /// The number of the newest messages that all lack a key, or 0 if they are too few to matter.
+    ///
+    /// Publishers may mix messages with and without keys, so one key raises the threshold.
+    var keylessCount: UInt64 {
+        guard scheduler.settings.keySource != nil else { return 0 }
+        return keylessStreak >= (hasSeenKey ? 100 : 5) ? keylessStreak : 0
+    }
+
     /// Describes the keys, of which those without a limit of their own are held by `limit`.
     func report(
         _ progress: borrowing ConsumerProgress,
@@ -193,6 +256,8 @@ final class ReadAhead {
         var report = scheduler.report(now: host.now, time: host.time)
         (report.unread, report.isFull) = (unread + progress.waiting.count - known, state == .full)
         report.includesDeleted = scheduler.waitingCount > known
+        let records = progress.keyRecords.all
+        let listed = records.filter(\.limits.isPaused) + records.filter { !$0.limits.isPaused }
         func completed(_ backlog: KeyBacklog) -> KeyBacklog {
             var backlog = backlog
             backlog.waiting = min(backlog.waiting, known)
@@ -202,6 +267,10 @@ final class ReadAhead {
         (report.largest, report.oldest) = (
             report.largest.map(completed), report.oldest.map(completed)
         )
+        report.overrideCount = UInt64(records.count)
+        report.overrides = listed.prefix(KeyReport.overridesMax).map {
+            completed(scheduler.backlog(of: $0.key, now: host.now, time: host.time))
+        }
         return report
     }
 
@@ -236,7 +305,12 @@ final class ReadAhead {
             if case let kept = host.firstKept(from: sequence), kept > sequence {
                 let outcome: Outcome = host.deletions.explainsGaps ? .deleted : .unknown
                 _ = tracker.forget(from: sequence, to: kept, as: outcome)
-            } else if let obstacle = add(sequence, readsAhead: true, host) {
+            } else if let obstacle = add(
+                sequence,
+                readsAhead: true,
+                tracker.progress.retryTable,
+                host
+            ) {
                 return obstacle
             }
         }
@@ -254,13 +328,24 @@ final class ReadAhead {
             backlog == nil && host.liveCount(from: cursor) < end.rawValue - cursor.rawValue
         let readsAhead = backlog?.candidates.isDense(64, within: 256) ?? true
         let waitingMax = host.hasSecondLevel ? .max : ConsumerProgress.firstLevelWaitingMax
+        // Unlike the unread messages, the waiting ones cannot be replaced with counts.
+        let hasSpace =
+            tracker.progress.waiting.wordCount(from: .zero) < Self.waitingWordsMin
+            || host.hasSpareMemory
         for _ in 0..<Self.stepsMax {
             let cursor = tracker.progress.cursor
             let next =
                 backlog == nil ? (hasGaps ? host.firstKept(from: cursor) : cursor) : backlog?.next
             guard let sequence = next, sequence < end else { return .complete }
-            guard tracker.progress.heldCount < waitingMax else { return .full }
-            if let obstacle = add(sequence, readsAhead: readsAhead, host) { return obstacle }
+            guard hasSpace, tracker.progress.heldCount < waitingMax else { return .full }
+            if let obstacle = add(
+                sequence,
+                readsAhead: readsAhead,
+                tracker.progress.retryTable,
+                host
+            ) {
+                return obstacle
+            }
             tracker.hold(sequence)
             backlog?.remove(from: .zero, to: sequence.next)
         }
@@ -268,21 +353,33 @@ final class ReadAhead {
     }
 
     /// Gives the scheduler a waiting message, or returns why that is not possible.
-    private func add(_ sequence: Sequence, readsAhead: Bool, _ host: any DispatchHost) -> State? {
+    private func add(
+        _ sequence: Sequence,
+        readsAhead: Bool,
+        _ retries: RetryTable,
+        _ host: any DispatchHost
+    ) -> State? {
         var obstacle: State? = .reading
         _ = host.withKey(at: sequence, readsAhead: readsAhead) { key in
-            let count = scheduler.slotCount
-            guard
-                count < Self.keyCounts.lowerBound || scheduler.hasSlot(for: key)
-                    || count < Self.keyCounts.upperBound && host.hasSpareMemory
-            else {
+            guard hasSpace(for: key, host) else {
                 obstacle = .full
                 return
             }
             scheduler.add(sequence, key, now: host.now)
+            if let hash = key.hash, retries.count(ofKey: hash) > 0 {
+                scheduler.setHasWaitingRetries(true, for: key, now: host.now)
+            }
+            keylessStreak = key.hash == nil ? keylessStreak + 1 : 0
+            hasSeenKey = hasSeenKey || key.hash != nil
             (knownEnd, oldestTime, obstacle) = (sequence.next, min(oldestTime, key.time), nil)
         }
         return obstacle
+    }
+
+    private func hasSpace(for key: MessageKey, _ host: any DispatchHost) -> Bool {
+        let count = scheduler.slotCount
+        return count < Self.keyCounts.lowerBound || scheduler.hasSlot(for: key)
+            || count < Self.keyCounts.upperBound && host.hasSpareMemory
     }
 
     private func sweep(_ progress: borrowing ConsumerProgress, _ host: any DispatchHost) {

@@ -63,6 +63,11 @@ public struct ConsumerConfiguration: Equatable, Sendable {
 
         /// Creates the settings of a consumer without priority groups.
         public init() {}
+
+        /// Whether each request that the `old` settings have admitted still has a valid group.
+        func admitsPulls(of old: Priority) -> Bool {
+            policy == .none || old.policy != .none && old.groups.allSatisfy(groups.contains)
+        }
     }
 
     /// The limits on the requests to a pull consumer.

@@ -6,7 +6,7 @@ public enum KeySource: Equatable, Sendable {
     case subject
     /// One token of the subject, counted from 1.
     case token(Int)
-    /// The first value of the header with this case-sensitive name.
+    /// The first value of the header with this name, or else with this name in another case.
     case header([UInt8])
 
     /// The metadata key that selects a source.

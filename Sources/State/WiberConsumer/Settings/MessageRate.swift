@@ -34,3 +34,12 @@ public struct MessageRate: Equatable, Sendable {
     /// The time in which one delivery is earned, in nanoseconds.
     var interval: UInt64 { (period + count - 1) / count }
 }
+
+extension MessageRate: CustomStringConvertible {
+    /// The rate with the largest unit that divides its period, such as `10/s` or `1/100ms`.
+    public var description: String {
+        let unit = Self.units.filter { period % $0.value == 0 }.max { $0.value < $1.value }
+        let number = period / (unit?.value ?? 1)
+        return "\(count)/" + (number == 1 ? "" : "\(number)") + (unit?.key.text ?? "")
+    }
+}

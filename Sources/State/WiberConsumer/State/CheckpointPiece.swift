@@ -10,6 +10,8 @@ public struct CheckpointPiece: Sendable {
     public private(set) var memoryBytes = 0
     /// Whether the piece has settings or records that need feature level 2.
     public private(set) var needsSecondLevel = false
+    /// Whether the piece has settings or records that need feature level 3.
+    public private(set) var needsThirdLevel = false
 
     /// IDs are below this limit, so that a leader can count on from the highest one.
     private static let idMax = UInt64.max / 2
@@ -35,10 +37,19 @@ public struct CheckpointPiece: Sendable {
             case .position(let key, let position, let awaitsChunk):
                 try Self.check(position.next.rawValue, position.lastTime.rawValue)
                 if awaitsChunk { throw .invalid(field: "position", value: key) }
-            case .delete(let id), .outcomes(let id, _): throw .invalid(field: "record", value: id)
+            case .delete(let id), .outcomes(let id, _), .clear(let id):
+                throw .invalid(field: "record", value: id)
+            case .errorText(let id, _, let entry):
+                guard id == self.id ?? id else { throw .invalid(field: "error", value: id) }
+                memoryBytes += entry?.memoryBytes ?? 0
+                needsThirdLevel = true
             case .deadLetterCounts(let id, let counts):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
                 try Self.check(counts.copied, counts.lost)
+            case .keys(let id, let entries):
+                guard id == self.id ?? id else { throw .invalid(field: "keys", value: id) }
+                memoryBytes += entries.reduce(0) { $0 + $1.memoryBytes }
+                needsThirdLevel = true
             case .activity(let id, _):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
             case .progress(let id, let marks, let runs):
@@ -77,11 +88,18 @@ public struct CheckpointPiece: Sendable {
         }
         configurations.append(settings)
         if settings.secondLevelKey != nil { needsSecondLevel = true }
+        if settings.retryDelays != nil { needsThirdLevel = true }
         (id, ends) = (definition.id, (.zero, .zero))
     }
 
     private mutating func add(_ run: ProgressRun, before limit: Sequence) throws(CodecError) {
         try Self.check(run.firstDelivery)
+        if run.needsThirdLevel { needsThirdLevel = true }
+        if run.kind == .retrying {
+            guard run.end <= limit else { throw .invalid(field: "run", value: run.first.rawValue) }
+            memoryBytes += MemoryLayout<WaitingRetry>.stride + RetryTable.keyBytes
+            return
+        }
         let isExhausted = run.kind == .exhausted
         guard run.kind != .done, run.kind != .removed, run.end <= limit,
             run.first >= (isExhausted ? ends.exhausted : ends.open)

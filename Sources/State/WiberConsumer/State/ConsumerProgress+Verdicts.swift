@@ -1,25 +1,40 @@
-import WiberBase
+public import WiberBase
 
 extension ConsumerProgress {
     /// Whether a verdict needs the lease of a delivery, and that lease has ended.
     ///
     /// It has if the message is finished, returned or delivered again. An acknowledgement needs no
     /// lease, because the work is done. A termination may be repeated, but must not take a message
-    /// from the worker that has it now.
+    /// from the worker that has it now. A canceled job gets no longer lease.
     public func isStale(_ verdict: Acknowledgement, of delivery: Delivery) -> Bool {
         switch verdict {
         case .ack, .next, .unknown: return false
         case .terminate:
+            if let retry = retryTable[delivery.sequence] {
+                return delivery.count < retry.deliveries
+            }
             guard let position = open.position(of: delivery.sequence) else { return false }
             let message = open[position]
             return message.stage != .reserved && message.stage != .dead
                 && delivery.count < message.deliveries
-        case .nak, .inProgress:
+        case .nak, .fail, .inProgress:
+            if let retry = retryTable[delivery.sequence] {
+                return delivery.count < retry.deliveries || verdict == .inProgress
+            }
             guard let position = open.position(of: delivery.sequence) else { return true }
             let message = open[position]
             return message.stage == .reserved || message.stage == .dead
                 || delivery.count < message.deliveries
-                || verdict == .inProgress && message.wait == .delay
+                || verdict == .inProgress && (message.wait == .delay || message.mark == .canceling)
         }
+    }
+
+    /// Whether a delivery was of another message, whose sequence is used again since `promotion`.
+    ///
+    /// The answer is exact if this leader has delivered the message. A wrong guess because of a
+    /// clock therefore costs one redelivery.
+    public func isOfOtherMessage(_ delivery: Delivery, reusedSince promotion: Timestamp) -> Bool {
+        let known = open.position(of: delivery.sequence).map { open[$0].time } ?? .zero
+        return known == .zero ? delivery.time < promotion : delivery.time != known
     }
 }

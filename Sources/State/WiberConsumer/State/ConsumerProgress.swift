@@ -67,6 +67,10 @@ struct ProgressRun: Equatable, Sendable {
         case waiting = 5
         /// The messages in the ``ProgressRun/mask`` no longer wait. Needs feature level 2.
         case removed = 6
+        /// One message waits for a retry, and is not open. Needs feature level 3.
+        case retrying = 7
+        /// The messages are open, and get no further delivery. Needs feature level 3.
+        case canceling = 9
 
         var hasMask: Bool { self == .waiting || self == .removed }
     }
@@ -88,6 +92,13 @@ struct ProgressRun: Equatable, Sendable {
     var cause: DeathCause?
     /// The sequences that the run is about, as the same bits in each of its words.
     var mask = UInt64.max
+    /// The error of the last failed attempt, which needs feature level 3.
+    var error = ErrorID.absent
+    /// The key and the priority of a run that is ``Kind/retrying``.
+    var keyHash = 0
+    var priority = MessagePriority.normal
+    /// Whether the message of such a run was late for event-time order.
+    var wasLate = false
 
     init(_ kind: Kind, first: Sequence, end: Sequence) {
         self.kind = kind
@@ -97,13 +108,14 @@ struct ProgressRun: Equatable, Sendable {
 
     init(_ message: OpenMessage, in open: borrowing OpenMessages) {
         self.init(
-            message.isLate ? .late : .open,
+            message.mark == .canceling ? .canceling : message.isLate ? .late : .open,
             first: message.sequence,
             end: message.sequence.next
         )
         firstDelivery = message.firstDelivery
         deliveries = message.deliveries
         (wait, dueAt) = (message.wait, message.dueAt)
+        error = open.error(of: message.sequence)
         guard message.stage == .dead else { return }
         (kind, cause) = (.dead, open.cause(ofDeath: message.sequence))
         if Mutant.deadLoggedAsDone.isOn { self = Self(.done, first: first, end: end) }
@@ -111,11 +123,22 @@ struct ProgressRun: Equatable, Sendable {
 
     var length: UInt64 { end.rawValue - first.rawValue }
 
+    /// An upper estimate of the run's size in a record, in bytes.
+    var encodedBytes: Int { (error == .absent ? 32 : 40) + (cause?.textLength ?? 0) }
+
+    var needsThirdLevel: Bool {
+        if case .failed = cause {
+            true
+        } else {
+            kind == .retrying || kind == .canceling || error != .absent
+        }
+    }
+
     /// Extends the run by the one that follows it, if the two make the same statement.
     mutating func merge(_ next: ProgressRun) -> Bool {
         guard next.first == end, next.kind == kind, length + next.length <= Self.lengthMax,
             next.deliveries == deliveries, next.wait == wait, next.dueAt == dueAt,
-            next.cause == cause,
+            next.cause == cause, next.error == error, kind != .retrying,
             next.firstDelivery == (firstDelivery == 0 ? 0 : firstDelivery &+ length)
         else { return false }
         end = next.end
@@ -131,7 +154,7 @@ extension [ProgressRun] {
 
 /// How far a consumer has come.
 ///
-/// A message before the cursor that is not open, waiting or exhausted is done.
+/// A message before the cursor that is not open, waiting, retrying or exhausted is done.
 public struct ConsumerProgress: Sendable {
     /// The most waiting messages at feature level 1, whose records state them as open ones.
     static let firstLevelWaitingMax: UInt64 = 16_384
@@ -142,6 +165,10 @@ public struct ConsumerProgress: Sendable {
     var waiting = SequenceBitmap()
     /// The messages whose last permitted delivery was not acknowledged.
     var exhausted = SequenceBitmap()
+    var retryTable = RetryTable()
+    var errors = ErrorTexts()
+    /// The keys that are paused, or have their own limits.
+    public internal(set) var keyRecords = KeyRecords()
     /// The numbers of dead messages that were copied or lost.
     public internal(set) var deadLetterCounts = DeadLetterCounts()
     /// The outcomes as of the last record; `nil` before the first, and at feature level 1.
@@ -165,18 +192,25 @@ public struct ConsumerProgress: Sendable {
     public var waitingBytes: Int { waiting.memoryBytes }
     /// The number of messages before the cursor that have not been delivered yet.
     var heldCount: UInt64 { UInt64(open.heldCount) + waiting.count }
-    /// The number of open and waiting messages.
-    var unfinishedCount: UInt64 { UInt64(open.count) + waiting.count }
+    /// The number of open, waiting and retrying messages.
+    var unfinishedCount: UInt64 { UInt64(open.count + retryTable.count) + waiting.count }
 
-    /// The first open or waiting message.
+    /// The first open, waiting or retrying message.
     public var firstUnfinished: Sequence? {
-        guard let first = waiting.first else { return open.first?.sequence }
-        return min(first, open.first?.sequence ?? first)
+        var first = open.first?.sequence
+        if let next = waiting.first { first = min(next, first ?? next) }
+        if !retryTable.isEmpty, let next = retryTable.first(from: .zero)?.sequence {
+            first = min(next, first ?? next)
+        }
+        return first
     }
 
-    /// Returns the first open, waiting or exhausted message from `start` on.
+    /// Returns the first unfinished or exhausted message from `start` on.
     func firstNotDone(from start: Sequence) -> Sequence? {
         var first = open.position(from: start).map { open[$0].sequence }
+        if !retryTable.isEmpty, let next = retryTable.first(from: start)?.sequence {
+            first = min(next, first ?? next)
+        }
         if !exhausted.isEmpty, let next = exhausted.first(from: start) {
             first = min(next, first ?? next)
         }
@@ -186,13 +220,17 @@ public struct ConsumerProgress: Sendable {
         return first
     }
 
-    /// Returns the bits of the open, waiting and exhausted messages in a word.
+    /// Returns the bits of the unfinished and exhausted messages in a word.
     func bitsNotDone(inWord word: UInt64) -> UInt64 {
         var bits = exhausted.bits(inWord: word) | waiting.bits(inWord: word)
         var next = open.position(from: Sequence(word: word))
         while let position = next, open[position].sequence.word == word {
             bits |= open[position].sequence.bit
             next = open.position(after: position)
+        }
+        retryTable.visit(from: Sequence(word: word)) { retry in
+            if retry.sequence.word == word { bits |= retry.sequence.bit }
+            return retry.sequence.word == word
         }
         return bits
     }
@@ -214,6 +252,7 @@ public struct ConsumerProgress: Sendable {
     /// Whether a message will never be delivered again.
     public func isFinished(_ sequence: Sequence) -> Bool {
         sequence < marks.cursor && open.position(of: sequence) == nil && !waiting.contains(sequence)
+            && retryTable[sequence] == nil
     }
 
     /// Whether a message has been reserved or delivered, and is not finished.
@@ -226,6 +265,7 @@ public struct ConsumerProgress: Sendable {
         open.remove(from: start, to: Sequence(.max)) { _ in }
         exhausted.remove(from: start, to: Sequence(.max))
         waiting.remove(from: start, to: Sequence(.max))
+        retryTable.remove(from: start, to: Sequence(.max))
         (marks.cursor, marks.scanFrom, marks.watermark) = (start, .zero, .zero)
         marks.delivered.stream = min(marks.delivered.stream, start.previous)
         marks.ackFloor.stream = min(marks.ackFloor.stream, start.previous)
@@ -237,6 +277,7 @@ public struct ConsumerProgress: Sendable {
     /// Applies a run of a consumer that may deliver `inEventTimeOrder`.
     mutating func apply(_ run: ProgressRun, inEventTimeOrder: Bool) {
         if !waiting.isEmpty, !run.kind.hasMask { waiting.remove(from: run.first, to: run.end) }
+        if !retryTable.isEmpty { removeRetries(replacedBy: run) }
         let isUndelivered = run.kind == .open && run.deliveries == 0 && run.wait == .ack
         switch isUndelivered && !inEventTimeOrder ? .waiting : run.kind {
         case .waiting:
@@ -255,19 +296,35 @@ public struct ConsumerProgress: Sendable {
         case .exhausted:
             open.remove(from: run.first, to: run.end) { _ in }
             for value in run.first.rawValue..<run.end.rawValue { exhausted.insert(Sequence(value)) }
-        case .open, .late, .dead:
+        case .retrying:
+            open.remove(from: run.first, to: run.end) { _ in }
+            exhausted.remove(from: run.first, to: run.end)
+            retryTable.insert(WaitingRetry(run))
+        case .open, .late, .dead, .canceling:
             exhausted.remove(from: run.first, to: run.end)
             for offset in 0..<run.length {
                 var message = OpenMessage(sequence: Sequence(run.first.rawValue + offset))
                 message.firstDelivery = run.firstDelivery == 0 ? 0 : run.firstDelivery &+ offset
                 message.deliveries = run.deliveries
                 (message.wait, message.dueAt) = (run.wait, run.dueAt)
-                message.isLate = run.kind == .late
+                message.mark =
+                    run.kind == .canceling ? .canceling : run.kind == .late ? .late : .plain
                 open.insert(message)
+                open.setError(run.error, of: message.sequence)
                 if let cause = run.cause, let position = open.position(of: message.sequence) {
                     open.markDead(at: position, cause)
                 }
             }
+        }
+    }
+
+    private mutating func removeRetries(replacedBy run: ProgressRun) {
+        guard run.kind != .retrying, run.kind != .removed else { return }
+        guard run.mask != .max else { return retryTable.remove(from: run.first, to: run.end) }
+        var start = run.first
+        while let sequence = retryTable.first(from: start)?.sequence, sequence < run.end {
+            start = sequence.next
+            if run.mask & sequence.bit != 0 { retryTable.remove(from: sequence, to: start) }
         }
     }
 

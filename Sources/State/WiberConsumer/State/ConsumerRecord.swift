@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// One change to the consumers of a topic.
 ///
@@ -14,16 +14,23 @@ import WiberBase
 ///     counts    8, id u64, copied dead letters u64, lost dead letters u64
 ///     activity  9, id u64, last delivery u64, last acknowledgement u64, each 0 if there is none
 ///     outcomes  10, id u64, the seven numbers of `OutcomeCounts` as u64, isCurrent u8; level 2
+///     errorText 11, id u64, error u64, since u64, the text as a blob, empty to drop it; level 3
+///     clear     12, id u64; level 3
+///     keys      15, id u64, count u8, each with length u8, key and `KeyLimits`; level 3
 ///     position  16, key u64, origin u64, next u64, lastTime u64, awaitsChunk u8
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
 ///                                   for `exhausted`: length u16
 ///                                   for `waiting` and `removed`: length u16, mask u64; level 2
+///                                   for `retrying`: deliveries u32, dueAt u64, keyHash u64,
+///                                                   priority u8, plus 128 if late; level 3
 ///                                   otherwise: length u16, deliveries u32, firstDelivery u64,
 ///                                              dueAt u64
-///               and then for `dead`: 0 if exhausted, or 1 and the client's text as a blob
+///               and then for `dead`: 0 if exhausted, or 1 and the client's text as a blob,
+///                                    or 2 and the last error as a blob; level 3
 ///
-/// The upper four bits of a run's kind are its ``RetryTimer/Wait``.
+/// Bits 4 to 6 of a run's kind are its ``RetryTimer/Wait``. With bit 7, which needs level 3, an
+/// error u64 follows the kind.
 enum ConsumerRecord: Equatable {
     /// Creates or updates the consumer with this ID, and replaces any other of the same name.
     case define(ConsumerDefinition)
@@ -36,6 +43,12 @@ enum ConsumerRecord: Equatable {
     case activity(id: UInt64, ConsumerActivity)
     /// States how a consumer's messages have ended. It is skipped if the ID is unknown.
     case outcomes(id: UInt64, OutcomeCounts)
+    /// Stores or drops the text of an error. It is skipped if the ID is unknown.
+    case errorText(id: UInt64, ErrorID, ErrorTexts.Entry?)
+    /// Resets all progress except for the marks and the states of messages, on a standby.
+    case clear(id: UInt64)
+    /// States the pauses and limits of some keys. It is skipped if the ID is unknown.
+    case keys(id: UInt64, [KeyRecords.Entry])
     /// Moves a mirror or a source on; see ``CopyPositions``.
     case position(key: UInt64, CopyPosition, awaitsChunk: Bool)
 
@@ -61,6 +74,19 @@ enum ConsumerRecord: Equatable {
             bytes.appendInteger(position.next.rawValue)
             bytes.appendInteger(position.lastTime.rawValue)
             bytes.append(awaitsChunk ? 1 : 0)
+        case .errorText(let id, let error, let entry):
+            bytes.append(11)
+            for number in [id, error.rawValue, entry?.since.rawValue ?? 0] {
+                bytes.appendInteger(number)
+            }
+            bytes.appendBlob(Array((entry?.text ?? "").utf8))
+        case .clear(let id):
+            bytes.append(12)
+            bytes.appendInteger(id)
+        case .keys(let id, let entries):
+            bytes.append(15)
+            bytes.appendInteger(id)
+            KeyRecords.encode(entries, into: &bytes)
         case .delete(let id):
             bytes.append(2)
             bytes.appendInteger(id)
@@ -92,9 +118,17 @@ enum ConsumerRecord: Equatable {
     }
 
     private static func encode(_ run: ProgressRun, into bytes: inout [UInt8]) {
-        bytes.append(run.kind.rawValue | run.wait.rawValue << 4)
+        let flag: UInt8 = run.error == .absent ? 0 : 0x80
+        bytes.append(run.kind.rawValue | run.wait.rawValue << 4 | flag)
+        if run.error != .absent { bytes.appendInteger(run.error.rawValue) }
         bytes.appendInteger(run.first.rawValue)
         guard run.kind != .done else { return bytes.appendInteger(run.end.rawValue) }
+        guard run.kind != .retrying else {
+            bytes.appendInteger(run.deliveries)
+            bytes.appendInteger(run.dueAt.rawValue)
+            bytes.appendInteger(UInt64(truncatingIfNeeded: run.keyHash))
+            return bytes.append(run.priority.rawValue | (run.wasLate ? 0x80 : 0))
+        }
         bytes.appendInteger(UInt16(run.length))
         guard run.kind != .exhausted else { return }
         guard !run.kind.hasMask else { return bytes.appendInteger(run.mask) }
@@ -102,9 +136,9 @@ enum ConsumerRecord: Equatable {
         bytes.appendInteger(run.firstDelivery)
         bytes.appendInteger(run.dueAt.rawValue)
         guard run.kind == .dead else { return }
-        guard case .terminated(let text) = run.cause else { return bytes.append(0) }
-        bytes.append(1)
-        bytes.appendBlob(Array(text.utf8))
+        guard let cause = run.cause, cause != .exhausted else { return bytes.append(0) }
+        bytes.append(cause.isExhaustion ? 2 : 1)
+        bytes.appendBlob(Array(cause.text.utf8))
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> ConsumerRecord {
@@ -148,6 +182,9 @@ enum ConsumerRecord: Equatable {
             let known = times.map { $0 == .zero ? nil : $0 }
             return .activity(id: id, ConsumerActivity(lastDelivery: known[0], lastAck: known[1]))
         case 10: return .outcomes(id: id, try OutcomeCounts.decode(&reader))
+        case 11: return .errorText(id: id, try errorID(&reader), try errorEntry(&reader))
+        case 12: return .clear(id: id)
+        case 15: return .keys(id: id, try KeyRecords.decode(&reader))
         case 16:
             let position = CopyPosition(
                 origin: try reader.identifier(),
@@ -162,14 +199,17 @@ enum ConsumerRecord: Equatable {
     private static func run(_ reader: inout ByteReader) throws(CodecError) -> ProgressRun {
         let number = try reader.integer(UInt8.self)
         guard let kind = ProgressRun.Kind(rawValue: number & 15),
-            let wait = RetryTimer.Wait(rawValue: number >> 4)
+            let wait = RetryTimer.Wait(rawValue: number >> 4 & 7)
         else { throw .invalid(field: "run", value: UInt64(number)) }
+        let error = number & 0x80 == 0 ? .absent : try errorID(&reader)
         let first = try sequence(&reader)
+        guard kind != .retrying else { return try retry(of: first, error, &reader) }
         let end =
             kind == .done
             ? try sequence(&reader)
             : Sequence(first.rawValue + UInt64(try reader.integer(UInt16.self)))
         var run = ProgressRun(kind, first: first, end: end)
+        run.error = error
         guard first < end, kind == .done || kind.hasMask || run.length <= ProgressRun.lengthMax
         else { throw .invalid(field: "run", value: end.rawValue) }
         if kind.hasMask { run.mask = try reader.integer() }
@@ -188,10 +228,47 @@ enum ConsumerRecord: Equatable {
         let tag = try reader.integer(UInt8.self)
         guard tag != 0 else { return .exhausted }
         let length = Int(try reader.integer(UInt32.self))
-        guard tag == 1, length <= DeathCause.textLengthMax else {
+        guard tag <= 2, length <= DeathCause.textLengthMax else {
             throw .invalid(field: "cause", value: UInt64(tag))
         }
-        return .terminated(String(decoding: try reader.slice(length), as: UTF8.self))
+        let text = String(decoding: try reader.slice(length), as: UTF8.self)
+        return tag == 1 ? .terminated(text) : .failed(text)
+    }
+
+    private static func retry(
+        of sequence: Sequence,
+        _ error: ErrorID,
+        _ reader: inout ByteReader
+    ) throws(CodecError) -> ProgressRun {
+        var run = ProgressRun(.retrying, first: sequence, end: sequence.next)
+        run.error = error
+        run.deliveries = try reader.integer()
+        run.dueAt = try reader.identifier()
+        run.keyHash = Int(truncatingIfNeeded: try reader.integer(UInt64.self))
+        let flags = try reader.integer(UInt8.self)
+        run.wasLate = flags & 0x80 != 0
+        guard let priority = MessagePriority(rawValue: flags & 0x7f), run.deliveries > 0,
+            sequence > .zero
+        else { throw .invalid(field: "retry", value: sequence.rawValue) }
+        run.priority = priority
+        return run
+    }
+
+    private static func errorID(_ reader: inout ByteReader) throws(CodecError) -> ErrorID {
+        let value = try reader.integer(UInt64.self)
+        guard value > 0, value >> 60 == 0 else { throw .invalid(field: "error", value: value) }
+        return ErrorID(rawValue: value)
+    }
+
+    private static func errorEntry(
+        _ reader: inout ByteReader
+    ) throws(CodecError) -> ErrorTexts.Entry? {
+        let since = try reader.identifier(Timestamp.self)
+        let text = String(decoding: try reader.blob(), as: UTF8.self)
+        guard text.utf8.count <= DeathCause.textLengthMax else {
+            throw .invalid(field: "error", value: UInt64(text.utf8.count))
+        }
+        return text.isEmpty ? nil : ErrorTexts.Entry(text: text, since: since)
     }
 
     private static func position(_ reader: inout ByteReader) throws(CodecError) -> ConsumerPosition
@@ -214,6 +291,10 @@ public struct RecordWriter {
     public private(set) var pieces: [[UInt8]] = []
     /// Whether the records may use feature level 2, for counts of outcomes and for masks.
     public var hasSecondLevel = false
+    /// Whether a checkpoint leaves the waiting retries to ``restateRetries(of:id:from:)``.
+    public var defersRetries = false
+    /// The large tables of the consumers whose changes were written.
+    public internal(set) var sharedRetries = SharedRetries()
 
     /// Creates a writer whose pieces are closed once they have `pieceBytes` bytes.
     public init(pieceBytes: Int = 256 << 10) { self.pieceBytes = pieceBytes }
@@ -254,20 +335,48 @@ public struct RecordWriter {
     private func recordLength(of runs: ArraySlice<ProgressRun>) -> Int {
         var (count, bytes) = (0, 0)
         for run in runs.prefix(ConsumerRecord.runsMax) {
-            bytes += 32 + (run.cause?.textLength ?? 0)
+            bytes += run.encodedBytes
             guard bytes <= pieceBytes else { break }
             count += 1
         }
         return max(1, count)
     }
 
+    /// States about one piece of a consumer's waiting retries again, and returns where the rest starts.
+    ///
+    /// - Precondition: The consumer's changes were written.
+    public mutating func restateRetries(
+        of progress: ConsumerProgress,
+        id: UInt64,
+        from start: Sequence
+    ) -> Sequence? {
+        if Mutant.retriesNotCheckpointed.isOn { return nil }
+        let runs = progress.retries(from: start, limit: max(1, pieceBytes / 40)).map {
+            ProgressRun($0)
+        }
+        guard let end = runs.last?.end else { return nil }
+        append(id: id, progress.marks, runs) { _ in progress.marks }
+        if let counts = progress.outcomeCounts { appendToSamePiece(.outcomes(id: id, counts)) }
+        return progress.retryTable.first(from: end)?.sequence
+    }
+
     /// States everything about a consumer again.
     mutating func restate(_ definition: ConsumerDefinition, _ progress: ConsumerProgress) {
         append(.define(definition))
+        for record in KeyRecords.records(of: progress.keyRecords.all, id: definition.id) {
+            append(record)
+        }
         let runs = progress.allRuns(allowsMasks: hasSecondLevel)
         append(id: definition.id, progress.marks, runs) { _ in progress.marks }
         if let counts = progress.outcomeCounts {
             appendToSamePiece(.outcomes(id: definition.id, counts))
+        }
+        for error in progress.errors.ids {
+            append(.errorText(id: definition.id, error, progress.errors.entry(error)))
+        }
+        var next: Sequence? = defersRetries ? nil : .zero
+        while let start = next {
+            next = restateRetries(of: progress, id: definition.id, from: start)
         }
         if progress.activity != ConsumerActivity() {
             append(.activity(id: definition.id, progress.activity))

@@ -3,31 +3,54 @@ public import WiberBase
 /// The transfer of consumers to a standby, in pages that each fit into one log entry (decision 94).
 ///
 /// The pages go by name, so that a consumer and the one that replaces it are in the same page.
+/// A large consumer continues in further pages, each with a range of its sequences (decision 124).
 extension ConsumerState {
     /// The size at which a page is complete, in bytes.
     private static let pageBytes = 256 << 10
     /// The most bytes for the open and waiting messages of one consumer.
     private static let runBytesMax = 256 << 10
 
+    /// Whether a reader below feature level 3 would lose key records, retry delays or retries.
+    public var needsSlices: Bool {
+        all.contains { consumer in
+            !consumer.progress.keyRecords.isEmpty
+                || consumer.definition.configuration.retryDelays != nil
+                || consumer.losesRetries(runBytesMax: Self.runBytesMax)
+        }
+    }
+
     /// Returns the records of the consumers from the name `start` on, and the first name after them.
     ///
-    /// The first page also has the positions, and the last one ends with an empty name. A page
-    /// `losesTurns` if it has no space for all that a consumer has finished behind its waiting messages.
+    /// The first page also has the positions, and the last one ends with an empty name. A reader
+    /// that `takesSlices` has feature level 3, and may get an ``OutlinePosition`` instead of a name.
+    /// Otherwise a page `losesTurns` if it has no space for all that a consumer has finished behind
+    /// its waiting messages.
     public func page(
-        from start: ByteString
+        from start: ByteString,
+        takesSlices: Bool = false
     ) -> (records: [UInt8], end: ByteString, losesTurns: Bool) {
+        let first = OutlinePosition(start)
         var losesTurns = false
         var (chosen, end): ([(id: UInt64, records: [UInt8])], ByteString) = ([], "")
         var size = start.isEmpty ? positions.restated.count : 0
-        for name in names.filter({ !($0 < start) }).sorted() {
+        for name in names.filter({ !($0 < first.name) }).sorted() where end.isEmpty {
             guard let consumer = self[name] else { continue }
             guard size < Self.pageBytes else {
                 end = name
                 break
             }
-            let encoded = consumer.portableRecords(runBytesMax: Self.runBytesMax)
-            losesTurns = losesTurns || encoded.losesTurns
-            chosen.append((consumer.definition.id, encoded.records))
+            var slice = consumer.slice(
+                from: first.sequence(in: name) ?? .zero,
+                bytesMax: Self.runBytesMax
+            )
+            if !takesSlices {
+                slice.lowerToSecondLevel()
+                losesTurns =
+                    losesTurns || slice.excess?.kind == .waiting || slice.excess?.kind == .retrying
+            } else if let excess = slice.excess {
+                end = OutlinePosition.text(name, at: excess.first)
+            }
+            chosen.append((consumer.definition.id, slice.consumer.records))
             size += chosen[chosen.count - 1].records.count
         }
         let records = chosen.sorted { $0.id < $1.id }.flatMap(\.records)
@@ -40,24 +63,47 @@ extension ConsumerState {
         from start: ByteString,
         to end: ByteString
     ) -> [UInt8] {
+        let first = OutlinePosition(start)
+        let last = OutlinePosition(end)
         var records: [UInt8] = []
-        for name in names.filter({ !($0 < start) && (end.isEmpty || $0 < end) }).sorted() {
+        for name in names.filter({ first.covers($0, before: last) }).sorted() {
             guard page[name] == nil, let id = self[name]?.definition.id else { continue }
             ConsumerRecord.delete(id: id).encode(into: &records)
         }
         for consumer in page.all {
-            let new = Self.records(of: consumer)
-            guard self[consumer.definition.configuration.name].map(Self.records) != new else {
-                continue
+            let name = consumer.definition.configuration.name
+            let low = first.sequence(in: name)
+            let high = last.sequence(in: name)
+            if low != nil || high != nil, let own = self[name], own.isSame(as: consumer) {
+                records += own.changes(
+                    to: consumer,
+                    from: low ?? .zero,
+                    to: high,
+                    bytesMax: Self.runBytesMax
+                )
+            } else if low == nil {
+                // A consumer that was replaced between two pages waits for the next outline.
+                let new = consumer.slice(from: .zero, bytesMax: Self.runBytesMax).consumer.records
+                let old = self[name]?.slice(from: .zero, bytesMax: Self.runBytesMax)
+                guard old?.excess != nil || old?.consumer.records != new else { continue }
+                ConsumerRecord.delete(id: consumer.definition.id).encode(into: &records)
+                records += new
             }
-            ConsumerRecord.delete(id: consumer.definition.id).encode(into: &records)
-            records += new
         }
         return records
     }
 
-    private static func records(of stored: StoredConsumer) -> [UInt8] {
-        stored.portableRecords(runBytesMax: runBytesMax).records
+    /// Estimates the memory that the consumers keep of which a page has only a slice, in bytes.
+    public func bytesOutside(from first: OutlinePosition, to last: OutlinePosition) -> Int {
+        Set([first, last].filter(\.isInsideConsumer).map(\.name)).reduce(0) { sum, name in
+            guard let own = self[name] else { return sum }
+            let inside = own.slice(
+                from: first.sequence(in: name) ?? .zero,
+                to: last.sequence(in: name),
+                bytesMax: Self.runBytesMax
+            )
+            return sum + max(0, own.memoryBytes - inside.consumer.memoryBytes)
+        }
     }
 }
 

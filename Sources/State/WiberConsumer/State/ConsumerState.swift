@@ -13,6 +13,12 @@ public struct StoredConsumer: Sendable {
         progress = ConsumerProgress(start: definition.start)
     }
 
+    /// Creates the replacement for a consumer that is reset, whose keys stay paused and limited.
+    public init(_ definition: ConsumerDefinition, keeping records: KeyRecords) {
+        self.init(definition)
+        progress.keyRecords = records
+    }
+
     /// Drops what holds only in this cluster, and what a cluster at feature level 1 cannot store.
     mutating func dropLocalState() {
         (definition.servesLeaves, progress.outcomeCounts) = (false, nil)
@@ -55,17 +61,26 @@ public struct ConsumerState: Sendable {
     /// Records that recreate this state, in pieces that each fit into a log entry.
     ///
     /// Equal states have equal checkpoints.
-    public var checkpoint: [[UInt8]] {
+    public var checkpoint: [[UInt8]] { pieces(defersRetries: false) }
+
+    /// The start of a checkpoint, which ``DeferredRetries`` completes.
+    public var checkpointWithoutRetries: [[UInt8]] { pieces(defersRetries: true) }
+
+    private func pieces(defersRetries: Bool) -> [[UInt8]] {
         var writer = RecordWriter()
+        writer.defersRetries = defersRetries
         for consumer in all { writer.restate(consumer.definition, consumer.progress) }
         return writer.pieces + (positions.count == 0 ? [] : [positions.restated])
     }
 
     /// Like ``checkpoint``, for a backup or an archive, which another cluster may restore.
-    public var portableCheckpoint: [[UInt8]] {
+    public var portableCheckpoint: [[UInt8]] { portable.checkpoint }
+
+    /// The state without the parts that hold only in this cluster.
+    public var portable: ConsumerState {
         var state = self
         for id in consumers.keys { state.consumers[id]?.dropLocalState() }
-        return state.checkpoint
+        return state
     }
 
     /// The approximate memory that the open, waiting and exhausted messages need, in bytes.
@@ -75,6 +90,13 @@ public struct ConsumerState: Sendable {
     public mutating func insert(_ consumer: StoredConsumer) {
         define(consumer.definition)
         consumers[consumer.definition.id] = consumer
+    }
+
+    /// Shares the memory of the leader's waiting retries.
+    ///
+    /// - Precondition: The last records that were applied are those of the writer of `shared`.
+    public mutating func adopt(_ shared: SharedRetries) {
+        for (id, pages) in shared.tables { consumers[id]?.progress.retryTable.adopt(pages) }
     }
 
     /// Moves consumers back, so that they miss no message after a part of the log was lost.
@@ -120,6 +142,11 @@ public struct ConsumerState: Sendable {
             for run in runs {
                 consumers.values[index].progress.apply(run, inEventTimeOrder: isOrdered)
             }
+        case .errorText(let id, let error, let entry):
+            consumers[id]?.progress.errors.set(error, to: entry)
+        case .clear(let id): consumers[id]?.progress.keepOnlyMessages()
+        case .keys(let id, let entries):
+            for entry in entries { consumers[id]?.progress.keyRecords.apply(entry) }
         case .deadLetterCounts(let id, let counts):
             consumers[id]?.progress.deadLetterCounts = counts
         case .outcomes(let id, let counts): consumers[id]?.progress.outcomeCounts = counts
@@ -151,6 +178,7 @@ extension StoredConsumer {
     /// The approximate memory that the open, waiting and exhausted messages need, in bytes.
     public var memoryBytes: Int {
         progress.open.count * MemoryLayout<OpenMessage>.stride + Int(progress.exhausted.count) / 4
-            + progress.deathBytes + progress.waitingBytes
+            + progress.deathBytes + progress.waitingBytes + progress.keyRecords.memoryBytes
+            + progress.retryBytes
     }
 }

@@ -19,6 +19,15 @@ struct OpenMessage: Sendable {
         case done
     }
 
+    /// A fact about the message that the log records.
+    enum Mark: Sendable {
+        case plain
+        /// The message arrived too late for event-time order.
+        case late
+        /// The message was canceled while it ran, and gets no further delivery.
+        case canceling
+    }
+
     var sequence: Sequence
     /// The consumer sequence of the first delivery; 0 before it.
     var firstDelivery: UInt64 = 0
@@ -26,19 +35,21 @@ struct OpenMessage: Sendable {
     var dueAt = Timestamp.zero
     /// The time at which the leader redelivers the message.
     var deadline = Instant.distantFuture
+    /// The message's timestamp; zero unless this leader has delivered it.
+    var time = Timestamp.zero
     /// The number of deliveries; 0 while the message is held or reserved.
     var deliveries: UInt32 = 0
     /// The size of the message's body, in bytes; 0 unless this leader has delivered it.
     var length: UInt32 = 0
     /// The time of the first delivery, if this leader has made it.
     var firstSent = CoarseInstant()
-    /// Whether the message arrived too late for event-time order.
-    var isLate = false
+    var mark = Mark.plain
     var wait = RetryTimer.Wait.ack
     var stage = Stage.waiting
     /// Whether the message is in the leader's list of changes to log.
     var isChanged = false
 
+    var isLate: Bool { mark == .late }
     /// Whether the message was delivered, and its ``deadline`` is running.
     var isTimed: Bool { deliveries > 0 && (stage == .waiting || stage == .inherited) }
 }
@@ -77,12 +88,15 @@ struct OpenMessages: Sendable {
     private var deaths: [Sequence: DeathCause] = [:]
     /// The approximate memory that ``deaths`` needs, in bytes.
     private(set) var deathBytes = 0
+    /// The last errors of the messages that have failed.
+    private var errors: [Sequence: ErrorID] = [:]
 
     var isEmpty: Bool { count == 0 }
     /// The number of messages that wait for an acknowledgement.
     var deliveredCount: Int { count - heldCount }
     var memoryBytes: Int {
-        room.slots(for: entries.count) * MemoryLayout<OpenMessage>.stride + deathBytes
+        room.slots(for: entries.count) * MemoryLayout<OpenMessage>.stride + deathBytes + errors
+            .count * 32
     }
     var first: OpenMessage? { head < entries.count ? entries[head] : nil }
 
@@ -92,6 +106,13 @@ struct OpenMessages: Sendable {
     subscript(position: Int) -> OpenMessage { entries[position] }
 
     func cause(ofDeath sequence: Sequence) -> DeathCause? { deaths[sequence] }
+
+    func error(of sequence: Sequence) -> ErrorID { errors[sequence] ?? .absent }
+
+    /// Sets the error of an open message, which keeps it until it is removed or replaced.
+    mutating func setError(_ error: ErrorID, of sequence: Sequence) {
+        if error != .absent { errors[sequence] = error }
+    }
 
     /// The position of an open message.
     func position(of sequence: Sequence) -> Int? {
@@ -175,6 +196,7 @@ struct OpenMessages: Sendable {
 
     private mutating func forget(_ message: OpenMessage) {
         tally(message, -1)
+        if !errors.isEmpty { errors[message.sequence] = nil }
         guard message.stage == .dead else { return }
         deathBytes -= deaths.removeValue(forKey: message.sequence)?.memoryBytes ?? 0
         if deaths.isEmpty { deaths = [:] }

@@ -41,6 +41,13 @@ public struct PortableProgress: Equatable, Sendable {
     public init() {}
 }
 
+extension ConsumerProgress {
+    /// Whether there is state that a ``PortableProgress`` lacks, so that Wiber's records must follow.
+    public var needsOwnRecords: Bool {
+        !waiting.isEmpty || retryBytes > 0 || !keyRecords.isEmpty || hasCanceling
+    }
+}
+
 extension StoredConsumer {
     /// Creates a consumer that continues where it was on another server.
     ///
@@ -92,24 +99,13 @@ extension StoredConsumer {
         }
     }
 
-    /// Encodes the consumer for another cluster at feature level 2.
+    /// Encodes the consumer for another cluster.
     ///
     /// It goes back to the first unfinished message that does not fit into `runBytesMax` bytes. If
     /// that one waits for its turn, any number of later ones may be finished, and `losesTurns` is set.
     public func portableRecords(runBytesMax: Int) -> (records: [UInt8], losesTurns: Bool) {
-        var portable = self
-        portable.dropLocalState()
-        var size = 0
-        let runs = portable.progress.allRuns(allowsMasks: true).sorted { $0.first < $1.first }
-        let excess = runs.first { run in
-            size += run.kind.hasMask ? 19 : 32 + (run.cause?.textLength ?? 0)
-            return size > runBytesMax
-        }
-        if let excess { portable.progress.rewind(to: excess.first) }
-        var writer = RecordWriter()
-        writer.hasSecondLevel = true
-        writer.restate(portable.definition, portable.progress)
-        return (writer.pieces.flatMap { $0 }, excess?.kind == .waiting)
+        let slice = slice(from: .zero, bytesMax: runBytesMax)
+        return (slice.consumer.records, slice.excess?.kind == .waiting)
     }
 
     /// Replaces the progress with that in ``portableRecords(runBytesMax:)``, which are not trusted.
@@ -138,8 +134,11 @@ extension StoredConsumer {
     ) -> PortableProgress {
         var (result, end) = (PortableProgress(), max(progress.marks.cursor, first))
         end = progress.waiting.first(from: first) ?? end
-        var position = progress.open.position(from: first)
-        while let found = position, case let open = progress.open[found], open.sequence < end {
+        var unfinished = progress.retries(from: first, limit: min(pendingMax, .max - 1) + 1).map {
+            OpenMessage($0)
+        }
+        progress.open.visitAll(from: first) { unfinished.append($0) }
+        for open in unfinished.sorted(by: { $0.sequence < $1.sequence }) where open.sequence < end {
             guard open.deliveries > 0, result.pending.count < pendingMax else {
                 end = open.sequence
                 break
@@ -148,12 +147,12 @@ extension StoredConsumer {
             result.pending.append(
                 PortableProgress.Pending(
                     sequence: open.sequence,
-                    firstDelivery: open.firstDelivery,
+                    firstDelivery: open.firstDelivery > 0
+                        ? open.firstDelivery : progress.ackFloor.consumer &+ 1,
                     deliveries: UInt64(open.deliveries),
                     since: Timestamp(open.dueAt.rawValue - min(open.dueAt.rawValue, wait))
                 )
             )
-            position = progress.open.position(after: found)
         }
         while result.exhausted.count < exhaustedMax,
             let next = progress.exhausted.first(from: result.exhausted.last?.next ?? first),

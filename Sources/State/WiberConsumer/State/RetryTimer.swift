@@ -36,9 +36,10 @@ extension ConsumerProgress {
         return timers
     }
 
-    /// Returns the timer of a message, or `nil` unless it is open, delivered and not dead.
+    /// Returns the timer of a message, or `nil` unless it is unfinished, delivered and not dead.
     public func timer(of sequence: Sequence) -> RetryTimer? {
-        open.position(of: sequence).flatMap { timer(of: open[$0]) }
+        if let retry = retryTable[sequence] { return timer(of: OpenMessage(retry)) }
+        return open.position(of: sequence).flatMap { timer(of: open[$0]) }
     }
 
     func isRecent(_ message: OpenMessage) -> Bool {

@@ -50,6 +50,26 @@ package struct SequenceBitmap: Sendable {
         }
     }
 
+    /// The number of words from that of `start` on, including some that have become empty.
+    func wordCount(from start: Sequence) -> Int { words.count - position(of: start.word) }
+
+    /// Keeps `kept` words with members from that of `start` on, and moves all later ones to `take`.
+    mutating func truncate(
+        keeping kept: Int,
+        from start: Sequence,
+        _ take: (_ word: UInt64, _ bits: UInt64) -> Void
+    ) {
+        var left = kept
+        for index in position(of: start.word)..<words.count where words[index].bits != 0 {
+            left -= 1
+            guard left < 0 else { continue }
+            take(words[index].key, words[index].bits)
+            count -= UInt64(words[index].bits.nonzeroBitCount)
+            words[index].bits = 0
+        }
+        compact()
+    }
+
     /// Whether the `most` first members lie within `span` sequences.
     func isDense(_ most: Int, within span: UInt64) -> Bool {
         var found = 0

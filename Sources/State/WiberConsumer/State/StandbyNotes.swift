@@ -84,6 +84,22 @@ public enum OutlineMark {
     }
 }
 
+/// The time up to which a lost primary may have run the schedules of a delay queue (decision 128).
+public enum ScheduleMark {
+    /// The key of the position, which outlines carry like that of an origin.
+    public static let key = ErasureList.singleKeys.lowerBound - 1
+
+    /// Returns the position that stores a mark.
+    public static func position(at time: Timestamp) -> CopyPosition {
+        CopyPosition(next: Sequence(1), lastTime: time)
+    }
+
+    /// Returns the mark among a delay queue's positions, or zero.
+    public static func time(in positions: CopyPositions) -> Timestamp {
+        positions[key]?.lastTime ?? .zero
+    }
+}
+
 extension CopyPositions {
     /// The sorted keys, without those of the ``ErasureList`` and the ``OutlineMark``.
     public var originKeys: [UInt64] { keys.filter { $0 < ErasureList.singleKeys.lowerBound } }

@@ -131,6 +131,28 @@ import WiberBase
         #expect(report == KeyReport())
     }
 
+    @Test func `a run of messages without a key is reported, also when they are done`() {
+        create()
+        publish("-", times: 5)
+        rig.run()
+        #expect(drain().count == 5)
+        #expect(rig.info.keyless == 5)
+        rig.publish("a")
+        publish("-", times: 99)
+        rig.run()
+        #expect(rig.info.keyless == 0)
+        rig.publish("-")
+        rig.run()
+        #expect(rig.info.keyless == 100)
+    }
+
+    @Test func `a consumer with only priorities misses no key`() {
+        create("priorities=true", keyless: true)
+        publish("-", times: 5)
+        rig.run()
+        #expect(rig.info.keyless == 0)
+    }
+
     @Test func `without space for further keys, the rest waits in log order, and that is reported`()
     {
         rig.host.hasSpareMemory = false
@@ -149,6 +171,19 @@ import WiberBase
         rig.run()
         #expect(rig.dispatcher.memoryBytes > 1_000_000)
         #expect(drain().count == 6_000)
+        #expect(rig.dispatcher.memoryBytes < 120_000)
+    }
+
+    @Test func `a purge releases the exhausted memory of its keys, although one is paused`() {
+        create()
+        var limits = KeyLimits()
+        limits.isPaused = true
+        rig.dispatcher.setLimits(limits, of: "k0", at: rig.host.now)
+        for key in 0..<6_000 { rig.publish("k\(key)") }
+        rig.run()
+        rig.host.hasMemory = false
+        rig.delete(2..<6_001)
+        rig.run()
         #expect(rig.dispatcher.memoryBytes < 120_000)
     }
 

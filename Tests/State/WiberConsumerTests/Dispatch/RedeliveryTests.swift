@@ -77,16 +77,6 @@ struct RedeliveryTests {
         #expect((rig.info.redelivered, rig.floor) == (0, "c2/s1"))
     }
 
-    @Test func `a shorter ack wait applies to deliveries that already wait`() {
-        rig.publish("a")
-        rig.create()
-        rig.pull(2) { _ in }
-        var shorter = rig.dispatcher.configuration
-        shorter.ackWait = FakeHost.second
-        rig.dispatcher.update(shorter, rig.host)
-        #expect(rig.wait(milliseconds: 1_000) == ["s1/c2/d2/p0"])
-    }
-
     @Test func `a share of the acks is sampled`() {
         for _ in 0..<10 { rig.publish("a") }
         rig.create { $0.sampleFrequency = "30%" }

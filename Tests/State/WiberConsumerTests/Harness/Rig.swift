@@ -18,6 +18,8 @@ final class FakeHost: DispatchHost {
     var memoryLimit = 256 << 20
     var hasSpareMemory = true
     var hasSecondLevel = true
+    var hasThirdLevel = false
+    var generator = RandomSource(seed: 1)
     /// The number of keys that were read.
     var keyReads = 0
     var messages: [UInt64: Stored] = [:]
@@ -37,6 +39,8 @@ final class FakeHost: DispatchHost {
     /// Cluster time at the monotonic time 0, in nanoseconds.
     var epoch = 1_000 * second
     var time: Timestamp { Timestamp(epoch + now.nanoseconds) }
+
+    func random() -> UInt64 { generator.next() }
 
     func firstKept(from start: Sequence) -> Sequence {
         if messages[start.rawValue] != nil { return start }
@@ -260,7 +264,7 @@ final class Rig {
     func commit() throws {
         try flush()
         if let end = dispatcher.uncommittedReservations {
-            dispatcher.grantReservations(before: end)
+            dispatcher.grantReservations(before: end, at: host.now)
         }
     }
 

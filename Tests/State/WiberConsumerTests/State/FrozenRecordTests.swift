@@ -81,6 +81,33 @@ struct FrozenRecordTests {
             .activity(id: 1, ConsumerActivity(lastDelivery: Timestamp(2), lastAck: Timestamp(3))),
             .position(key: 1, position, awaitsChunk: true), .define(forLeaves),
             .outcomes(id: 1, outcomes), .progress(id: 1, marks, masked),
+        ] + retryRecords(marks) + [keyRecord]
+    }
+
+    private static var keyRecord: ConsumerRecord {
+        var own = KeyLimits()
+        own.isPaused = true
+        own.rate = MessageRate("2/3ms").map { .own($0) } ?? .inherited
+        own.inFlight = .own(4)
+        var free = KeyLimits()
+        free.rate = .unlimited
+        free.inFlight = .unlimited
+        return .keys(id: 1, [.init(key: "a", limits: own), .init(key: "b", limits: free)])
+    }
+
+    private static func retryRecords(_ marks: ProgressMarks) -> [ConsumerRecord] {
+        var retry = ProgressRun(.retrying, first: Sequence(2), end: Sequence(3))
+        retry.deliveries = 3
+        retry.dueAt = Timestamp(4)
+        retry.keyHash = MessageKey.hash(of: "acme".utf8)
+        retry.priority = .low
+        retry.error = ErrorID(text: "why")
+        var late = retry
+        late.wasLate = true
+        return [
+            .progress(id: 1, marks, [retry, run(.dead, .ack, .failed("why"))]),
+            .errorText(id: 1, retry.error, ErrorTexts.Entry(text: "why", since: Timestamp(2))),
+            .clear(id: 1), .progress(id: 1, marks, [run(.canceling, .progress), late]),
         ]
     }
 

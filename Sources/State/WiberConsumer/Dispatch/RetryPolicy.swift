@@ -1,0 +1,66 @@
+import WiberBase
+
+/// The settings that decide when, and how often, a consumer delivers a message again.
+struct RetryPolicy {
+    /// Whether users rely on one worker at a time or on a limit, so that no delivery may precede
+    /// its record.
+    let logsFirst: Bool
+    let hasDeadLetters: Bool
+    let tracksFailures: Bool
+    /// Whether a failed message gives up its place, which would break an order by `max_ack_pending`.
+    let usesRetryTable: Bool
+    let delays: RetryDelays?
+    /// The ack wait of each delivery in nanoseconds, of which the last one repeats.
+    private let waits: [UInt64]
+    private let backoffSteps: Int
+    private let deliveriesMax: UInt64
+
+    init(_ settings: ConsumerConfiguration) {
+        delays = settings.retryDelays
+        tracksFailures = settings.tracksFailures
+        usesRetryTable =
+            settings.tracksFailures && (settings.ackPendingMax != 1 || settings.keySource != nil)
+        logsFirst =
+            settings.ackPolicy != .none
+            && (settings.scheduling.hasLimits || settings.ackPendingMax == 1
+                || settings.retryDelays != nil)
+        hasDeadLetters = settings.deadLetterTopic != nil
+        backoffSteps = settings.backoff.count
+        waits = (1...UInt64(max(1, backoffSteps))).map { settings.ackWait(afterDelivery: $0) }
+        deliveriesMax = settings.deliveriesMax
+    }
+
+    /// Returns the ack wait of the delivery with this count, in nanoseconds; 0 means no limit.
+    func ackWait(afterDelivery count: UInt64) -> UInt64 {
+        waits[min(max(1, Int(clamping: count)), waits.count) - 1]
+    }
+
+    /// Returns the ack wait of a message's latest delivery.
+    func ackWait(of open: OpenMessage) -> UInt64 { ackWait(afterDelivery: UInt64(open.deliveries)) }
+
+    /// Draws the delay after a failed attempt, in nanoseconds; 0 without `wiber.retry`.
+    func delay(afterAttempt attempt: UInt32, _ host: any DispatchHost) -> UInt64 {
+        if Mutant.retryIgnoresDelay.isOn { return 0 }
+        guard let bounds = delays?.bounds(afterAttempt: attempt) else { return 0 }
+        return bounds.lowerBound + host.random() % (bounds.upperBound - bounds.lowerBound + 1)
+    }
+
+    func hasSameWaits(as other: RetryPolicy) -> Bool { waits == other.waits }
+
+    func isLastDelivery(_ open: OpenMessage) -> Bool {
+        deliveriesMax > 0 && open.deliveries >= deliveriesMax
+    }
+
+    /// Returns how soon the next delivery of an open message must be in the log.
+    ///
+    /// A redelivery after a plain ack wait is logged only when its count doubles, unless a setting
+    /// depends on the count.
+    func urgency(ofDeliveryAfter open: OpenMessage) -> LogUrgency {
+        let count = UInt64(open.deliveries) + 1
+        guard count > 1, !logsFirst else { return .soon }
+        if Mutant.everyRedeliveryLogged.isOn { return .now }
+        if deliveriesMax > 0 || count <= backoffSteps { return .now }
+        if count.nonzeroBitCount == 1 { return .now }
+        return backoffSteps > 0 || open.wait != .ack ? .soon : .whenever
+    }
+}

@@ -1,0 +1,80 @@
+public import WiberBase
+
+/// A consumer's progress with one stored message (decision 126).
+public struct JobProgress: Equatable, Sendable {
+    /// The stage of the message.
+    public enum Phase: Sendable {
+        /// No attempt has started.
+        case waiting
+        /// A worker has the message, or a delivery is reserved.
+        case running
+        /// As ``running``, and no further attempt follows.
+        case canceling
+        /// The message waits for another attempt.
+        case retrying
+        /// The message waits for its copy in the dead-letter topic.
+        case dead
+        /// The consumer is done with the message, whose removal is not committed yet.
+        case finished
+    }
+
+    /// The stage of the message.
+    public var phase = Phase.waiting
+    /// The number of deliveries, without a reserved one.
+    public var attempts: UInt64 = 0
+    /// The end of the lease or of the delay; zero if there is none.
+    public var dueAt = Timestamp.zero
+}
+
+extension OpenMessage {
+    var phase: JobProgress.Phase {
+        if stage == .dead { return .dead }
+        if mark == .canceling { return .canceling }
+        if wait == .send { return .running }
+        if deliveries == 0 { return .waiting }
+        return wait == .delay || stage == .due ? .retrying : .running
+    }
+}
+
+/// The messages of a consumer without filters, seen as jobs.
+extension ConsumerProgress {
+    /// Describes a message that the topic stores.
+    public func job(_ sequence: Sequence) -> JobProgress {
+        guard sequence < marks.cursor, !waiting.contains(sequence) else { return JobProgress() }
+        if let position = open.position(of: sequence) {
+            let job = open[position]
+            return JobProgress(phase: job.phase, attempts: UInt64(job.deliveries), dueAt: job.dueAt)
+        }
+        guard let job = retry(of: sequence) else { return JobProgress(phase: .finished) }
+        return JobProgress(phase: .retrying, attempts: UInt64(job.deliveries), dueAt: job.dueAt)
+    }
+
+    /// Returns the first messages from `start` up to the cursor that are in one of `phases`.
+    public func jobs(in phases: [JobProgress.Phase], from start: Sequence, limit: Int) -> [Sequence]
+    {
+        var found: [Sequence] = []
+        var next = open.position(from: start)
+        while let position = next, found.count < limit {
+            if phases.contains(open[position].phase) { found.append(open[position].sequence) }
+            next = open.position(after: position)
+        }
+        if phases.contains(.retrying) {
+            found += retries(from: start, limit: limit).map(\.sequence)
+        }
+        var from = start
+        for _ in 0..<(phases.contains(.waiting) ? limit : 0) {
+            guard let sequence = waiting.first(from: from) else { break }
+            found.append(sequence)
+            from = sequence.next
+        }
+        return Array(found.sorted().prefix(limit))
+    }
+
+    /// Calls `visit` with the phase of each open message.
+    public func forEachOpenPhase(_ visit: (JobProgress.Phase) -> Void) {
+        open.visitAll { visit($0.phase) }
+    }
+
+    /// Whether any message was canceled while it ran, and has not ended yet.
+    var hasCanceling: Bool { open.first(from: .zero) { $0.mark == .canceling } != nil }
+}

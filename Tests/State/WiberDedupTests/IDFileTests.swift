@@ -43,7 +43,7 @@ struct IDFileTests {
 
     @discardableResult
     private func run(_ first: IDPass, _ set: inout IDFileSet) throws -> IDFile {
-        var (pass, filter) = (first, IDFilter(byteCount: 4 * first.file.count))
+        var (pass, filter) = (first, BloomFilter(byteCount: 4 * first.file.count))
         pass.stepPages = 3
         while !pass.isFinished {
             guard case .advanced(let next, let hashes) = try IDJob.step(pass).run(on: disk) else {

@@ -20,6 +20,8 @@ public struct OutlineBlock: Equatable, Sendable {
         /// The first name that the page covers; empty for the start.
         public var start: ByteString
         /// The first name that it does not cover; empty for the end.
+        ///
+        /// From feature level 3 on, both names can have a sequence (`OutlinePosition`).
         public var end: ByteString
         /// The records of a checkpoint.
         public var records: [UInt8]

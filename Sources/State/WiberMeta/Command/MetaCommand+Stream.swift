@@ -54,6 +54,8 @@ extension MetaCommand {
     private static let parkedTag: UInt8 = 136
     private static let forkTag: UInt8 = 137
     private static let savedTag: UInt8 = 138
+    /// The tag of a job queue, at level 3: the part, the key's token and the age of dead jobs.
+    private static let queueTag: UInt8 = 139
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encodeSettings(of topic: TopicConfiguration, into bytes: inout [UInt8]) {
@@ -96,6 +98,11 @@ extension MetaCommand {
             settings.append((borrowedTag, value))
         }
         settings += failoverSettings(of: topic)
+        if let queue = stream.queue {
+            var value = [queue.part.rawValue, queue.keyToken]
+            value.appendInteger(queue.deadMaxAge)
+            settings.append((queueTag, value))
+        }
         bytes.appendInteger(UInt32(settings.count))
         for (tag, value) in settings {
             bytes.append(tag)
@@ -123,6 +130,8 @@ extension MetaCommand {
                     throw .invalid(field: "retention", value: UInt64(number))
                 }
                 stream.retentionPolicy = policy
+            } else if tag == queueTag {
+                stream.queue = try queue(&value)
             } else if tag == copyingTag {
                 stream.copying = try TopicConfiguration.Copying(&value)
             } else if tag == originModesTag {
@@ -162,6 +171,19 @@ extension MetaCommand {
             throw .invalid(field: "overhead", value: stream.overhead)
         }
         topic.stream = stream
+    }
+
+    private static func queue(_ reader: inout ByteReader) throws(CodecError) -> JobQueue {
+        let number = try reader.integer(UInt8.self)
+        guard let part = JobQueue.Part(rawValue: number) else {
+            throw .invalid(field: "queue part", value: UInt64(number))
+        }
+        var queue = JobQueue(part: part, keyToken: try reader.integer())
+        queue.deadMaxAge = try reader.integer()
+        guard queue.deadMaxAge <= Int64.max else {
+            throw .invalid(field: "age of dead jobs", value: queue.deadMaxAge)
+        }
+        return queue
     }
 
     private static func failoverSettings(

@@ -44,6 +44,14 @@ extension AccountRole {
         state == .primary && family == other.family && (epoch, site) > (other.epoch, other.site)
     }
 
+    /// Returns whether `other` is the primary that this account must follow or close, or has given way to it.
+    public func isPartner(_ other: AccountRole) -> Bool {
+        guard other.family == family, other.site != site else { return false }
+        if state == .closed { return other.outranks(self) }
+        let hasGivenWay = other.state == .closed || other.followed == identity
+        return other.state == .primary || state == .primary && hasGivenWay
+    }
+
     // MARK: Following
 
     /// Makes the account a standby of `other`; it `hasCopies` if it has standby or frozen topics.
@@ -85,8 +93,11 @@ extension AccountRole {
     ) throws(RoleRefusal) {
         let isRelated = other.family == family
         if isFollowing {
+            // A primary whose new identity comes from no promotion was recovered, and may lack data.
+            let isSuccessor = other.identity != other.site || replacer == other.identity
             // Following an empty replacement of a lost primary would delete the only copy.
-            guard state == .standby, !hasCopies || isRelated && other.epoch >= epoch else {
+            guard state == .standby, !hasCopies || isRelated && isSuccessor && other.epoch >= epoch
+            else {
                 throw .replaced
             }
         } else if isRelated || state == .closed, !other.outranks(self), replacer != other.identity {
@@ -195,11 +206,15 @@ extension AccountRole {
 
     // MARK: Closing
 
+    /// The limit for the lead of another cluster, so that a forged message cannot use up the epochs.
+    private static let epochLeadMax: UInt64 = 1 << 16
+
     /// Closes or opens a primary as the role of `other` requires.
     ///
     /// A message that is outdated, or comes from an unrelated cluster, changes nothing.
     public mutating func learn(of other: AccountRole) {
-        guard state == .primary || state == .closed, other.site != site, other.epoch < Self.epochEnd
+        guard state == .primary || state == .closed, other.site != site,
+            other.epoch < min(Self.epochEnd, epoch &+ Self.epochLeadMax)
         else { return }
         if other.outranks(self) { return giveWay(to: other) }
         let isSamePeer = other.site == peer

@@ -76,7 +76,7 @@ struct FailoverPlan {
 
     private func checkSubjects(of record: TopicRecord) throws(RoleRefusal) {
         guard let topic = record.configuration.promoted,
-            let text = state.refusal(ofSubjects: topic.subjects, in: account, record.group)
+            let text = state.refusal(ofSubjects: topic.subjects, in: account, record.group)?.text
         else { return }
         throw RoleRefusal("Nothing was promoted, because of topic \(topic.name). \(text)")
     }
@@ -148,9 +148,10 @@ struct FailoverPlan {
         new.configuration.standby?.successor = successor
         changed.append(new)
         // An active queue would otherwise release its messages into the successor.
-        guard topic.history == nil, let queue = queue(of: topic), queue.configuration.history == nil
-        else { return }
-        try save(queue, for: TopicConfiguration.Successor(name: queue.configuration.name))
+        guard topic.history == nil else { return }
+        for part in state.parts(of: topic) where part.configuration.history == nil {
+            try save(part, for: TopicConfiguration.Successor(name: part.configuration.name))
+        }
     }
 
     private mutating func finishSaving(_ record: TopicRecord, count: UInt64) throws(RoleRefusal) {
@@ -164,19 +165,18 @@ struct FailoverPlan {
 
     // MARK: Parked topics
 
-    private func queue(of topic: TopicConfiguration) -> TopicRecord? {
-        let name = TopicName(DelayQueue.name(for: topic.name), in: account)
-        let record = state.group(named: name).flatMap(state.topic)
-        return record?.configuration.owner == topic.name ? record : nil
-    }
-
     private mutating func activate(_ record: TopicRecord) throws(RoleRefusal) {
         guard record.configuration.awaitsActivation else { throw Self.outdated }
+        let topic = record.configuration
+        if topic.isSavedDelayQueue || topic.saved != nil && old.refusesTopics {
+            throw RoleRefusal(topic.inertText)
+        }
         guard !old.refusesTopics else { throw RoleRefusal(MetaState.closedText) }
         if let owner = record.configuration.owner {
-            throw RoleRefusal("A delay queue is activated with its topic. Activate topic \(owner).")
+            let part = topic.kind == .delayQueue ? "A delay queue" : "A topic of dead jobs"
+            throw RoleRefusal("\(part) is activated with its topic. Activate topic \(owner).")
         }
-        for case var part? in [record, queue(of: record.configuration)]
+        for var part in [record] + state.parts(of: topic)
         where part.configuration.awaitsActivation {
             part.configuration.standby?.settings.isParked = false
             try checkSubjects(of: part)

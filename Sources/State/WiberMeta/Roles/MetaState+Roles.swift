@@ -10,8 +10,12 @@ extension MetaState {
     /// Returns the role of an account, which is that of a primary unless a standby has changed it.
     public func role(of account: AccountName) -> AccountRole {
         if let role = roles[account] { return role }
-        let site = TopicConfiguration.Origin(name: "\(clusterID ?? .zero)/\(account)").key | 1
-        var role = AccountRole(site: site)
+        func site(_ cluster: UniqueID) -> UInt64 {
+            TopicConfiguration.Origin(name: "\(cluster)/\(account)").key | 1
+        }
+        var role = AccountRole(site: site(clusterID ?? .zero))
+        // A standby that was promoted meanwhile must be able to close a recovered primary.
+        if let first = formerClusters.first { role.family = site(first) }
         // A standby of release 0.2 has stored no role. All its topics have the same primary.
         guard let remote = supervisor(of: account).flatMap(topic)?.configuration.primary,
             let primary = lowestHistory(in: account)
@@ -29,10 +33,11 @@ extension MetaState {
         return group.flatMap(topic)?.configuration.primary == nil ? nil : group
     }
 
-    /// Returns the topics of an account without its supervisor, oldest first.
-    public func topics(of account: AccountName) -> [TopicRecord] {
+    /// Returns the topics of an account, oldest first, and by default without its supervisor.
+    public func topics(of account: AccountName, withSupervisor: Bool = false) -> [TopicRecord] {
         let own = unsortedTopics.lazy.filter {
-            $0.configuration.account == account && $0.configuration.primary == nil
+            $0.configuration.account == account
+                && (withSupervisor || $0.configuration.primary == nil)
         }
         return own.map(\.group).sorted().compactMap(topic)
     }

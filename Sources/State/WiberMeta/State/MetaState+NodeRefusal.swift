@@ -2,74 +2,104 @@ import WiberBase
 
 /// The error messages for an operator whose command to add or remove a node is refused.
 extension MetaState {
-    func refusal(ofAdd record: NodeRecord, replacing replaced: NodeID?) -> String? {
+    func refusal(ofAdd record: NodeRecord, replacing replaced: NodeID?) -> CommandRefusal? {
         let name = record.name
         guard name.utf8.count <= 63, TopicConfiguration.isPlainName(Array(name.utf8)) else {
-            return "Invalid node ID: use 1 to 63 letters, digits, `_` or `-`."
+            return CommandRefusal(
+                .badName,
+                "Invalid node ID: use 1 to 63 letters, digits, `_` or `-`."
+            )
         }
         // A node that runs in place of nats-server may have no HTTP port.
         guard record.hasAddress, record.port > 0,
             Set([record.port, record.rpcPort, record.httpPort]).count == 3
         else {
-            return
+            return CommandRefusal(
+                .badArguments,
                 "A node needs a host (a name or an IP address, without a port) and three"
-                + " different ports: client, RPC and HTTP."
+                    + " different ports: client, RPC and HTTP."
+            )
         }
         if let replaced {
-            guard let old = node(replaced) else { return "The node to replace does not exist." }
+            guard let old = node(replaced) else {
+                return CommandRefusal(.noNode, "The node to replace does not exist.")
+            }
             guard !old.isLeaving else {
-                return
+                return CommandRefusal(
+                    .badState,
                     "Node \(old.name) is already leaving the cluster. Run `wiber cluster"
-                    + " status` to see its progress."
+                        + " status` to see its progress."
+                )
             }
         }
         if let other = nodes.first(where: { $0.name == name && $0.id != replaced }) {
-            return other.isLeaving
+            let text =
+                other.isLeaving
                 ? "A node named \(name) is still leaving the cluster. Wait until it has left."
                 : "Node \(name) already exists. To replace it, run `wiber cluster"
                     + " replace-node \(name)`."
+            return CommandRefusal(.exists, text)
         }
         let isTaken = { (other: NodeRecord) in
             other.id != replaced && other.host == record.host && other.rpcPort == record.rpcPort
         }
         if let other = nodes.first(where: isTaken) {
-            return "Node \(other.name) already uses \(record.host):\(record.rpcPort). Choose"
-                + " another port."
+            return CommandRefusal(
+                .exists,
+                "Node \(other.name) already uses \(record.host):\(record.rpcPort). Choose"
+                    + " another port."
+            )
         }
         if let single = nodes.first(where: { $0.rpcPort == 0 }) {
-            return
+            return CommandRefusal(
+                .badState,
                 "Node \(single.name) has no RPC port, so other nodes cannot reach it."
-                + " Restart it with a configuration file that lists it under `nodes`."
+                    + " Restart it with a configuration file that lists it under `nodes`."
+            )
         }
         guard nodes.count < Self.nodesMax else {
-            return "A cluster can have at most \(Self.nodesMax) nodes. Remove a node first."
+            return CommandRefusal(
+                .badState,
+                "A cluster can have at most \(Self.nodesMax) nodes. Remove a node first."
+            )
         }
-        return lastNode.rawValue < NodeID.nodeMax ? nil : "The cluster has run out of node numbers."
+        return lastNode.rawValue < NodeID.nodeMax
+            ? nil : .badState("The cluster has run out of node numbers.")
     }
 
-    func refusal(ofRemove id: NodeID) -> String? {
-        guard let record = node(id) else { return "The node does not exist." }
+    func refusal(ofRemove id: NodeID) -> CommandRefusal? {
+        guard let record = node(id) else {
+            return CommandRefusal(.noNode, "The node does not exist.")
+        }
         guard !record.isLeaving else {
-            return "Node \(record.name) is already leaving the cluster. Run `wiber cluster"
-                + " status` to see its progress."
+            return CommandRefusal(
+                .badState,
+                "Node \(record.name) is already leaving the cluster. Run `wiber cluster"
+                    + " status` to see its progress."
+            )
         }
         let left = nodes.filter { $0.canHold && $0.id != id }
         guard !left.isEmpty else {
-            return "Cannot remove the last node that can store topics. Add another node first."
+            return CommandRefusal(
+                .badState,
+                "Cannot remove the last node that can store topics. Add another node first."
+            )
         }
         let tooLarge = allTopics.filter { topic in
             topic.configuration.replicas > left.count
                 && topic.replicas.contains { $0.node == id.node }
         }
         guard let first = tooLarge.first?.configuration else {
-            return refusal(ofPlacingWithout: record)
+            return .placement(refusal(ofPlacingWithout: record))
         }
         let others = tooLarge.count > 1 ? " and \(tooLarge.count - 1) more" : ""
         let topics = "topic \(first.name)\(others)"
-        return
+        return CommandRefusal(
+            .placement,
             "Cannot remove \(record.name): \(topics) would have more replicas than there are"
-            + " nodes. Add a node first, use `wiber cluster replace-node`, or run `wiber topic"
-            + " replicas \(first.name) \(left.count)`."
+                + " nodes. Add a node first, use `wiber cluster replace-node`, or run `wiber topic"
+                + " replicas \(first.name) \(left.count)`."
+        )
     }
 
     /// Refuses the removal if a topic on the node could not be placed without that node.

@@ -39,24 +39,30 @@ extension MetaState {
         new.isSupervised && new.standby.flatMap { topic($0.supervisor) } == nil
     }
 
-    func refusal(ofPromoting groups: [GroupID]) -> String? {
+    func refusal(ofPromoting groups: [GroupID]) -> CommandRefusal? {
         guard groups.allSatisfy({ topic($0) != nil }) else {
-            return "A topic no longer exists. Run `wiber topic ls` to list topics."
+            return .topicDeleted
         }
         // A promotion at level 3 also makes the topics consistent, and starts a new epoch.
         for topic in groups.compactMap({ self.topic($0)?.configuration }) {
             guard let role = roles[topic.account], topic.primary != nil || role.refusesTopics else {
                 continue
             }
-            return "Promote the whole account with `wiber standby promote`."
+            return CommandRefusal(
+                .badState,
+                "Promote the whole account with `wiber standby promote`."
+            )
         }
         for group in standbys(among: groups) {
             guard let old = topic(group)?.configuration else { continue }
             guard old.isProvisional, let new = old.promoted else {
-                return "Topic \(old.name) is not a standby."
+                return CommandRefusal(.badState, "Topic \(old.name) is not a standby.")
             }
-            if let text = refusal(ofSubjects: new.subjects, in: new.account, group) {
-                return "Nothing was promoted, because of topic \(old.name). \(text)"
+            if let cause = refusal(ofSubjects: new.subjects, in: new.account, group) {
+                return CommandRefusal(
+                    cause.code,
+                    "Nothing was promoted, because of topic \(old.name). \(cause.text)"
+                )
             }
         }
         return nil

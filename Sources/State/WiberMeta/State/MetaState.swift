@@ -80,6 +80,9 @@ public struct MetaState: Equatable, Sendable {
     public func node(_ id: NodeID) -> NodeRecord? { nodes.first { $0.id == id.node } }
     /// Returns the topic with this group ID.
     public func topic(_ group: GroupID) -> TopicRecord? { topics[group] }
+    /// Returns the topic with this name.
+    public func record(named name: TopicName) -> TopicRecord? { groupOfName[name].flatMap(topic) }
+
     /// Returns the group ID of the topic with this name.
     public func group(named name: TopicName) -> GroupID? { groupOfName[name] }
     /// The oldest topic of an account that captures a subject.
@@ -179,8 +182,8 @@ public struct MetaState: Equatable, Sendable {
         guard isValidReplicaSet(replicas), !hasLostSupervisor(configuration),
             refusal(byRoleOf: configuration) == nil
         else { return [] }
-        // A restore may bring a delay queue before its target.
-        if let target = configuration.delayTarget,
+        // A restore may bring a part before its owner.
+        if configuration.standby == nil, let target = configuration.owner,
             groupOfName[TopicName(target, in: configuration.account)] == nil,
             !configuration.isRestoring
         {
@@ -218,35 +221,30 @@ public struct MetaState: Equatable, Sendable {
         }
     }
 
-    /// The parked or frozen delay queue of a topic that is in the same state.
-    private func inertQueue(of topic: TopicConfiguration) -> GroupID? {
-        guard !topic.isSupervised,
-            let group = groupOfName[TopicName(DelayQueue.name(for: topic.name), in: topic.account)],
-            let queue = topics[group]?.configuration, queue.owner != nil,
-            queue.standby?.remote.isEmpty == true, queue.isFrozen == topic.isFrozen
-        else { return nil }
-        return group
-    }
-
     /// Tells the target of a delay queue that the queue was created or deleted.
     private mutating func noteDelayQueue(_ queue: TopicConfiguration, exists: Bool) -> [MetaChange]
     {
         guard
-            let group = queue.delayTarget.flatMap({ groupOfName[TopicName($0, in: queue.account)] }
-            ),
+            let target = queue.intended.delayTarget,
+            let group = groupOfName[TopicName(target, in: queue.account)],
             let before = topics[group]?.configuration
         else { return [] }
-        topics[group]?.configuration.stream.hasDelayQueue = exists
+        if before.awaitsActivation {
+            topics[group]?.configuration.standby?.settings.stream.hasDelayQueue = exists
+        } else {
+            guard queue.standby == nil else { return [] }
+            topics[group]?.configuration.stream.hasDelayQueue = exists
+        }
         return [.topicUpdated(group, before: before)]
     }
 
-    /// Gives a topic's delay queue the settings that it shares with the topic.
-    private mutating func updateDelayQueue(of target: TopicConfiguration) -> [MetaChange] {
-        guard let group = delayQueue(of: target), let before = topics[group]?.configuration
-        else { return [] }
-        var queue = before
-        DelayQueue.inherit(from: target, into: &queue)
-        return update(group, before, queue)
+    /// Gives a topic's parts the settings that they share with it.
+    private mutating func updateParts(of owner: TopicConfiguration) -> [MetaChange] {
+        activeParts(of: owner).flatMap { part in
+            var new = part.configuration
+            new.follow(owner)
+            return update(part.group, part.configuration, new)
+        }
     }
 
     /// Adds a topic, and returns `false` if its group or its name is invalid or taken.
@@ -288,10 +286,9 @@ public struct MetaState: Equatable, Sendable {
         addLoad(-1, to: topic.replicas)
         endUnusedStandby(of: topic.configuration.account)
         // The restore that replaces a lost topic still needs its delayed messages.
-        let queue =
-            topic.isLost
-            ? nil : delayQueue(of: topic.configuration) ?? inertQueue(of: topic.configuration)
-        return [.topicDeleted(topic)] + (queue.map { delete($0) } ?? [])
+        let owned = activeParts(of: topic.configuration) + inertParts(of: topic.configuration)
+        let deletions = topic.isLost ? [] : owned.flatMap { delete($0.group) }
+        return [.topicDeleted(topic)] + deletions
             + noteDelayQueue(topic.configuration, exists: false)
     }
 
@@ -313,7 +310,7 @@ public struct MetaState: Equatable, Sendable {
         index(subjectsOf: configuration, group)
         topics[group]?.configuration = configuration
         reindex(group)
-        return [.topicUpdated(group, before: before)] + updateDelayQueue(of: configuration)
+        return [.topicUpdated(group, before: before)] + updateParts(of: configuration)
     }
 
     private mutating func promote(_ groups: [GroupID]) -> [MetaChange] {
@@ -369,7 +366,14 @@ public struct MetaState: Equatable, Sendable {
         if roles[record.configuration.account]?.isDemoted == true {
             record.configuration.isParked = true
         }
-        if record.configuration.isParked { record.configuration = record.configuration.inert }
+        if record.configuration.isParked {
+            // A backup of the parked topic must say that it needs its queue.
+            if inertParts(of: record.configuration).map(\.configuration.kind).contains(.delayQueue)
+            {
+                record.configuration.stream.hasDelayQueue = true
+            }
+            record.configuration = record.configuration.inert
+        }
         return replace([record])
     }
 
@@ -392,12 +396,12 @@ public struct MetaState: Equatable, Sendable {
         topics[group]?.configuration.replicas = target.count
         setReplicas(group, record.replicas + target)
         reindex(group)
-        // Delayed messages must be as safe as the others.
-        guard let queue = delayQueue(of: record.configuration),
-            record.configuration.replicas != target.count,
-            topics[queue]?.configuration.replicas != target.count
-        else { return [.topicMoved(group)] }
-        return [.topicMoved(group)] + move(queue, nodes, at: index)
+        // Delayed messages and dead jobs must be as safe as the others.
+        guard record.configuration.replicas != target.count else { return [.topicMoved(group)] }
+        let owned = activeParts(of: record.configuration).filter {
+            $0.configuration.replicas != target.count
+        }
+        return [.topicMoved(group)] + owned.flatMap { move($0.group, nodes, at: index) }
     }
 
     private mutating func resize(
@@ -410,7 +414,7 @@ public struct MetaState: Equatable, Sendable {
         let updated =
             before.replicaGoal == .current ? [] : [MetaChange.topicUpdated(group, before: before)]
         let after = topics[group]?.configuration ?? before
-        return move(group, nodes, at: index) + updated + updateDelayQueue(of: after)
+        return move(group, nodes, at: index) + updated + updateParts(of: after)
     }
 
     /// Drops the replicas that are neither members nor in the target, and ends a completed move.

@@ -99,6 +99,11 @@ extension MetaState {
                 + " content. Use sources instead."
         }
         for origin in topic.stream.copying.origins where !origin.isRemote {
+            let source = record(named: TopicName(origin.name, in: topic.account))
+            if source?.configuration.isJobQueue == true {
+                return
+                    "Queue \(origin.name) cannot be copied. Use `wiber backup` or `wiber standby`."
+            }
             guard let group = group(named: TopicName(origin.name, in: topic.account)),
                 let target = self.topic(group)?.configuration.delayTarget
             else { continue }

@@ -128,7 +128,7 @@ struct CheckpointTests {
         log.append(.storeAccount(records[0]))
         var node = log
         for record in records[1...] { log.append(.storeAccount(record)) }
-        #expect(log.state.refusal(of: .storeAccount(records[2]))?.contains("newer") == true)
+        #expect(log.state.refusal(of: .storeAccount(records[2]))?.text.contains("newer") == true)
         let start = log.checkpoint()
         #expect(node.follow(log, from: start).first == .accountStored(records[1]))
     }

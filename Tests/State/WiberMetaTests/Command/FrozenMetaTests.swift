@@ -23,7 +23,15 @@ struct FrozenMetaTests {
             sample[keyPath: flag] = true
             return sample
         }
-        return single + [numbered, mirror, withModes, standby, inert]
+        return single + [numbered, mirror, withModes, standby, inert, queue]
+    }
+
+    private static var queue: TopicConfiguration {
+        var sample = topic("t", [])
+        sample.allowsRollup = true
+        sample.stream.queue = JobQueue(part: .dead, keyToken: 2)
+        sample.stream.queue?.deadMaxAge = 7
+        return sample
     }
 
     /// The settings of feature level 3.

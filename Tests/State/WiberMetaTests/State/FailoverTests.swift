@@ -36,7 +36,7 @@ struct FailoverTests {
         func refusal(_ command: MetaCommand) -> String {
             let before = state
             #expect(apply(command) == [] && state == before)
-            return before.refusal(of: command) ?? ""
+            return before.refusal(of: command)?.text ?? ""
         }
 
         func change(_ body: (inout AccountRole) throws -> Void) rethrows {
@@ -177,7 +177,7 @@ struct FailoverTests {
         let stop = MetaCommand.deleteTopic(try west.record("$STANDBY").group)
         #expect(west.state.refusal(of: stop) == nil)
         try closeEast()
-        #expect(west.state.refusal(of: stop)?.contains("--undo") == true)
+        #expect(west.state.refusal(of: stop)?.text.contains("--undo") == true)
     }
 
     @Test func `only a newer epoch of the same family closes a primary`() throws {
@@ -231,6 +231,23 @@ struct FailoverTests {
         #expect(west.refusal(late).contains("Another command"))
     }
 
+    @Test func `a promoted standby closes a recovered primary`() throws {
+        let recovered = Site(3)
+        recovered.apply(.recovered(from: try #require(east.state.clusterID)))
+        try west.promote(isPlanned: false)
+        recovered.learn(of: west.role)
+        #expect(recovered.role.isSuperseded)
+    }
+
+    @Test func `a standby follows a recovered primary only on request`() throws {
+        let recovered = Site(3)
+        recovered.apply(.recovered(from: try #require(east.state.clusterID)))
+        #expect(throws: RoleRefusal.replaced) { try west.follow(recovered) }
+        west.change { $0.replacer = recovered.role.identity }
+        try west.follow(recovered)
+        #expect(try west.record().configuration.isFrozen)
+    }
+
     // MARK: The way back
 
     @Test func `an account follows no standby, no older primary and no replacement`() throws {
@@ -279,7 +296,7 @@ struct FailoverTests {
         east.commit(.save(group, .init(name: "orders")))
         east.commit(.finishSaving(group, count: 1))
         east.copyTopics(of: west)
-        #expect(east.refusal(east.command(.activate(group))) == MetaState.closedText)
+        #expect(east.refusal(east.command(.activate(group))).contains("only while this cluster"))
         try east.promote(isPlanned: true)
         #expect(
             east.role.epoch == 2 && east.state.topic(group)?.configuration.awaitsActivation == true
@@ -289,11 +306,32 @@ struct FailoverTests {
         #expect(!saved.isInert && saved.subjects.isEmpty && saved.retention.maxAge == nil)
     }
 
+    @Test func `a saved delay queue is not activated, because it would deliver nothing`() throws {
+        let group = try east.record("DELAYED_orders").group
+        try failOver()
+        east.commit(.save(group, .init(name: "DELAYED_orders")))
+        east.commit(.finishSaving(group, count: 1))
+        try east.promote(isPlanned: true)
+        #expect(east.refusal(east.command(.activate(group))).contains("--delay"))
+    }
+
     @Test func `a stopped standby becomes ordinary with its last topic`() throws {
         for name: ByteString in ["$STANDBY", "DELAYED_orders", "orders"] {
             #expect(west.role.state == .standby)
             west.apply(.deleteTopic(try west.record(name).group))
         }
         #expect(west.role.state == .primary && west.role.family != east.role.family)
+    }
+
+    @Test func `the backup of a parked topic says whether it has a delay queue`() throws {
+        for var part in [DelayQueue.configuration(for: topic("trial")), topic("trial")] {
+            part.isRestoring = true
+            part.isParked = true
+            east.create(part)
+            east.apply(.restored(try east.record(part.name).group))
+        }
+        #expect(try east.record("trial").configuration.portable.stream.hasDelayQueue)
+        east.apply(.deleteTopic(try east.record("DELAYED_trial").group))
+        #expect(try !east.record("trial").configuration.portable.stream.hasDelayQueue)
     }
 }

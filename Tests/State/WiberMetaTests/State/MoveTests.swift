@@ -93,7 +93,7 @@ struct MoveTests {
             (.drain(NodeID(9), true), "node does not exist"),
         ]
         for (index, (command, words)) in commands.enumerated() {
-            let text = state.refusal(of: command)
+            let text = state.refusal(of: command)?.text
             #expect(text?.contains(words) == true, "\(command): \(text ?? "taken")")
             if case .createTopic = command { continue }
             if case .move(group, let nodes) = command, nodes.contains(NodeID(4)) { continue }
@@ -128,7 +128,7 @@ struct MoveTests {
             #expect(state.apply(.drain(NodeID(id), true), at: LogIndex(10 + id)) != [])
         }
         #expect(state.place(replicas: 3) == nodes(5))
-        #expect(state.refusal(of: .drain(NodeID(5), true))?.contains("last node") == true)
+        #expect(state.refusal(of: .drain(NodeID(5), true))?.text.contains("last node") == true)
         #expect(state.apply(.drain(NodeID(2), false), at: LogIndex(20)) == [.drained(NodeID(2))])
         #expect(state.place(replicas: 1, keeping: nodes(2)) == nodes(2))
     }

@@ -107,7 +107,7 @@ struct PlacementTests {
                 "on nodes tagged ssd zone:a: only 1 node is available"
             ),
         ] {
-            let refusal = state.refusal(of: .createTopic(topic, replicas: nodes(1, 3, 5)))
+            let refusal = state.refusal(of: .createTopic(topic, replicas: nodes(1, 3, 5)))?.text
             #expect(refusal?.contains(words) == true, "\(refusal ?? "")")
             #expect(refusal?.contains("n1 has ssd zone:a, n2 has zone:a,") == true)
             #expect(refusal?.contains("n6 has no tags") == true)
@@ -120,13 +120,13 @@ struct PlacementTests {
         create(&state, placed(tags: ["ssd"], replicas: 2))
         #expect(state.topic(group)?.replicas == nodes(1, 3))
         #expect(state.refusal(of: .move(group, to: nodes(1, 5))) == nil)
-        let refusal = state.refusal(of: .move(group, to: nodes(1, 2)))
+        let refusal = state.refusal(of: .move(group, to: nodes(1, 2)))?.text
         #expect(
             refusal?.contains("placement, which requires replicas on nodes tagged ssd (n1 has")
                 == true
         )
         let zeros = Array(repeating: NodeID.zero, count: 4)
-        let tooMany = state.refusal(of: .move(group, to: zeros))
+        let tooMany = state.refusal(of: .move(group, to: zeros))?.text
         #expect(tooMany?.contains("4 replicas on nodes tagged ssd") == true)
     }
 
@@ -150,7 +150,7 @@ struct PlacementTests {
         #expect(state.isMisplaced(group))
         let changed = try #require(state.topic(group)?.configuration)
         after.placement.tags = ["tape"]
-        let refusal = state.refusal(of: .updateTopic(group, from: changed, to: after))
+        let refusal = state.refusal(of: .updateTopic(group, from: changed, to: after))?.text
         #expect(refusal?.contains("on nodes tagged tape: no node is available") == true)
         _ = state.apply(.deleteTopic(group), at: LogIndex(12))
         #expect(state.misplacedCount == 0)
@@ -161,7 +161,7 @@ struct PlacementTests {
         create(&state, placed(spread: "zone"))
         #expect(state.refusal(of: .removeNode(NodeID(1))) == nil, "n2 is in its zone, too")
         tag(&state, 2, [])
-        let refusal = state.refusal(of: .removeNode(NodeID(1)))
+        let refusal = state.refusal(of: .removeNode(NodeID(1)))?.text
         #expect(refusal?.contains("Topic t needs node n1. Cannot place 3 replicas") == true)
         #expect(state.refusal(of: .removeNode(NodeID(2))) == nil, "it holds nothing of it")
         #expect(state.apply(.removeNode(NodeID(1)), at: LogIndex(9)) == [])
@@ -173,7 +173,7 @@ struct PlacementTests {
         #expect(state.refusal(of: command) == nil)
         #expect(state.apply(command, at: LogIndex(2)) == [.nodeTagged(NodeID(2))])
         #expect(state.apply(command, at: LogIndex(3)) == [])
-        #expect(state.refusal(of: command) == "Node n2 already has these tags.")
+        #expect(state.refusal(of: command)?.text == "Node n2 already has these tags.")
         #expect(state.node(NodeID(2))?.tags == ["ssd"])
         for (node, tags) in [(9, ["a"]), (2, ["a b"]), (2, ["z:a", "z:b"])] {
             let bad = MetaCommand.tagNode(NodeID(UInt64(node)), tags: tags)

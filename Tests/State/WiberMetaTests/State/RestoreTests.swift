@@ -38,8 +38,10 @@ struct RestoreTests {
         after.isRestoring = false
         #expect(state.topic(GroupID(5))?.configuration == after)
         #expect(state.apply(.restored(GroupID(5)), at: LogIndex(7)) == [])
-        #expect(state.refusal(of: .restored(GroupID(5)))?.contains("not being restored") == true)
-        #expect(state.refusal(of: .restored(GroupID(9)))?.contains("no longer exists") == true)
+        #expect(
+            state.refusal(of: .restored(GroupID(5)))?.text.contains("not being restored") == true
+        )
+        #expect(state.refusal(of: .restored(GroupID(9)))?.text.contains("no longer exists") == true)
     }
 
     @Test func `only the same restore may reuse the name of a restoring topic`() {
@@ -51,10 +53,10 @@ struct RestoreTests {
             (restored("orders", backup: 2), "from another backup"),
             (topic("orders"), "is being restored"),
         ] {
-            #expect(state.refusal(of: create(topic))?.contains(words) == true)
+            #expect(state.refusal(of: create(topic))?.text.contains(words) == true)
         }
         _ = state.apply(.restored(GroupID(5)), at: LogIndex(7))
-        #expect(state.refusal(of: create(restored("orders")))?.contains("--as") == true)
+        #expect(state.refusal(of: create(restored("orders")))?.text.contains("--as") == true)
     }
 
     @Test func `an update neither ends a restore nor begins one`() {

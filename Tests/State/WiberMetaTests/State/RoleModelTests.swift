@@ -88,6 +88,27 @@ struct RoleModelTests {
         #expect(promotions > 20)
     }
 
+    private func relative(site: UInt64, epoch: UInt64) -> AccountRole {
+        var role = AccountRole(site: site)
+        role.family = 1
+        role.epoch = epoch
+        return role
+    }
+
+    @Test func `a forged message cannot use up the epochs`() {
+        var role = AccountRole(site: 1)
+        role.learn(of: relative(site: 3, epoch: AccountRole.epochEnd - 1))
+        #expect(role == AccountRole(site: 1))
+    }
+
+    @Test func `a closed account does not take an earlier primary for its successor`() {
+        var role = relative(site: 3, epoch: 1)
+        let successor = relative(site: 5, epoch: 2)
+        role.learn(of: successor)
+        #expect(role.isPartner(successor))
+        #expect(!role.isPartner(AccountRole(site: 1)))
+    }
+
     @Test func `forced promotions leave at most one primary once the messages arrive`() throws {
         for seed in 1...100 as ClosedRange<UInt64> {
             var pair = Pair(seed: seed)

@@ -64,7 +64,8 @@ struct SubjectTests {
         func refusal(old: (Int) -> String, new: (Int) -> String) -> String? {
             var state = MetaState.formed()
             state.create(topic("t", (0..<1_024).map(old)), replicas: 1, at: 5)
-            return state.refusal(of: .createTopic(topic("u", (0..<1_024).map(new)), replicas: []))
+            return state.refusal(of: .createTopic(topic("u", (0..<1_024).map(new)), replicas: []))?
+                .text
         }
         #expect(refusal(old: { "a.\($0).x" }, new: { "a.*.y\($0)" }) == nil)
         let stem = String(repeating: "a.", count: 200)
@@ -125,7 +126,8 @@ struct SubjectTests {
             }
             var state = MetaState.formed()
             state.create(topic("one", [pair[0]]), replicas: 1, at: 5)
-            let refusal = state.refusal(of: .createTopic(topic("two", [pair[1]]), replicas: []))
+            let refusal = state.refusal(of: .createTopic(topic("two", [pair[1]]), replicas: []))?
+                .text
             #expect((refusal != nil) == overlaps, "\(pair)")
         }
     }

@@ -1,4 +1,6 @@
-/// A resource that all topics and clients of a node share, and whose exhaustion refuses work.
+/// A resource that all topics and clients of a node share.
+///
+/// It is exhausted while it refuses or delays work, which a full cache does not (decision 122).
 ///
 /// The raw value is the position of the budget's bit in a ``BudgetSet``.
 public enum Budget: UInt8, Sendable, CaseIterable {
@@ -45,11 +47,15 @@ public enum Budget: UInt8, Sendable, CaseIterable {
     /// A sentence that says what happens while the budget is exhausted.
     public var effect: String {
         switch self {
-        case .dedupMemory: "Publishes with IDs wait for the disk."
-        case .subjectMemory: "New subjects and requests by subject can be refused."
-        case .ttlMemory: "Messages with a TTL are refused."
-        case .consumerMemory: "New consumers are refused, and new deliveries stop."
-        case .clientMemory: "Clients are disconnected, or their large requests are refused."
+        case .dedupMemory: "Publishes with IDs wait for the disk, in the topics with the most IDs."
+        case .subjectMemory:
+            "The subject index cannot move to disk, so large topics delay or refuse requests."
+        case .ttlMemory:
+            "Topics with many schedules or permanent messages refuse more of them."
+        case .consumerMemory:
+            "The topics that use most of it refuse new consumers, and stop new deliveries."
+        case .clientMemory:
+            "The clients that hold the most are disconnected, and large requests are refused."
         case .connections: "New connections are refused."
         case .topics: "New topics are refused."
         case .diskQuota: "The data has reached its quota, so publishes are refused."
@@ -63,8 +69,10 @@ public enum Budget: UInt8, Sendable, CaseIterable {
     public var remedy: String {
         switch self {
         case .dedupMemory: "Check the disk's latency, or raise dedup_memory."
-        case .subjectMemory: "Purge subjects that are not needed, or raise subject_memory."
-        case .ttlMemory: "Use shorter TTLs, or raise ttl_memory."
+        case .subjectMemory:
+            "Check the node's disk and log. Below feature level 3, finish the upgrade, purge"
+                + " subjects, or raise subject_memory."
+        case .ttlMemory: "Delete schedules or messages with the TTL `never`, or raise ttl_memory."
         case .consumerMemory: "Delete unused consumers, or raise consumer_memory."
         case .clientMemory: "Look for slow clients in the node's log, or raise client_memory."
         case .connections: "Close connections, or raise max_connections and `ulimit -n`."

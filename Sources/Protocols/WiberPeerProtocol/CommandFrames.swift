@@ -55,33 +55,49 @@ public struct CommandReply: Sendable, Equatable {
     public var index: LogIndex
     /// An explanation for the operator.
     public var text: String
+    /// The raw `ErrorCode` of a refusal, which must be `nil` below feature level 3.
+    public var code: String?
+
+    /// The status byte of a refusal whose text is followed by its code.
+    private static let refusedWithCode: UInt8 = 5
+
     /// Creates a reply.
-    public init(request: UInt64, status: Status, index: LogIndex = .zero, text: String = "") {
+    public init(
+        request: UInt64,
+        status: Status,
+        index: LogIndex = .zero,
+        text: String = "",
+        code: String? = nil
+    ) {
         self.request = request
         self.status = status
         self.index = index
         self.text = text
+        self.code = code
     }
 
     func encode(into bytes: inout [UInt8]) {
         bytes.appendInteger(request)
-        bytes.append(status.rawValue)
+        bytes.append(code == nil ? status.rawValue : Self.refusedWithCode)
         bytes.appendInteger(index.rawValue)
         // Stay below the decoder's limit.
         bytes.appendString(String(decoding: text.utf8.prefix(4_000), as: UTF8.self))
+        if let code { bytes.appendString(code) }
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> CommandReply {
         let request = try reader.integer(UInt64.self)
-        let code = try reader.integer(UInt8.self)
-        guard let status = Status(rawValue: code) else {
-            throw .invalid(field: "status", value: UInt64(code))
+        let byte = try reader.integer(UInt8.self)
+        let hasCode = byte == refusedWithCode
+        guard let status = hasCode ? .refused : Status(rawValue: byte) else {
+            throw .invalid(field: "status", value: UInt64(byte))
         }
         return CommandReply(
             request: request,
             status: status,
             index: try reader.identifier(),
-            text: try reader.string(limit: 4_096)
+            text: try reader.string(limit: 4_096),
+            code: hasCode ? try reader.string(limit: 64) : nil
         )
     }
 }

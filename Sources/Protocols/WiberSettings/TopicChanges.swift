@@ -5,6 +5,8 @@ import WiberSubject
 public struct TopicChanges: Equatable, Sendable {
     /// The topics to copy from; `nil` keeps the current ones.
     public var sources: [TopicConfiguration.Origin]?
+    /// The time for which a job queue keeps dead jobs, as in `JobQueue`; `nil` keeps the current one.
+    public var deadMaxAge: UInt64?
     private var values: [String: TopicValue] = [:]
 
     /// Creates an empty set of changes.
@@ -42,13 +44,15 @@ public struct TopicChanges: Equatable, Sendable {
             new.stream.copying.sources = sources
             new.stream.copying.inheritModes(of: configuration.stream.copying)
         }
+        if let deadMaxAge { new.stream.queue?.deadMaxAge = deadMaxAge }
         new.inheritSubjects(of: configuration)
         return new
     }
 
     /// Returns the reason why an existing topic does not accept the changes, if it does not.
     public func refusal(for topic: TopicConfiguration) -> String? {
-        entries.lazy.compactMap { setting, value in
+        if deadMaxAge != nil, !topic.isJobQueue { return "Topic \(topic.name) is not a job queue." }
+        return entries.lazy.compactMap { setting, value in
             // A restore may turn a work queue into a topic that keeps its messages.
             let isExempt = topic.isRestoring && setting.group == .retention
             return isExempt ? nil : setting.refusal(from: topic[setting], to: value)

@@ -28,6 +28,7 @@ struct CallTests {
         ("GET /v1/publish/a", 405), ("POST /v1/publish/", 404), ("GET /", 404),
         ("GET /v1/topics/t/events?subjct=a", 400), ("GET /v1/topics/t/events?from=1&from=2", 400),
         ("POST /v1/publish/a%2", 400), ("POST /v1/publish/a?access_token=x", 400),
+        ("GET /v1/queues/q/jobs/a/cancel", 405), ("GET /v1/queues/q/jobs/a?key=b&key=c", 400),
     ])
     func `a request that fits no route is refused`(line: String, status: Int) throws {
         let head = try request(line)
@@ -61,9 +62,9 @@ struct CallTests {
         )
     }
 
-    @Test func `conditions follow RFC 9110`() throws {
+    @Test func `conditions follow RFC 9110, but a weak tag matches too`() throws {
         let listed = try Precondition(request("PUT /", "If-Match: \"3\", W/\"4\", \"x\"\n"))
-        #expect([3, 4, nil].map(listed.matches) == [true, false, false])
+        #expect([3, 4, 5, nil].map(listed.matches) == [true, true, false, false])
         let new = try Precondition(request("PUT /", "If-None-Match: *\n"))
         #expect(new.isCreation && new.differs(from: nil) && !new.differs(from: 1))
         for field in ["If-Match: 3\n", "If-Match:\n"] {

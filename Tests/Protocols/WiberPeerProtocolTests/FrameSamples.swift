@@ -75,6 +75,7 @@ enum FrameSamples {
         .interest([leafInterest]), .part(lastPart), .topicReport(troubledReport),
         .logEndsRequest(request: 26, .system, known: 27), .logEndsReply(request: 26, logEnds),
         .originChanged(GroupID(9)),
+        .commandReply(CommandReply(request: 20, status: .refused, text: "no", code: "EXISTS")),
     ]
 
     private static var logEnds: LogEnds {

@@ -28,6 +28,8 @@ public struct Call: Sendable {
         var others: [String] = []
         for template in Self.templates {
             guard let found = Self.arguments(in: head.path, template.segments) else { continue }
+            // A cancel with the wrong method must not succeed as the status of another ID.
+            if template.route == .getJob, found[1].contains(UInt8(ascii: "/")) { continue }
             let hasHead = template.route == .getKey || template.route == .describe
             guard head.method.elementsEqual(template.method) || isHead && hasHead else {
                 others += [template.route.method] + (hasHead ? ["HEAD"] : [])

@@ -138,6 +138,8 @@ public enum MessageFields {
                     hasType = hasType || isType
                 } else if name.isSpelling(of: idHeader) {
                     response.add("\(idField)", first)
+                } else if name.elementsEqual(JobQueue.idHeader.utf8) {
+                    response.add(JobQueue.idHeader, first)
                 } else {
                     let own = ByteString(
                         bytes: prefix + Escaping.percent.encode(name, keeping: \.isToken)

@@ -19,7 +19,10 @@ public enum OpenAPI {
             json.object("info") { json in
                 json.field("title", "Wiber for applications")
                 json.field("version", version)
-                json.field("description", "Publish, pull, follow topics, and use buckets.")
+                json.field(
+                    "description",
+                    "Publish, pull, manage jobs, follow topics, and use buckets."
+                )
             }
             json.raw("security", #"[{"bearer":[]},{"basic":[]},{}]"#)
             json.object("paths") { json in
@@ -69,6 +72,9 @@ public enum OpenAPI {
         case .extend: "Start the ack wait of a message again."
         case .retry: "Have a message delivered again."
         case .terminate: "Give a message up, which makes it a dead letter."
+        case .getJob: "Return the state, the attempts and the last error of a job."
+        case .cancelJob: "Cancel a job, so that it gets no further attempt."
+        case .retryJob: "Make a job due now, or send a dead job back."
         case .events: "Follow a topic as Server-Sent Events."
         case .getKey: "Return the value of a key."
         case .putKey: "Set the value of a key."
@@ -89,6 +95,8 @@ public enum OpenAPI {
             ("topic", "path", "The topic's name.", name),
             ("consumer", "path", "The name of a pull consumer.", name),
             ("receipt", "path", "The receipt of a delivery.", text),
+            ("queue", "path", "The queue's name.", name),
+            ("id", "path", "The job's ID.", text),
             ("bucket", "path", "The bucket's name.", name),
             ("key", "path", "The key, which may also contain / and =.", subject),
         ].filter { route.path.contains("{\($0.0)}") }
@@ -119,7 +127,8 @@ public enum OpenAPI {
             case .group: ("The priority group, if the consumer has any.", text)
             case .pin: ("The value of Nats-Pin-Id in this client's earlier messages.", count)
             case .delay: ("The time until the next delivery.", duration)
-            case .reason: ("The reason, which the dead letter shows.", text)
+            case .reason: ("The reason, which a job's status or a dead letter shows.", text)
+            case .key: ("The job's key, if the queue has keys.", text)
             case .subject:
                 ("The subjects to follow, with wildcards.", #"{"type":"array","items":\#(text)}"#)
             case .from:
@@ -164,6 +173,8 @@ public enum OpenAPI {
         case .pull: return [(200, response("The messages, which may be none.", json("Deliveries")))]
         case .ack, .extend, .retry, .terminate, .deleteKey:
             return [(204, response("A majority has synced the change to disk."))]
+        case .getJob, .cancelJob, .retryJob:
+            return [(200, response("The job afterwards. Its state may be unknown.", json("Job")))]
         case .events:
             let events = #""content":{"text/event-stream":{}}"#
             return [
@@ -198,18 +209,29 @@ public enum OpenAPI {
                 "receipt": text, "sequence": count, "time": text, "deliveries": count,
                 "subject": text,
             ],
-            ["headers": lists, "headers_base64": text, "data": text, "data_base64": text]
+            [
+                "job_id": text, "headers": lists, "headers_base64": text, "data": text,
+                "data_base64": text,
+            ]
+        )
+        let job = object(
+            ["id": text, "state": text],
+            [
+                "key": text, "subject": text, "attempts": count, "stored": text, "next": text,
+                "last_error": text, "error_dropped": flag,
+            ]
         )
         let problem = object(["title": text, "status": count, "code": text, "detail": text])
         json.object("schemas") { json in
             let stored = object(
                 ["topic": text, "sequence": count, "duplicate": flag],
-                ["delayed": flag, "value": text, "hlc": text, "lamport": text]
+                ["job_id": text, "delayed": flag, "value": text, "hlc": text, "lamport": text]
             )
             json.raw("Stored", stored)
             json.raw("Delivery", delivery)
             let list = ##"{"type":"array","items":{"$ref":"#/components/schemas/Delivery"}}"##
             json.raw("Deliveries", object(["messages": list]))
+            json.raw("Job", job)
             json.raw("Revision", object(["revision": count]))
             json.raw("Problem", problem)
         }

@@ -1,6 +1,7 @@
 /// The fields `If-Match` and `If-None-Match` of a request for a key (RFC 9110 §13.1).
 ///
-/// The entity tag of a key is its revision in quotes.
+/// The entity tag of a key is its revision in quotes. A proxy that compresses a response marks its
+/// tag as weak. The tag still names one revision, so unlike in §13.1.1, `If-Match` accepts it.
 public struct Precondition: Sendable {
     private enum Tags: Equatable {
         case any
@@ -20,8 +21,8 @@ public struct Precondition: Sendable {
     ///
     /// - Throws: A problem if a field has anything but `*` or entity tags.
     public init(_ head: RequestHead) throws(Problem) {
-        match = try Self.tags("If-Match", in: head, acceptsWeak: false)
-        noneMatch = try Self.tags("If-None-Match", in: head, acceptsWeak: true)
+        match = try Self.tags("If-Match", in: head)
+        noneMatch = try Self.tags("If-None-Match", in: head)
     }
 
     /// Whether the request has neither field.
@@ -44,11 +45,7 @@ public struct Precondition: Sendable {
     /// Whether `If-None-Match` holds for a key's revision.
     public func differs(from revision: UInt64?) -> Bool { noneMatch?.contains(revision) != true }
 
-    private static func tags(
-        _ name: StaticString,
-        in head: RequestHead,
-        acceptsWeak: Bool
-    ) throws(Problem) -> Tags? {
+    private static func tags(_ name: StaticString, in head: RequestHead) throws(Problem) -> Tags? {
         guard head[name] != nil else { return nil }
         let elements = head.list(name)
         if elements == [[UInt8(ascii: "*")]] { return .any }
@@ -61,7 +58,7 @@ public struct Precondition: Sendable {
                     "Invalid \(name): use * or an ETag with its quotes, such as \"7\"."
                 )
             }
-            if let revision = tag.decimal, revision > 0, acceptsWeak || !isWeak {
+            if let revision = tag.decimal, revision > 0 {
                 revisions.append(revision)
             }
         }

@@ -16,6 +16,12 @@ public enum Route: String, CaseIterable, Sendable {
     case retry
     /// Gives a delivery up.
     case terminate
+    /// Returns the status of a job.
+    case getJob
+    /// Cancels a job.
+    case cancelJob
+    /// Makes a job due now.
+    case retryJob
     /// Follows a topic.
     case events
     /// Reads a key.
@@ -30,19 +36,23 @@ public enum Route: String, CaseIterable, Sendable {
     /// The method.
     public var method: String {
         switch self {
-        case .publish, .next, .pull, .ack, .extend, .retry, .terminate: "POST"
-        case .events, .getKey, .describe: "GET"
+        case .publish, .next, .pull, .ack, .extend, .retry, .terminate, .cancelJob, .retryJob:
+            "POST"
+        case .getJob, .events, .getKey, .describe: "GET"
         case .putKey: "PUT"
         case .deleteKey: "DELETE"
         }
     }
 
-    /// The path, in which a final argument may contain slashes.
+    /// The path, in which a final subject or key may contain slashes.
     public var path: String {
         switch self {
         case .publish: "/v1/publish/{subject}"
         case .next, .pull: "/v1/topics/{topic}/consumers/{consumer}/\(rawValue)"
         case .ack, .extend, .retry, .terminate: "/v1/receipts/{receipt}/\(rawValue)"
+        case .getJob: "/v1/queues/{queue}/jobs/{id}"
+        case .cancelJob: "/v1/queues/{queue}/jobs/{id}/cancel"
+        case .retryJob: "/v1/queues/{queue}/jobs/{id}/retry"
         case .events: "/v1/topics/{topic}/events"
         case .getKey, .putKey, .deleteKey: "/v1/buckets/{bucket}/keys/{key}"
         case .describe: "/openapi.json"
@@ -54,8 +64,9 @@ public enum Route: String, CaseIterable, Sendable {
         switch self {
         case .next: [.wait, .group, .pin]
         case .pull: [.max, .wait, .group, .pin]
-        case .retry: [.delay]
+        case .retry: [.delay, .reason]
         case .terminate: [.reason]
+        case .getJob, .cancelJob, .retryJob: [.key]
         case .events: [.subject, .from, .lastEventID, .accessToken]
         case .deleteKey: [.purge]
         case .publish, .ack, .extend, .getKey, .putKey, .describe: []
@@ -78,8 +89,10 @@ public enum QueryParameter: String, CaseIterable, Sendable {
     case pin
     /// The time until a retry.
     case delay
-    /// The reason for a termination.
+    /// The reason for a retry or a termination.
     case reason
+    /// The key of a job.
+    case key
     /// A filter of an event stream, which may be repeated.
     case subject
     /// The start of an event stream.

@@ -23,16 +23,20 @@ public struct Problem: Error, Equatable, Sendable {
             switch code {
             case .unauthorized: 401
             case .forbidden: 403
-            case .noTopic: 404
+            case .noTopic, .noConsumer, .noMessage, .noBucket, .noKey, .noObject, .noNode,
+                .noAccount, .noRoute, .notFound:
+                404
             case .lineTimeout: 408
-            case .sealed, .kept, .copy: 409
+            case .sealed, .kept, .copy, .exists, .overlap, .placement, .badState: 409
             case .lost: 410
             case .conflict, .idConflict, .wrongTopic: 412
             case .tooLong, .messageSize: 413
             case .overloaded, .limit: 429
-            case .noLeader, .notHere, .restoring, .clock: 503
+            case .corrupt, .file: 500
+            case .tls, .unreachable, .badReply: 502
+            case .noLeader, .notHere, .restoring, .clock, .unavailable: 503
             case .unknown, .storage: 504
-            case .quota, .diskFull: 507
+            case .quota, .diskFull, .full: 507
             case .unknownCommand, .badArguments, .badNumber, .badName, .badTime, .badWindow,
                 .timeToLive, .timeToLiveInvalid, .rollup, .rejected, .unsupported, .notSubscribed:
                 400

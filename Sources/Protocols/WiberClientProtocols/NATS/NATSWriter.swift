@@ -286,7 +286,9 @@ public enum NATSWriter {
         case .wrongTopic: (400, 10_060)
         case .copy: (400, 10_227)
         case .badTime, .unknownCommand, .badNumber, .badName, .badWindow, .lineTimeout,
-            .unsupported, .notSubscribed, .rejected:
+            .unsupported, .notSubscribed, .rejected, .noConsumer, .noMessage, .noBucket, .noKey,
+            .noObject, .noNode, .noAccount, .noRoute, .notFound, .exists, .overlap, .placement,
+            .badState, .full, .corrupt, .tls, .unreachable, .unavailable, .badReply, .file:
             (400, 10_003)
         }
     }

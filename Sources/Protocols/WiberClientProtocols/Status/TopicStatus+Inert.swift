@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJSON
+import WiberSettings
 
 extension TopicStatus {
     /// Writes why the topic does nothing, if it is inert or will be after its restore.
@@ -15,16 +16,38 @@ extension TopicStatus {
             return json.field("inert", configuration.isFrozen ? "closed" : "standby")
         }
         json.field("inert", configuration.saved == nil ? "parked" : "saved")
+        guard !configuration.isSavedDelayQueue else { return }
         json.array("on_activation", Self.activities(of: standby.settings)) { $0.string($1) }
+        json.field("activation_deletes", Self.deletesMessages(standby.settings))
+        json.object("active_settings") {
+            TopicSetting.report(standby.settings, general: false, into: &$0)
+        }
+    }
+
+    /// Whether a topic with these settings can delete messages that no consumer has acknowledged.
+    private static func deletesMessages(_ topic: TopicConfiguration) -> Bool {
+        !limits(of: topic).isEmpty || topic.stream.retentionPolicy == .interest
+            || topic.deleteAfterIdle != nil
+    }
+
+    /// Names the limits that delete messages, such as `maximum age 7d`.
+    private static func limits(of topic: TopicConfiguration) -> [ByteString] {
+        guard topic.keepFrom != 1 else { return [] }
+        var names: [ByteString] = []
+        for setting in TopicSetting.all where setting.group == .retention {
+            guard let number = topic[setting].number else { continue }
+            let value = setting.spelled(.number(number)).text?.text ?? "\(number)"
+            names.append(ByteString(setting.label.lowercased() + " " + value))
+        }
+        if topic.allowsTimeToLive || topic.timeToLiveDefault != nil { names.append("message TTLs") }
+        return names
     }
 
     /// Describes what a topic with these settings does by itself.
     private static func activities(of topic: TopicConfiguration) -> [String] {
         func list(_ names: [ByteString]) -> String { names.map(\.text).joined(separator: ", ") }
         let copying = topic.stream.copying
-        let expires =
-            topic.retention != TopicConfiguration.Retention() || topic.allowsTimeToLive
-            || topic.timeToLiveDefault != nil
+        let limits = limits(of: topic)
         let all: [(applies: Bool, text: String)] = [
             (!topic.subjects.isEmpty, "captures \(list(topic.subjects))"),
             (
@@ -33,7 +56,7 @@ extension TopicStatus {
             ),
             (copying.hasOrigins, "copies from \(list(copying.origins.map(\.name)))"),
             (topic.stream.allowsSchedules, "runs its schedules"),
-            (expires && topic.keepFrom != 1, "deletes the messages beyond its limits"),
+            (!limits.isEmpty, "deletes the messages beyond its limits (\(list(limits)))"),
             (topic.stream.retentionPolicy != .limits, "deletes the messages that are consumed"),
             (topic.deleteAfterIdle != nil, "is deleted when it is idle"),
         ]

@@ -95,10 +95,17 @@ public struct TopicStatus: Sendable {
             if wantedReplicas > configuration.replicas {
                 json.field("wanted_replicas", UInt64(wantedReplicas))
             }
+            json.field("kind", configuration.kind.rawValue)
             if isLost { json.field("lost", true) }
             if configuration.isRestoring { json.field("restoring", true) }
             if configuration.isInternal { json.field("internal", true) }
             if let owner = configuration.owner { json.field("part_of", owner) }
+            if configuration.isJobQueue, let queue = configuration.stream.queue {
+                json.object("queue") { json in
+                    json.field("key_token", UInt64(queue.keyToken))
+                    json.field("dead_max_age_ms", queue.deadMaxAge / 1_000_000)
+                }
+            }
             writeInertness(into: &json)
             if configuration.isSupervised { json.field("supervised", true) }
             if !configuration.borrowed.folders.isEmpty {

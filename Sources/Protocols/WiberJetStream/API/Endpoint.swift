@@ -11,6 +11,9 @@ public enum Endpoint: Sendable, CaseIterable {
     case consumerUnacked, consumerKeys, consumerRetry, consumerTerminate
     case streamExport, streamImport, streamPromote
     case standbyInfo, standbyChange, standbyClose
+    case jobInfo, jobCancel, jobRetry, jobList, queueInfo, queuePurge
+    case keyInfo, keyPause, keyResume, keyLimit
+    case scheduleCreate, scheduleList, schedulePause, scheduleResume, scheduleDelete
 
     /// The node that carries out a request.
     public enum Performer: Sendable {
@@ -100,6 +103,21 @@ public enum Endpoint: Sendable, CaseIterable {
         case .standbyInfo: Row("STANDBY.INFO", .none, .entryNode, "standby_info")
         case .standbyChange: Row("STANDBY.CHANGE", .none, .entryNode, "standby_change")
         case .standbyClose: Row("STANDBY.CLOSE", .none, .entryNode, "standby_close")
+        case .jobInfo: Row("JOB.INFO", .streamAndMore, .leader, "job_info")
+        case .jobCancel: Row("JOB.CANCEL", .streamAndMore, .leader, "job_cancel")
+        case .jobRetry: Row("JOB.RETRY", .streamAndMore, .leader, "job_retry")
+        case .jobList: Row("JOB.LIST", .streamAndMore, .leader, "job_list")
+        case .queueInfo: Row("QUEUE.INFO", .stream, .leader, "queue_info")
+        case .queuePurge: Row("QUEUE.PURGE", .streamAndMore, .leader, "queue_purge")
+        case .keyInfo: Row("CONSUMER.KEY.INFO", .consumer, .leader, "consumer_key_info")
+        case .keyPause: Row("CONSUMER.KEY.PAUSE", .consumer, .leader, "consumer_key_pause")
+        case .keyResume: Row("CONSUMER.KEY.RESUME", .consumer, .leader, "consumer_key_resume")
+        case .keyLimit: Row("CONSUMER.KEY.LIMIT", .consumer, .leader, "consumer_key_limit")
+        case .scheduleCreate: Row("SCHEDULE.CREATE", .consumer, .leader, "schedule_create")
+        case .scheduleList: Row("SCHEDULE.LIST", .stream, .leader, "schedule_list")
+        case .schedulePause: Row("SCHEDULE.PAUSE", .consumer, .leader, "schedule_pause")
+        case .scheduleResume: Row("SCHEDULE.RESUME", .consumer, .leader, "schedule_resume")
+        case .scheduleDelete: Row("SCHEDULE.DELETE", .consumer, .leader, "schedule_delete")
         case .snapshotAck: Row("SNAPSHOT.ACK", .streamAndMore, .replica, "")
         case .restoreChunk: Row("SNAPSHOT.RESTORE", .consumer, .entryNode, "")
         }
@@ -113,12 +131,14 @@ public enum Endpoint: Sendable, CaseIterable {
             .consumerCreate, .consumerDurableCreate, .consumerDelete, .consumerPause,
             .consumerReset,
             .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate, .streamImport,
-            .streamPromote, .standbyChange, .standbyClose:
+            .streamPromote, .standbyChange, .standbyClose, .jobCancel, .jobRetry, .queuePurge,
+            .keyPause, .keyResume, .keyLimit, .scheduleCreate, .schedulePause, .scheduleResume,
+            .scheduleDelete:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
             .snapshotAck, .restoreChunk, .consumerUnacked, .consumerKeys, .streamExport,
-            .standbyInfo:
+            .standbyInfo, .jobInfo, .jobList, .queueInfo, .keyInfo, .scheduleList:
             false
         }
     }

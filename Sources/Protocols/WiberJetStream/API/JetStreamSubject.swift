@@ -62,8 +62,7 @@ public struct JetStreamSubject {
 
     /// The subject without a domain or an account, as permissions name it.
     public var canonical: [UInt8] {
-        let root = endpoint.isReplySubject ? "$JS." : "$JS.API."
-        var bytes = Array(root.utf8) + endpoint.row.prefix.utf8
+        var bytes = Array(endpoint.root.utf8) + endpoint.row.prefix.utf8
         for part in [stream, consumer, rest] where !part.isEmpty {
             bytes.append(Self.dot)
             bytes += part

@@ -5,12 +5,14 @@ public import WiberConsumer
 ///
 ///     $JS.ACK.<stream>.<consumer>.<count>.<sequence>.<consumer sequence>.<time>.<pending>
 public enum AckSubject {
+    /// The start of every ack subject.
+    public static let start = Endpoint.acknowledge.subjectStart
     /// The length of five numbers of 20 digits, each with a dot.
     private static let numbersLengthMax = 105
 
     /// Returns the part that all of a consumer's ack subjects share, with its final dot.
     public static func prefix(stream: ByteString, consumer: ByteString) -> [UInt8] {
-        Array("$JS.ACK.\(stream).\(consumer).".utf8)
+        Array(Endpoint.acknowledge.subject(stream, consumer, "").utf8)
     }
 
     /// Appends the five numbers that follow the prefix.
@@ -75,7 +77,7 @@ public enum AckSubject {
 public enum FlowControlSubject {
     /// Returns the subject of the request with this number.
     public static func make(stream: ByteString, consumer: ByteString, number: UInt64) -> [UInt8] {
-        Array("$JS.FC.\(stream).\(consumer).\(number)".utf8)
+        Array(Endpoint.flowControl.subject(stream, consumer, String(number)).utf8)
     }
 
     /// Parses the token after the consumer, which must be the last one.

@@ -4,7 +4,7 @@ public import WiberConsumer
 import WiberJSON
 
 extension Acknowledgement {
-    /// The number of bytes of a `+TERM` reason that are kept.
+    /// The number of bytes of the reason in a `+TERM` or a `-NAK` that are kept.
     public static let reasonLengthMax = 1_024
     /// The longest delay in Go's notation that is parsed, in bytes.
     private static let delayLengthMax = 64
@@ -17,7 +17,7 @@ extension Acknowledgement {
         if payload.isEmpty || payload.isWord("+ACK") || payload.isWord("+OK") {
             self = .ack
         } else if let rest = payload.rest(after: "-NAK") {
-            self = .nak(delay: Self.delay(rest.trimmed) ?? 0)
+            self = Self.failure(rest.trimmed) ?? .nak(delay: 0)
         } else if payload.isWord("+WPI") {
             self = .inProgress
         } else if let rest = payload.rest(after: "+TERM") {
@@ -33,24 +33,43 @@ extension Acknowledgement {
         }
     }
 
-    /// Parses `{"delay":<nanoseconds>}` or a duration such as `5s`.
-    private static func delay(_ text: UnsafeRawBufferPointer) -> UInt64? {
+    /// Parses `{"delay":<nanoseconds>,"reason":"<text>"}` or a duration such as `5s`.
+    private static func failure(_ text: UnsafeRawBufferPointer) -> Self? {
         guard text.first == UInt8(ascii: "{") else {
-            guard text.count <= delayLengthMax, let span = DurationText.parse(text) else {
+            guard text.count <= delayLengthMax, let span = DurationText.parseGo(text) else {
                 return nil
             }
-            return span.nanoseconds <= Int64.max ? span.nanoseconds : nil
+            return span.nanoseconds <= Int64.max ? .nak(delay: span.nanoseconds) : nil
         }
         var json = JSONReader(text)
         var delay: Int64?
+        var reason = ""
         do {
             try json.object { (name, json) throws(JSONError) in
+                // A reason that is no text must not cost the delay.
+                var copy = json
+                if name == "reason", let text = try? copy.text() {
+                    reason = String(decoding: text.utf8.prefix(reasonLengthMax), as: UTF8.self)
+                }
                 if name == "delay" { delay = try json.integer() } else { try json.skip() }
             }
             try json.end()
         } catch {
             return nil
         }
-        return delay.map { UInt64(clamping: $0) }
+        let span = UInt64(clamping: delay ?? 0)
+        return reason.isEmpty ? .nak(delay: span) : .fail(delay: span, reason: reason)
+    }
+
+    /// Returns the payload of a nak with a delay in nanoseconds, and a reason that may be empty.
+    public static func nakPayload(delay: UInt64, reason: [UInt8]) -> [UInt8] {
+        var json = JSONWriter()
+        json.object { json in
+            json.field("delay", signed: Int64(clamping: delay))
+            guard !reason.isEmpty else { return }
+            json.key("reason")
+            json.string(String(decoding: reason.prefix(reasonLengthMax), as: UTF8.self))
+        }
+        return Array("-NAK ".utf8) + json.bytes
     }
 }

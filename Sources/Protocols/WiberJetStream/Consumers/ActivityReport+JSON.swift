@@ -18,6 +18,9 @@ extension ActivityReport {
             Field("drain_ms", \.drainMilliseconds, .optional(.unsigned), .always),
             Field("oldest_unacked", \.oldestUnacked, .optional(.object(UnackedMessage.table))),
             Field("is_stuck", \.isStuck, .flag, .always),
+            Field("held_by_pause", \.planned.paused, .unsigned),
+            Field("held_by_rate", \.planned.limited, .unsigned),
+            Field("held_by_retry", \.planned.retrying, .unsigned),
             Field("outcomes", \.outcomes, .object(outcomeTable), .always),
             Field("given_up_kept", \.givenUpKept, .unsigned, .always),
             Field("first_given_up", \.firstGivenUp, .unsigned),
@@ -54,6 +57,7 @@ extension UnackedMessage {
             Field("is_age_minimum", \.isAgeMinimum, .flag),
             Field("next_attempt_ms", \.nextAttemptMilliseconds, .optional(.unsigned), .always),
             Field("is_blocking", \.isBlocking, .flag, .always),
+            Field("last_error", \.lastError, .text),
         ]
     )
 

@@ -3,9 +3,6 @@ public import WiberConsumer
 import WiberSubject
 
 extension ConsumerConfiguration {
-    /// The names of all settings that the API knows.
-    public static var fieldNames: [String] { ConsumerFields.table.rows.map(\.name) }
-
     /// Returns the reason why an update may not replace these settings with `new`.
     public func refusal(ofUpdateTo new: ConsumerConfiguration) -> APIError? {
         if !isPush, new.isPush {
@@ -15,10 +12,7 @@ extension ConsumerConfiguration {
         if let refusal = ConsumerFields.table.refusal(ofUpdate: before, to: after) {
             return refusal
         }
-        if reorderWindow != new.reorderWindow {
-            return .consumerRefused("wiber.order and wiber.order.window can not be updated")
-        }
-        if keySource != new.keySource { return .consumerRefused("wiber.key can not be updated") }
+        if let refusal = ConsumerMetadata.refusal(from: self, to: new) { return refusal }
         guard isVolatile == new.isVolatile else {
             return .consumerRefused(
                 "replicas of an ephemeral consumer without acks can not be updated to or from 1"
@@ -74,7 +68,8 @@ extension ConsumerConfiguration {
 
     /// Returns the payload with which a client creates or updates this consumer.
     ///
-    /// An `ackPendingMax` of 0 asks for no limit, not for the default.
+    /// An `ackPendingMax` of 0 asks for no limit, not for the default. An update removes the
+    /// `wiber.` keys that the settings lack.
     public func json(
         stream: some UTF8Text,
         action: ConsumerCreateRequest.Action = .createOrUpdate
@@ -82,7 +77,7 @@ extension ConsumerConfiguration {
         var fields = ConsumerFields(self)
         fields.plain.metadata = OrderMetadata.metadata(of: self)
         return ConsumerCreateRequest.Envelope.table.encode(
-            .init(stream: ByteString(stream), fields: fields, action: action)
+            .init(stream: ByteString(stream), fields: fields, action: action, isComplete: true)
         )
     }
 }

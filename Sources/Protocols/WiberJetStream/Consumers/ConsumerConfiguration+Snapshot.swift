@@ -39,8 +39,10 @@ extension ConsumerConfiguration {
         fields.plain.name = name
         // The stream may be restored with fewer replicas.
         fields.replicas = min(fields.replicas, Int64(topic.replicas))
-        fields.applyDefaults(limits: topic.stream)
-        let settings = try ConsumerRules.check(fields, topic: topic)
+        fields.plain.metadata = ConsumerMetadata.resolved(fields.plain.metadata)
+        let stored = fields.configuration
+        fields.applyDefaults(limits: topic.stream.sparing(stored))
+        let settings = try ConsumerRules.check(fields, topic: topic, existing: stored)
         return mayOmit && settings.isVolatile ? nil : settings
     }
 }

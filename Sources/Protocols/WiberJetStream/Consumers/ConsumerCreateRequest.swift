@@ -18,6 +18,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         var stream: ByteString = ""
         var fields = ConsumerFields()
         var action = Action.createOrUpdate
+        var isComplete = false
+        var isDeliberate = false
         var isPedantic = false
         var start: UInt64 = 0
         var identity: ByteString = ""
@@ -33,11 +35,21 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
                     .choice(["": .createOrUpdate, "create": .create, "update": .update])
                 ),
                 Field("pedantic", \.isPedantic, .flag),
+                Field(completeField, \.isComplete, .flag),
+                Field(deliberateField, \.isDeliberate, .flag),
                 Field("wiber_start_seq", \.start, .unsigned),
                 Field(Sourcing.identityField, \.identity, .text),
             ]
         )
     }
+
+    /// The flag beside `config` with which an update removes the `wiber.` keys that it leaves out.
+    ///
+    /// Unlike the value `none`, it has the same result if the topic's leader runs release 0.2.
+    public static let completeField = "wiber_complete"
+
+    /// The flag beside `config` that tells an operator's request from a worker's declaration.
+    public static let deliberateField = "wiber_deliberate"
 
     /// The maximum length of a request about a consumer, in bytes.
     public static let payloadLengthMax = 768 << 10
@@ -55,8 +67,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     /// Parses and checks a request.
     ///
     /// `stream`, `consumer` and `filter` come from the subject, and the last two may be empty.
-    /// `isDurable` tells whether a durable consumer with a given name exists. `ackPendingMax` is the
-    /// account's limit, which also lowers the default.
+    /// `existing` returns the settings of the consumer with a given name, whose `wiber.` keys stay
+    /// if `keepsOmittedKeys`. `ackPendingMax` is the account's limit, which also lowers the default.
     public init(
         payload: [UInt8],
         endpoint: Endpoint,
@@ -65,7 +77,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         filter: ByteString,
         topic: TopicConfiguration,
         ackPendingMax: Int? = nil,
-        isDurable: (ByteString) -> Bool = { _ in false }
+        keepsOmittedKeys: Bool = true,
+        existing: (ByteString) -> ConsumerConfiguration? = { _ in nil }
     ) throws(APIError) {
         let envelope = try Envelope.table.decode(ConsumerRequests.bounded(payload))
         guard envelope.stream == stream else { throw .streamMismatch }
@@ -73,26 +86,45 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         try Self.checkName(consumer, of: fields, endpoint: endpoint)
         try Self.checkFilter(filter, of: fields.plain)
         if !consumer.isEmpty { fields.plain.name = consumer }
+        // A direct request with a known name may still get a new consumer.
+        let old = fields.isDirect ? nil : existing(fields.plain.name)
+        let kept = keepsOmittedKeys && !envelope.isComplete ? old?.metadata : nil
+        // An edit starts from the consumer's settings, and so names the dead-letter topic.
+        if topic.isJobQueue, let old, kept != nil, !envelope.isDeliberate,
+            fields.plain.metadata[ConsumerConfiguration.deadLetterKey] == nil
+        {
+            let isUpdate = envelope.action == .update
+            try QueueRules(topic).checkDeclaration(fields.plain, of: old, isUpdate: isUpdate)
+            configuration = old
+            action = envelope.action
+            return
+        }
+        fields.plain.metadata = ConsumerMetadata.resolved(
+            fields.plain.metadata,
+            keeping: kept ?? [:]
+        )
         if fields.isDirect {
             sourcing = try Sourcing(&fields, identity: envelope.identity, on: topic.stream)
-        } else if envelope.action != .create, fields.durableName.isEmpty,
-            isDurable(fields.plain.name)
-        {
+        } else if envelope.action != .create, fields.durableName.isEmpty, old?.isDurable == true {
             // Clients may omit the durable name from an update, which must not make the consumer expire.
             fields.durableName = fields.plain.name
         }
-        if envelope.isPedantic, let refusal = fields.pedanticRefusal(limits: topic.stream) {
+        let limits = topic.stream.sparing(old)
+        if envelope.isPedantic, let refusal = fields.pedanticRefusal(limits: limits) {
             throw refusal
         }
         let (isDefault, most) = (fields.ackPendingMax == 0, Int64(ackPendingMax ?? 0))
-        fields.applyDefaults(limits: topic.stream)
+        if isDefault, topic.isJobQueue, limits.consumerAckPendingMax == 0 {
+            fields.ackPendingMax = QueueRules.runningMaxDefault
+        }
+        fields.applyDefaults(limits: limits)
         if fields.isDirect, fields.plain.ackPolicy == .none { fields.ackPendingMax = 0 }
         if most > 0, fields.ackPendingMax > most {
             guard isDefault else { throw .ackPendingLimit(UInt64(most)) }
             fields.ackPendingMax = most
         }
         if !envelope.isPedantic { fields.applyFlowControl() }
-        configuration = try ConsumerRules.check(fields, topic: topic)
+        configuration = try ConsumerRules.check(fields, topic: topic, existing: old)
         action = envelope.action
         guard envelope.start <= ConsumerRules.sequenceMax else { throw .badRequest }
         start = envelope.start > 0 ? Sequence(envelope.start) : nil
@@ -100,7 +132,20 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
 
     /// The settings as the client sent them; `nil` if the payload cannot be decoded.
     public static func uncheckedSettings(_ payload: [UInt8]) -> ConsumerConfiguration? {
-        try? Envelope.table.decode(ConsumerRequests.bounded(payload)).fields.plain
+        guard
+            var settings = try? Envelope.table.decode(ConsumerRequests.bounded(payload)).fields
+                .plain
+        else { return nil }
+        settings.metadata = ConsumerMetadata.resolved(settings.metadata)
+        return settings
+    }
+
+    /// Reads the `config` that a topic's leader has reported, which needs no check.
+    public static func reportedSettings(_ config: [UInt8]) throws(APIError) -> ConsumerConfiguration
+    {
+        var settings = try ConsumerFields.table.decode(config).configuration
+        settings.reorderWindow = try OrderMetadata.window(of: settings)
+        return settings
     }
 
     /// Compares the name in the subject with the durable name.

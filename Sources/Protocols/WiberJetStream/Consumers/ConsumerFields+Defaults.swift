@@ -70,3 +70,18 @@ extension ConsumerFields {
         }
     }
 }
+
+extension TopicConfiguration.Stream {
+    /// Returns the limits without the defaults that came after a consumer, and would harm it.
+    ///
+    /// An update must not make a permanent consumer expire, or limit the acks of one without acks.
+    func sparing(_ existing: ConsumerConfiguration?) -> Self {
+        guard let existing else { return self }
+        var limits = self
+        if existing.inactiveThreshold == 0 { limits.consumerInactiveThreshold = 0 }
+        if existing.ackPolicy == .none, existing.ackPendingMax == 0 {
+            limits.consumerAckPendingMax = 0
+        }
+        return limits
+    }
+}

@@ -23,6 +23,7 @@ extension ConsumerCondition {
         case .memoryFull: "memory_full"
         case .reordering: "reordering"
         case .keysBusy: "keys_busy"
+        case .keysPaused: "keys_paused"
         case .standingBy: "standing_by"
         case .caughtUp: "caught_up"
         case .noPullRequest: "no_pull_request"
@@ -75,7 +76,7 @@ extension ConsumerInfo {
                 + " Resume it to deliver earlier."
         case .deadLettersBlocked:
             let most = configuration.ackPendingMax
-            let effect = most > 0 && ackPending >= most ? ", and delivery has stopped" : ""
+            let effect = most > 0 && placesUsed >= most ? ", and delivery has stopped" : ""
             return "\(Self.messages(deadLetters.waiting, "waits", "wait")) for the dead-letter"
                 + " topic\(effect). \(deadLetters.problem)"
         case .archiveUnreadable:
@@ -93,7 +94,7 @@ extension ConsumerInfo {
                 "The workers are busy, with \(Self.messages(pending)) to deliver and \(ackPending) not"
                 + " acknowledged.\(outlook)"
         case .ackPendingFull:
-            return "Delivery has stopped, because \(Self.messages(ackPending, "is", "are"))"
+            return "Delivery has stopped, because \(Self.messages(placesUsed, "is", "are"))"
                 + " not acknowledged and max_ack_pending is \(configuration.ackPendingMax)."
                 + " Check that the clients acknowledge messages, or raise max_ack_pending."
         case .memoryFull:
@@ -103,15 +104,9 @@ extension ConsumerInfo {
             let window = DurationText.format(nanoseconds: configuration.reorderWindow)
             return "\(Self.messages(held, "is", "are")) held until the event-time window of"
                 + " \(window) has passed. No action is needed."
-        case .keysBusy(let held) where configuration.scheduling.keyInFlightMax ?? 1 > 1:
-            let most = configuration.scheduling.keyInFlightMax ?? 0
-            return
-                "\(Self.messages(held, "is", "are")) held, because wiber.key.in_flight lets each key"
-                + " have \(most) unacknowledged. `wiber consumer keys` shows those keys."
-        case .keysBusy(let held):
-            return
-                "\(Self.messages(held, "is", "are")) held until earlier messages with the same key"
-                + " are acknowledged. If this lasts, look for a message that keeps failing."
+        case .keysPaused:
+            return planned.explanation + " `wiber consumer keys` shows the paused keys."
+        case .keysBusy(let held): return busyKeys(held: held)
         case .standingBy where pin != nil:
             return "The consumer has \(backlog), but the pinned client is not asking for messages."
                 + " Wait until its pin expires, or unpin it."
@@ -128,19 +123,42 @@ extension ConsumerInfo {
         case .congested:
             return "The connection to the client or to its node is full, with \(backlog)."
                 + " Check the client's speed and the network."
-        case .throttled where !rateLimits.isEmpty:
-            return "The consumer has \(backlog), and is limited to \(rateLimits)."
-                + " Raise the limit to deliver faster."
-        case .throttled where push.rateMax > 0:
-            return "The consumer has \(backlog), at no more than \(push.rateMax) bits per second."
-                + " Raise rate_limit_bps to deliver faster."
-        case .throttled:
-            return "The consumer has \(backlog), at the pace at which they were stored."
-                + " A consumer with the replay policy instant delivers faster."
+        case .throttled: return "The consumer has \(backlog), " + pace
         case .delivering:
             return "The consumer is delivering, with \(backlog) and \(ackPending) not acknowledged."
                 + outlook
         }
+    }
+
+    private func busyKeys(held: UInt64) -> String {
+        if planned.total >= max(1, held) {
+            return planned.explanation + " `wiber consumer keys` shows what holds each key back."
+        }
+        let start = "\(Self.messages(held, "is", "are")) held"
+        guard let most = configuration.scheduling.keyInFlightMax, most > 1 else {
+            return "\(start) until earlier messages with the same key are acknowledged."
+                + " If this lasts, look for a message that keeps failing."
+        }
+        return "\(start), because wiber.key.in_flight lets each key have \(most) unacknowledged."
+            + " `wiber consumer keys` shows those keys."
+    }
+
+    private var planned: PlannedWaits { activity?.planned ?? PlannedWaits() }
+
+    /// The end of a sentence about the limit that delays the next message, and the advice.
+    private var pace: String {
+        if !rateLimits.isEmpty {
+            return "and is limited to \(rateLimits). Raise the limit to deliver faster."
+        }
+        if case let most = configuration.push.rateMax, most > 0 {
+            return
+                "at no more than \(most) bits per second. Raise rate_limit_bps to deliver faster."
+        }
+        if configuration.keySource != nil, configuration.replayPolicy != .original {
+            return "and some keys have their own rates. `wiber consumer keys` shows them."
+        }
+        return "at the pace at which they were stored."
+            + " A consumer with the replay policy instant delivers faster."
     }
 
     /// The limits on messages per second, such as `10/s for each key`; empty if there are none.
@@ -169,7 +187,7 @@ extension ConsumerInfo {
         if oldest.isBlocking {
             let most = configuration.ackPendingMax
             text +=
-                most > 0 && ackPending >= most
+                most > 0 && placesUsed >= most
                 ? " It blocks \(Self.messages(pending)), because max_ack_pending is \(most)."
                 : " It blocks the later messages with the same key."
         }
@@ -179,6 +197,8 @@ extension ConsumerInfo {
     /// A sentence about the trend, with a leading space; empty if there is nothing to say.
     private var outlook: String {
         guard let activity else { return "" }
+        // More workers do not help if most of the backlog waits on purpose.
+        if planned.total > (pending &+ ackPending) / 2 { return " " + planned.explanation }
         if activity.trend == .growing {
             return " The backlog grows, because messages arrive faster than they are acknowledged."
                 + " Add workers, or make them faster."
@@ -216,7 +236,21 @@ extension ConsumerInfo {
         count == 1 ? "1 message" : "\(count) messages"
     }
 
-    private static func messages(_ count: UInt64, _ singular: String, _ plural: String) -> String {
+    fileprivate static func messages(
+        _ count: UInt64,
+        _ singular: String,
+        _ plural: String
+    ) -> String {
         "\(messages(count)) \(count == 1 ? singular : plural)"
+    }
+}
+
+extension PlannedWaits {
+    /// A sentence for each kind of wait that occurs.
+    public var explanation: String {
+        let kinds = [(paused, "a paused key"), (limited, "a rate limit"), (retrying, "a retry")]
+        return kinds.filter { $0.0 > 0 }
+            .map { "\(ConsumerInfo.messages($0.0, "waits", "wait")) for \($0.1)." }
+            .joined(separator: " ")
     }
 }

@@ -116,6 +116,9 @@ private struct ConsumerInfoFields {
         Field("wiber_activity", \.activity, .optional(.object(ActivityReport.table))),
         Field("wiber_held", \.held, .unsigned), Field("wiber_dropped", \.plain.dropped, .unsigned),
         Field("wiber_unscheduled", \.plain.unscheduled, .unsigned),
+        Field("wiber_keyless", \.plain.keyless, .unsigned),
+        Field("wiber_retrying", \.plain.retrying, .unsigned),
+        Field("wiber_retries_lack_memory", \.plain.retriesLackMemory, .flag),
         Field("wiber_next_redelivery", \.nextRedelivery, .optional(.unsigned)),
         Field("wiber_dead_letters", \.deadLetters, .optional(.object(deadLetterTable))),
     ]
@@ -180,7 +183,7 @@ private struct ConsumerInfoFields {
             .standingBy,
             .caughtUp(nextRedelivery: nextRedelivery), .noPullRequest, .flowControlStalled,
             .congested, .throttled, .delivering, .deadLettersBlocked, .workerBusy,
-            .archiveUnreadable,
+            .archiveUnreadable, .keysPaused,
         ]
         if let known = conditions.first(where: { $0.word == condition }) { info.condition = known }
         return info

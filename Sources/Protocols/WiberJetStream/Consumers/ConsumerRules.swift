@@ -17,14 +17,23 @@ struct ConsumerRules {
     private let fields: ConsumerFields
     private let settings: ConsumerConfiguration
     private let topic: TopicConfiguration
+    private let existing: ConsumerConfiguration?
 
     /// Checks settings whose defaults have been applied, and throws the first error.
+    ///
+    /// The topic may have changed since it accepted the `existing` settings, whose values stay valid.
     static func check(
         _ fields: ConsumerFields,
-        topic: TopicConfiguration
+        topic: TopicConfiguration,
+        existing: ConsumerConfiguration? = nil
     ) throws(APIError) -> ConsumerConfiguration {
         var settings = fields.configuration
-        let rules = ConsumerRules(fields: fields, settings: settings, topic: topic)
+        let rules = ConsumerRules(
+            fields: fields,
+            settings: settings,
+            topic: topic,
+            existing: existing
+        )
         try rules.checkNames()
         try rules.checkNumbers()
         if settings.ackPolicy == .flowControl { try rules.checkFlowControl() }
@@ -33,8 +42,10 @@ struct ConsumerRules {
         try ConsumerFilters.check(settings)
         try rules.checkStart()
         try rules.checkRest()
+        try ConsumerMetadata.check(settings.metadata)
         try DeadLetterMetadata.check(settings, topic: topic.name)
         settings.reorderWindow = try OrderMetadata.window(of: settings)
+        try RetryMetadata.check(settings)
         try SchedulingMetadata.check(settings)
         try PriorityRules.check(settings)
         return settings
@@ -64,7 +75,7 @@ struct ConsumerRules {
 
     private func checkNumbers() throws(APIError) {
         try require(
-            fields.replicas <= max(1, topic.replicas),
+            fields.replicas <= max(1, topic.replicas, Int(clamping: existing?.replicas ?? 0)),
             10_126,
             "consumer config replica count exceeds parent stream"
         )
@@ -124,7 +135,11 @@ struct ConsumerRules {
                 Array($0.utf8).withUnsafeBytes { Subject.matches($0, subject) }
             }
         }
-        try require(!isStored, 10_081, "consumer deliver subject forms a cycle")
+        try require(
+            !isStored || settings.push.subject == existing?.push.subject,
+            10_081,
+            "consumer deliver subject forms a cycle"
+        )
         try require(
             settings.pull.waitingMax == 0,
             10_080,
@@ -172,12 +187,16 @@ struct ConsumerRules {
 
     private func checkStreamLimits() throws(APIError) {
         let ackPendingMax = topic.stream.consumerAckPendingMax
-        guard ackPendingMax == 0 || settings.ackPendingMax <= ackPendingMax else {
+        guard
+            ackPendingMax == 0
+                || settings.ackPendingMax <= max(ackPendingMax, existing?.ackPendingMax ?? 0)
+        else {
             throw .ackPendingLimit(ackPendingMax)
         }
         let threshold = topic.stream.consumerInactiveThreshold
         try require(
-            threshold == 0 || settings.inactiveThreshold <= threshold,
+            threshold == 0
+                || settings.inactiveThreshold <= max(threshold, existing?.inactiveThreshold ?? 0),
             10_153,
             "consumer inactive threshold exceeds system limit of "
                 + DurationText.format(nanoseconds: threshold)

@@ -10,6 +10,9 @@ extension KeyReport {
             Field("keys", \.count, .unsigned, .always),
             Field("held_by_in_flight", \.heldByInFlight, .unsigned, .always),
             Field("held_by_rate", \.heldByRate, .unsigned, .always),
+            Field("held_by_pause", \.heldByPause, .unsigned),
+            Field("override_count", \.overrideCount, .unsigned),
+            Field("overrides", \.overrides, .list(.object(backlogTable))),
             Field("largest", \.largest, .list(.object(backlogTable)), .always),
             Field("oldest", \.oldest, .optional(.object(backlogTable))),
             Field("unread", \.unread, .unsigned, .always),
@@ -27,11 +30,13 @@ extension KeyReport {
             Field("oldest_seq", \.oldestSequence, .unsigned, .always),
             Field("oldest_age_s", \.oldestAgeSeconds, .unsigned, .always),
             Field("limit", \.limit, limits, .always),
+            Field("own_rate", \.ownRate, .text),
+            Field("own_in_flight", \.ownInFlight, .text),
         ]
     )
 
     private static let limits = FieldKind<KeyBacklog.Limit>.choice([
         "none": .none, "key_in_flight": .inFlight, "key_rate": .keyRate,
-        "max_ack_pending": .ackPending, "rate": .rate,
+        "max_ack_pending": .ackPending, "rate": .rate, "paused": .paused,
     ])
 }

@@ -9,22 +9,9 @@ enum OrderMetadata {
     static let windowKey: ByteString = "wiber.order.window"
     static let eventTime: ByteString = "event-time"
     static let windowDefault = Instant.Span.milliseconds(250)
-    private static let knownKeys =
-        [ConsumerConfiguration.deadLetterKey, orderKey, windowKey, KeySource.metadataKey]
-        + Scheduling.secondLevelKeys
 
     /// Returns the reorder window in nanoseconds, or 0 for log order.
     static func window(of settings: ConsumerConfiguration) throws(APIError) -> UInt64 {
-        let unknown = settings.metadata.keys.filter {
-            $0.utf8.starts(with: "wiber.".utf8) && !knownKeys.contains($0)
-        }
-        if let key = unknown.min() {
-            let shown = String(decoding: key.utf8.prefix(64), as: UTF8.self)
-            throw refusal(
-                "Unknown metadata key '\(shown)': Wiber's keys are"
-                    + " \(knownKeys.map(\.text).joined(separator: ", "))."
-            )
-        }
         guard let order = settings.metadata[orderKey] else {
             guard settings.metadata[windowKey] == nil else {
                 throw refusal("\(windowKey) requires \(orderKey) to be \(eventTime).")
@@ -32,7 +19,7 @@ enum OrderMetadata {
             return 0
         }
         guard order == eventTime else {
-            throw refusal("Invalid \(orderKey): use \(eventTime), or remove it for log order.")
+            throw refusal("Invalid \(orderKey): use \(eventTime), or none for log order.")
         }
         guard settings.ackPolicy != .all else {
             throw refusal(

@@ -19,7 +19,11 @@ extension KeySource {
             return UnsafeRawBufferPointer(rebasing: rest.prefix { $0 != UInt8(ascii: ".") })
         case .header(let name):
             guard let headers else { return nil }
-            let value = name.withUnsafeBytes { NATSHeaders.valueOrEmpty(of: $0, in: headers) }
+            // HTTP/2, proxies and HTTP libraries change the case of names (decision 118).
+            let value = name.withUnsafeBytes {
+                NATSHeaders.valueOrEmpty(of: $0, in: headers)
+                    ?? NATSHeaders.valueOrEmpty(ofAnyCase: $0, in: headers)
+            }
             return value.flatMap { $0.isEmpty ? nil : $0 }
         }
     }
@@ -35,37 +39,19 @@ extension MessagePriority {
 
 /// The metadata keys of ``Scheduling``.
 enum SchedulingMetadata {
-    /// Checks their values, and that they fit a consumer's other settings.
+    /// Checks that they fit a consumer's other settings.
     static func check(_ settings: ConsumerConfiguration) throws(APIError) {
         let (metadata, scheduling) = (settings.metadata, settings.scheduling)
         func require(_ holds: Bool, _ text: @autoclosure () -> String) throws(APIError) {
             guard holds else { throw APIError(400, 10_003, text()) }
         }
         let (key, inFlight) = (KeySource.metadataKey, Scheduling.keyInFlightKey)
-        try require(
-            metadata[key] == nil || scheduling.keySource != nil,
-            "Invalid \(key): use subject, subject:N for the Nth token of the subject, or header:Name."
-        )
         for name in [inFlight, Scheduling.keyRateKey] where metadata[name] != nil {
             try require(
                 scheduling.keySource != nil,
                 "\(name) is a limit for each key, and the consumer has no \(key)."
             )
         }
-        if let text = metadata[inFlight], text != Scheduling.unlimited {
-            try require(
-                Scheduling.inFlightLimit(text) != nil,
-                "Invalid \(inFlight): use a number from 1 to 1000000, or \(Scheduling.unlimited)."
-            )
-        }
-        for name in [Scheduling.keyRateKey, Scheduling.rateKey] {
-            guard let text = metadata[name] else { continue }
-            try require(MessageRate(text) != nil, "Invalid \(name): use \(MessageRate.syntax).")
-        }
-        try require(
-            [nil, "true", "false"].contains(metadata[Scheduling.prioritiesKey]),
-            "Invalid \(Scheduling.prioritiesKey): use true or false."
-        )
         guard scheduling.reorders else { return }
         let name = scheduling.keySource == nil ? Scheduling.prioritiesKey : key
         try require(

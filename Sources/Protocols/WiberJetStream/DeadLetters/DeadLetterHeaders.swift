@@ -39,8 +39,8 @@ public enum DeadLetterHeaders {
             // A line break in a client's text would start a header of its choice.
             lines.append("\(prefix)\(name): ".utf8 + value.map { $0 < 0x20 ? 0x20 : $0 })
         }
-        add("Reason", (letter.cause == .exhausted ? "max_deliver" : "terminated").utf8)
-        if case .terminated(let text) = letter.cause, !text.isEmpty { add("Detail", text.utf8) }
+        add("Reason", (letter.cause.isExhaustion ? "max_deliver" : "terminated").utf8)
+        if !letter.cause.text.isEmpty { add("Detail", letter.cause.text.utf8) }
         add("Deliveries", "\(letter.deliveries)".utf8)
         add("Topic", topic.utf8)
         add("Consumer", consumer.utf8)

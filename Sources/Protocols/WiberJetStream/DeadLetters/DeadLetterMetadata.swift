@@ -10,9 +10,6 @@ enum DeadLetterMetadata {
     /// The dead-letter topic need not exist yet.
     static func check(_ settings: ConsumerConfiguration, topic: ByteString) throws(APIError) {
         guard let target = settings.deadLetterTopic else { return }
-        guard TopicConfiguration.isValidName(target.utf8) else {
-            throw refusal("Invalid \(key): use the name of a topic, or remove the key.")
-        }
         guard target != topic else {
             throw refusal("Topic \(topic) cannot be its own dead-letter topic. Choose another one.")
         }

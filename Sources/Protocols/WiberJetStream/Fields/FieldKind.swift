@@ -28,8 +28,11 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
     ///
     /// If two words have the same value, the first is written.
     public static func choice(_ words: KeyValuePairs<String, Value>) -> Self {
-        let words = words.map { (text: $0.key, value: $0.value) }
-        return Self { json in
+        choice(among: words.map { (text: $0.key, value: $0.value) })
+    }
+
+    static func choice(among words: [(text: String, value: Value)]) -> Self {
+        Self { json in
             guard let text = try json.text() else { return nil }
             guard let word = words.first(where: { $0.text == text }) else {
                 let known = words.map { "\"\($0.text)\"" }.joined(separator: ", ")

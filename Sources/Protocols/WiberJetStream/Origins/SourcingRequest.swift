@@ -48,7 +48,7 @@ public struct SourcingRequest: Sendable {
 
     /// The subject after the API's prefix.
     public var endpoint: String {
-        "CONSUMER.CREATE.\(stream)" + (filters.count == 1 ? ".\(name).\(filters[0])" : "")
+        Endpoint.consumerCreate.path(stream) + (filters.count == 1 ? ".\(name).\(filters[0])" : "")
     }
 
     /// The names and the values of the headers.

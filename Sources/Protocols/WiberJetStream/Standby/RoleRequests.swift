@@ -78,6 +78,8 @@ public struct RoleReport: Equatable, Sendable {
     public var storesRoles = false
     /// Whether `wiber standby start` is in effect.
     public var isStarted = false
+    /// The number of topics, without the supervisor.
+    public var topicCount: UInt64 = 0
     /// The number of standby topics and frozen topics.
     public var copyCount: UInt64 = 0
     /// The number of topics that have yet to be compared with the primary's, or to be counted.
@@ -97,6 +99,7 @@ public struct RoleReport: Equatable, Sendable {
             Field("role", \.role, .object(AccountRole.table)),
             Field("stores_roles", \.storesRoles, .flag),
             Field("started", \.isStarted, .flag), Field("copies", \.copyCount, .unsigned),
+            Field("topics", \.topicCount, .unsigned),
             Field("unsettled", \.unsettledCount, .unsigned),
             Field("saved_messages", \.savedCount, .unsigned),
             Field("saved", \.saved, .list(.object(savedTable))),

@@ -27,6 +27,10 @@ public struct StandbyStatus: Equatable, Sendable {
             "This cluster has another topic of that name. To rename it and follow the primary's,"
             + " run `wiber standby start` with --replace."
 
+        /// The problem of a topic whose primary has lost messages.
+        public static let ahead =
+            "The primary has lost messages that this standby has. Back up both clusters. Then promote"
+            + " the standby with --force, or delete the topic here to follow the primary again."
         /// The start of the problem of a topic whose subjects are taken on the standby.
         public static let blocked = "It cannot be promoted, because its subjects overlap those of"
 

@@ -30,11 +30,23 @@ extension APIError {
     public static let peerRemapFailed = APIError(503, 10_075, "peer remap failed")
     /// The stream is sealed.
     public static let streamSealed = APIError(400, 10_109, "invalid operation on sealed stream")
-    /// Too many subjects match `subjects_filter`.
+    /// Too many subjects match `subjects_filter`, for a list in the console or a node of 0.2.
     public static let tooManySubjects = APIError(
         500,
         10_117,
         "subject details would exceed maximum allowed"
+    )
+    /// A request by subject has done nothing, because the index is not ready.
+    public static let indexLoading = APIError(
+        unavailable.status,
+        unavailable.code,
+        "the stream's subject index is still loading, and nothing was changed: try again"
+    )
+    /// A leader has accepted a change, but has not confirmed its end.
+    public static let outcomeUnknown = APIError(
+        unavailable.status,
+        unavailable.code,
+        "the request was interrupted, and may take effect in whole or in part: check, or repeat it"
     )
     /// The stream is being restored, or was lost when the cluster was recovered.
     public static let streamOffline = APIError(500, 10_118, "stream is offline")

@@ -101,6 +101,16 @@ extension StreamConfiguration {
     ///
     /// Without `num_replicas` the topic keeps its replicas. nats-server would drop all but one.
     public func updated(_ topic: TopicConfiguration) throws(APIError) -> TopicConfiguration {
+        if !topic.isJobQueue, let queue = topic.queueName {
+            throw .invalidStream(
+                "it follows the settings of queue \(queue). Use `wiber queue edit`"
+            )
+        }
+        // An edit starts from the stream's settings, and so has the mark that a declaration lacks.
+        if topic.isJobQueue, metadata[QueueMetadata.partKey] == nil {
+            try QueueRules(topic).checkDeclaration(subjects: subjects)
+            return topic
+        }
         guard !topic.stream.isDelayQueue else {
             throw .invalidStream(
                 "a delay queue follows the settings of its stream, and cannot be updated"

@@ -14,7 +14,7 @@ enum WiberMetadata {
     /// This key only affects the creation of a stream, so it is never returned.
     static let replicasKey: ByteString = "wiber.replicas"
 
-    private static let keys: [(name: ByteString, setting: TopicSetting)] =
+    static let keys: [(name: ByteString, setting: TopicSetting)] =
         TopicSetting.all.compactMap { setting in
             guard case .metadata(let name) = setting.streamForm else { return nil }
             return ("wiber.\(name ?? setting.path)", setting)
@@ -28,6 +28,7 @@ enum WiberMetadata {
         where metadata[name].flatMap({ parse($0, setting) }) != topic[setting] {
             metadata[name] = standardText(of: setting, in: topic)
         }
+        QueueMetadata.write(topic.stream.queue, into: &metadata)
         return metadata
     }
 
@@ -44,6 +45,7 @@ enum WiberMetadata {
             )
         }
         var stored = metadata
+        try QueueMetadata.take(from: &stored, into: &topic.stream.queue)
         for (name, setting) in keys {
             guard let text = metadata[name] else { continue }
             guard let value = parse(text, setting),
@@ -80,7 +82,7 @@ enum WiberMetadata {
         }
     }
 
-    private static func parse(_ text: ByteString, _ setting: TopicSetting) -> TopicValue? {
+    static func parse(_ text: ByteString, _ setting: TopicSetting) -> TopicValue? {
         switch setting.kind {
         case .choice(let choices): choices.contains { text == $0.name } ? .text(text) : nil
         case _ where text == "none": setting.standard
@@ -93,7 +95,7 @@ enum WiberMetadata {
         }
     }
 
-    private static func isValid(_ value: TopicValue, _ setting: TopicSetting) -> Bool {
+    static func isValid(_ value: TopicValue, _ setting: TopicSetting) -> Bool {
         switch (setting.kind, value) {
         case (.duration, .number(let span)): (1_000_000_000...UInt64(Int64.max)).contains(span)
         case (_, .number(let number)): number > 0 && number < .max
@@ -102,7 +104,7 @@ enum WiberMetadata {
         }
     }
 
-    private static func expected(_ kind: TopicSetting.Kind) -> String {
+    static func expected(_ kind: TopicSetting.Kind) -> String {
         switch kind {
         case .choice(let choices):
             choices.dropLast().map(\.name).joined(separator: ", ")

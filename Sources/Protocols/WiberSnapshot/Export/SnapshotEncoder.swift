@@ -31,6 +31,14 @@ public struct SnapshotEncoder {
     private var output = ByteQueue()
     private var hasEnded = false
 
+    /// Returns why a snapshot cannot carry these consumers, if it cannot.
+    public static func refusal(of consumers: [StoredConsumer]) -> String? {
+        consumers.first { $0.losesRetries(runBytesMax: runBytesMax) }.map {
+            "Consumer \($0.definition.configuration.name) has more waiting retries than a snapshot"
+                + " can carry. Use `wiber backup`, or take a snapshot without the consumers."
+        }
+    }
+
     /// Starts a snapshot; `state` is the JSON of the stream's state, which counts `consumers`.
     public init(_ topic: TopicBlock, state: [UInt8], consumers: [StoredConsumer]) {
         ownSubject = topic.configuration.defaultSubject.utf8
@@ -145,7 +153,7 @@ public struct SnapshotEncoder {
             json.object("state") { json in
                 SnapshotProgress.write(progress, deliveriesMax: settings.deliveriesMax, into: &json)
                 // The fields of nats-server end at the first message that waits for its turn.
-                guard consumer.progress.waitingCount > 0 else { return }
+                guard consumer.progress.needsOwnRecords else { return }
                 consumer.portableRecords(runBytesMax: Self.runBytesMax).records.withUnsafeBytes {
                     json.field(SnapshotProgress.recordsField, base64: $0)
                 }

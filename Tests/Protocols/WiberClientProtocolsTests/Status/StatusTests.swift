@@ -37,7 +37,7 @@ struct StatusTests {
                 + #""subjects":["orders","orders.>"],"leader":"n1","replicas":["#
                 + #"{"node":"n1","role":"leader","match_index":9,"current":true},"#
                 + #"{"node":"n2","role":"follower","match_index":null,"current":false}],"#
-                + #""term":4,"commit_index":9,"#
+                + #""kind":"plain","term":4,"commit_index":9,"#
                 + #""first_sequence":3,"last_sequence":12,"messages":10,"bytes":1280,"removed":0,"#
                 + #""first_time":null,"last_time":"2026-11-23T00:36:04.000000001Z","#
                 + #""subscribers":2,"consumers":0,"#

@@ -6,9 +6,15 @@ import WiberConsumer
 @Suite("The rows of docs/reference/feature-table.md")
 struct FeatureRowTests {
     @Test func `each setting of topics and consumers belongs to a row`() throws {
-        let script = URL(filePath: #filePath)
-            .appending(path: "../../../../Python/wibertests/recovery/features.py")
-        let covered = try String(contentsOf: script.standardized, encoding: .utf8)
+        let folder = URL(filePath: #filePath).appending(
+            path: "../../../../Python/wibertests/recovery"
+        ).standardized
+        let scripts = try ["features.py", "queue_features.py"].map {
+            try String(contentsOf: folder.appending(path: $0), encoding: .utf8)
+        }
+        let text: String = scripts.joined()
+        let covered =
+            text
             .matches(of: /(?:covers|MOVES)[\w, ]* = "+([^"]+)/)
             .flatMap { $0.1.split(whereSeparator: \.isWhitespace).map(String.init) }
         let topic = TopicConfiguration(name: "orders", replicas: 1)

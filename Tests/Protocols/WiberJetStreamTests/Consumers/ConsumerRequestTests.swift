@@ -92,6 +92,9 @@ struct ConsumerRequestTests {
         #expect(try find("subject:3", "a.7") == nil)
         #expect(try find("header:User", "a", "User: 7") == "7")
         #expect(try find("header:User", "a", "Users: 7") == nil)
+        #expect(try find("header:User-ID", "a", "user-id: Ab") == "Ab")
+        #expect(try find("header:user", "a", "User: 7") == "7")
+        #expect(try find("header:User", "a", "user: 6\r\nUser: 7") == "7")
         for key in ["", "subject:0", "subject:", "header:", "header:a b", "token:1"] {
             #expect(code(config(key)) == 10_003, "\(key)")
         }

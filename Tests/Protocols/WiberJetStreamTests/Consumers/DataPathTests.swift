@@ -56,6 +56,8 @@ struct DataPathTests {
             ("", .ack), ("+ACK", .ack), ("+OK", .ack), ("+ACK ", .unknown), ("ack", .unknown),
             ("+WPI", .inProgress), ("-NAK", .nak(delay: 0)), ("-NAK 2ms", .nak(delay: 2_000_000)),
             (#"-NAK {"delay": 5}"#, .nak(delay: 5)), (#"-NAK {"delay":-5}"#, .nak(delay: 0)),
+            (#"-NAK {"delay":5,"reason":"no"}"#, .fail(delay: 5, reason: "no")),
+            (#"-NAK {"reason":1,"delay":5}"#, .nak(delay: 5)),
             ("-NAK {", .nak(delay: 0)), ("-NAK 3000000h", .nak(delay: 0)),
             ("+TERM", .terminate(reason: "")), ("+TERM  no use ", .terminate(reason: "no use")),
             ("+NXT", .next(PullRequest())), ("+NXT 3", .next(three)),

@@ -1,0 +1,42 @@
+/// The payload of `JOB.LIST`, whose subject may have a key.
+public struct JobQuery: Equatable, Sendable {
+    /// The state to list; `running` includes `canceling`, and finished jobs have no list.
+    public var state = JobState.waiting
+    /// The ``JobPage/next`` of the previous page, or 0.
+    public var from: UInt64 = 0
+    /// The maximum number of jobs, from 1 to 256.
+    public var limit: UInt64 = 100
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        JobQuery(),
+        [
+            Field("state", \.state, JobState.kind, .always),
+            Field("from", \.from, .unsigned),
+            Field("limit", \.limit, .unsigned),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}
+
+/// The response to `JOB.LIST`.
+public struct JobPage: Equatable, Sendable {
+    /// The jobs, oldest first; a page can be short although more follow.
+    public var jobs: [JobStatus] = []
+    /// The position of the next page; 0 if this is the last one.
+    public var next: UInt64 = 0
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        JobPage(),
+        [
+            Field("jobs", \.jobs, .list(.object(JobStatus.table)), .always),
+            Field("next", \.next, .unsigned),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}

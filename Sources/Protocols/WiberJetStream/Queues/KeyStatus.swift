@@ -1,0 +1,54 @@
+/// The payload of the requests `CONSUMER.KEY.*`.
+public struct KeyRequest: Equatable, Sendable {
+    /// The key.
+    public var key = ""
+    /// A rate such as `10/s`, `unlimited` or `default`; empty to keep the key's rate.
+    public var rate = ""
+    /// A number, `unlimited` or `default`; empty to keep the key's limit.
+    public var inFlight = ""
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        KeyRequest(),
+        [
+            Field("key", \.key, .text, .always),
+            Field("rate", \.rate, .text),
+            Field("in_flight", \.inFlight, .text),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}
+
+/// The response to a ``KeyRequest``, which describes the key after the request.
+public struct KeyStatus: Equatable, Sendable {
+    /// The key.
+    public var key = ""
+    /// Whether no job of the key starts.
+    public var isPaused = false
+    /// The rate in effect, or `unlimited`.
+    public var rate = ""
+    /// The limit on running jobs in effect, or `unlimited`.
+    public var inFlight = ""
+    /// Whether a limit differs from the consumer's.
+    public var hasOwnLimits = false
+    /// The key's jobs, which only `CONSUMER.KEY.INFO` counts.
+    public var jobs: JobCounts?
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        KeyStatus(),
+        [
+            Field("key", \.key, .text, .always),
+            Field("paused", \.isPaused, .flag, .always),
+            Field("rate", \.rate, .text, .always),
+            Field("in_flight", \.inFlight, .text, .always),
+            Field("own_limits", \.hasOwnLimits, .flag, .always),
+            Field("jobs", \.jobs, .optional(.object(JobCounts.table))),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}

@@ -1,0 +1,82 @@
+public import WiberBase
+
+/// The number of jobs in each state, for a queue or for one of its keys.
+public struct JobCounts: Equatable, Sendable {
+    /// The jobs that are not due yet, without schedules.
+    public var delayed: UInt64 = 0
+    /// The jobs that wait for a worker.
+    public var waiting: UInt64 = 0
+    /// The jobs that workers have.
+    public var running: UInt64 = 0
+    /// The jobs that wait for another attempt.
+    public var retrying: UInt64 = 0
+    /// The dead jobs.
+    public var dead: UInt64 = 0
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        JobCounts(),
+        [
+            Field("delayed", \.delayed, .unsigned, .always),
+            Field("waiting", \.waiting, .unsigned, .always),
+            Field("running", \.running, .unsigned, .always),
+            Field("retrying", \.retrying, .unsigned, .always),
+            Field("dead", \.dead, .unsigned, .always),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}
+
+/// The response to `QUEUE.INFO`.
+public struct QueueInfo: Equatable, Sendable {
+    /// The queue's name.
+    public var name = ""
+    /// The subject token that is the key, counted from 1; 0 for no key.
+    public var keyToken: UInt64 = 0
+    /// The number of jobs in each state.
+    public var jobs = JobCounts()
+    /// The time of the oldest job that is waiting, running or retrying.
+    public var oldest: Timestamp?
+    /// The number of schedules.
+    public var schedules: UInt64 = 0
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        QueueInfo(),
+        [
+            Field("name", \.name, .text, .always),
+            Field("key_token", \.keyToken, .unsigned, .always),
+            Field("jobs", \.jobs, .object(JobCounts.table), .always),
+            Field("oldest", \.oldest, .optional(.time)),
+            Field("schedules", \.schedules, .unsigned, .always),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}
+
+/// The response to `QUEUE.PURGE`, whose subject has the key.
+public struct QueuePurge: Equatable, Sendable {
+    /// The number of jobs that were removed.
+    public var removed: UInt64 = 0
+    /// The number of running jobs that get no further attempt.
+    public var canceling: UInt64 = 0
+    /// The names of the schedules that still publish to the key.
+    public var schedules: [String] = []
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        QueuePurge(),
+        [
+            Field("removed", \.removed, .unsigned, .always),
+            Field("canceling", \.canceling, .unsigned, .always),
+            Field("schedules", \.schedules, .list(.text), .always),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}

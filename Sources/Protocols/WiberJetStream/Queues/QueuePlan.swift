@@ -1,0 +1,223 @@
+package import WiberBase
+import WiberConsumer
+package import WiberJSON
+import WiberSettings
+
+/// The settings of a job queue, and the JetStream requests that create or change it (decision 123).
+///
+/// The queue's leader creates the two other topics before the consumer. Each request can be
+/// repeated, so sending all of them again completes a queue whose creation was interrupted.
+package struct QueuePlan: Sendable {
+    /// A name or a value that is not valid.
+    package typealias Invalid = ConsumerChanges.Invalid
+
+    /// A request, which must succeed before the next one is sent.
+    package struct Request: Sendable {
+        /// The kind of request.
+        package let endpoint: Endpoint
+        /// The tokens after `$JS.API.`.
+        package let subject: String
+        /// The request's JSON.
+        package let payload: [UInt8]
+    }
+
+    /// The topic with the queue's name; 0 replicas stand for the cluster's default.
+    package private(set) var topic: TopicConfiguration
+    /// JetStream's `config` of the consumer.
+    package private(set) var consumer: JSONObject
+
+    /// Describes a queue that exists.
+    package init(topic: TopicConfiguration, consumer: JSONObject) {
+        self.topic = topic
+        self.consumer = consumer
+    }
+
+    /// Describes a queue from the `config` of its stream and that of its consumer.
+    package init(_ name: String, stream: [UInt8], consumer: JSONObject) throws(APIError) {
+        topic = try StreamConfiguration(stream, for: ByteString(name)).newTopic(defaultReplicas: 1)
+        self.consumer = consumer
+    }
+
+    /// Plans a new queue; `settings` has texts by the names in ``QueueSetting/all``.
+    package init(_ name: String, _ settings: [String: String] = [:]) throws(Invalid) {
+        guard TopicConfiguration.isValidName(name.utf8) else {
+            throw Invalid(text: "Invalid queue name: \(TopicConfiguration.nameRule).")
+        }
+        var queue = JobQueue()
+        try queue.set(key: settings["key"], deadMaxAge: nil)
+        topic = TopicConfiguration(name: name, replicas: 0)
+        topic.stream.queue = queue
+        topic.stream.retentionPolicy = .workQueue
+        topic.stream.discardsNew = true
+        if queue.keyToken > 1 {
+            // Every subject then has a key.
+            topic.subjects = ["\(name).\(String(repeating: "*.", count: Int(queue.keyToken) - 2))>"]
+        }
+        var defaults = [
+            "ack_wait": "1m", "attempts": "20", "retry": "5s..1h", "dedup_window": "1h",
+        ]
+        var fixed = ConsumerChanges()
+        try fixed.setMetadata(
+            ConsumerConfiguration.deadLetterKey,
+            to: JobQueue.Part.dead.topic(of: topic.name)
+        )
+        if queue.keyToken > 0 {
+            try fixed.setMetadata(KeySource.metadataKey, to: ByteString(queue.keyText))
+            defaults["ordered"] = "false"
+        }
+        consumer = fixed.creating(JobQueue.consumerName.text)
+        try change(defaults)
+        try change(settings)
+    }
+
+    /// Returns the settings in the body of an HTTP request, which are all its fields but `name`.
+    package static func settings(in body: JSONObject) -> [String: String] {
+        var settings: [String: String] = [:]
+        for (name, value) in body.fields where name != "name" && value != JSONObject.null {
+            let isList = value.first == UInt8(ascii: "[")
+            settings[name] =
+                isList
+                ? body.texts(name).joined(separator: ",")
+                : body.text(name) ?? ByteString(bytes: value).text
+        }
+        return settings
+    }
+
+    // MARK: Requests
+
+    /// The requests that create the queue, which fail if it exists with other settings.
+    package var requests: [Request] { [streamRequest(.streamCreate), consumerRequest("create")] }
+
+    /// The requests that give an existing queue these settings.
+    package var updates: [Request] { [streamRequest(.streamUpdate), consumerRequest("update")] }
+
+    private func streamRequest(_ endpoint: Endpoint) -> Request {
+        var stream = StreamConfiguration(topic)
+        if topic.replicas == 0 { stream.metadata[WiberMetadata.replicasKey] = "default" }
+        if endpoint == .streamUpdate, topic.placement.spread == nil {
+            stream.metadata["wiber.spread"] = "none"
+        }
+        return Request(
+            endpoint: endpoint,
+            subject: endpoint.path(topic.name),
+            payload: StreamConfiguration.table.encode(stream)
+        )
+    }
+
+    private func consumerRequest(_ action: String) -> Request {
+        var body = JSONObject()
+        body.set("stream_name", topic.name.text)
+        body.set("action", action)
+        body.set("config", consumer)
+        body.set(ConsumerCreateRequest.completeField, true)
+        return Request(
+            endpoint: .consumerCreate,
+            subject: Endpoint.consumerCreate.path(topic.name, JobQueue.consumerName),
+            payload: body.bytes
+        )
+    }
+
+    // MARK: Settings
+
+    /// Returns a setting's value as people write it; empty if the server chooses it.
+    package func text(of setting: QueueSetting) -> String {
+        switch (setting.storage, setting.name) {
+        case (.topic(let row), _):
+            let value = topic[row]
+            return value == .unset || value == .list([])
+                ? "none" : ConsumerSetting.text(of: row.spelled(value))
+        case (.consumer(let row), let name):
+            if name == "max_running", row.value(in: consumer) == nil { return "" }
+            return row.text(in: consumer).isEmpty ? "none" : row.text(in: consumer)
+        case (.special, "key"): return queue.keyText
+        case (.special, "ordered"): return "\(isOrdered)"
+        case (.special, "dead_max_age"): return queue.deadMaxAgeText
+        case (.special, _): return topic.replicas == 0 ? "" : "\(topic.replicas)"
+        }
+    }
+
+    private var queue: JobQueue { topic.stream.queue ?? JobQueue() }
+
+    private var isOrdered: Bool {
+        queue.keyToken > 0 && ConsumerSetting.named["key_in_flight"]?.text(in: consumer) == "1"
+    }
+
+    /// Changes some settings, and keeps all others.
+    package mutating func change(_ given: [String: String]) throws(Invalid) {
+        let known = QueueSetting.all.map(\.name)
+        if let name = given.keys.sorted().first(where: { !known.contains($0) }) {
+            throw Invalid(text: "Unknown setting \(name): use \(known.joined(separator: ", ")).")
+        }
+        var new = queue
+        try new.set(key: given["key"], deadMaxAge: given["dead_max_age"])
+        guard new.keyToken == queue.keyToken else {
+            throw Invalid(text: "The key of a queue cannot be changed. Create a new queue instead.")
+        }
+        topic.stream.queue = new
+        if let text = given["replicas"] {
+            guard let count = Int(text), (1...5).contains(count) else {
+                throw Invalid(text: "Invalid replicas: use a number from 1 to 5.")
+            }
+            topic.replicas = count
+        }
+        let settings = try resolvingOrder(in: given)
+        var changes = ConsumerChanges()
+        for setting in QueueSetting.all {
+            guard let text = settings[setting.name] else { continue }
+            switch setting.storage {
+            case .special: continue
+            case .topic(let row): topic[row] = try Self.parse(text, row, as: setting.name)
+            case .consumer(let row):
+                do { try changes.set(row, to: [text]) } catch {
+                    throw Invalid(text: "Invalid \(setting.name): use \(row.syntax).")
+                }
+            }
+        }
+        consumer = changes.applied(to: consumer)
+        if let text = topic.retentionRefusal { throw Invalid(text: text) }
+    }
+
+    /// Expresses `ordered` as the limit on a key's running jobs.
+    private func resolvingOrder(in given: [String: String]) throws(Invalid) -> [String: String] {
+        for name in ["ordered", "key_in_flight", "key_rate"] where queue.keyToken == 0 {
+            guard let text = given[name], text != "false", text != "none" else { continue }
+            throw Invalid(text: "The setting \(name) needs a queue with a key, such as subject:2.")
+        }
+        guard let text = given["ordered"] else { return given }
+        guard let wantsOrder = Bool(text) else {
+            throw Invalid(text: "Invalid ordered: use true or false.")
+        }
+        var settings = given
+        if let limit = given["key_in_flight"] {
+            guard wantsOrder == (limit == "1") else {
+                throw Invalid(
+                    text: "A queue is ordered if key_in_flight is 1. Set only one of them."
+                )
+            }
+        } else if wantsOrder != isOrdered {
+            settings["key_in_flight"] = wantsOrder ? "1" : "100"
+        }
+        return settings
+    }
+
+    private static func parse(
+        _ text: String,
+        _ row: TopicSetting,
+        as name: String
+    ) throws(Invalid) -> TopicValue {
+        if row.kind == .subjects || row.kind == .tags {
+            let words = text.split { $0 == "," || $0 == " " }.map { ByteString(String($0)) }
+            guard words.isEmpty || text == "none" else { return .list(words) }
+            guard row.kind == .tags else {
+                throw Invalid(text: "A queue needs at least one subject.")
+            }
+            return .list([])
+        }
+        guard let value = WiberMetadata.parse(ByteString(text), row),
+            WiberMetadata.isValid(value, row)
+        else {
+            throw Invalid(text: "Invalid \(name): use \(WiberMetadata.expected(row.kind)).")
+        }
+        return value
+    }
+}

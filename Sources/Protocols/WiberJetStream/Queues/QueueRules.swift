@@ -1,0 +1,89 @@
+package import WiberBase
+package import WiberConsumer
+import WiberSettings
+
+/// The rules for the consumer of a job queue, and for workers that declare it (decision 123).
+///
+/// Many workers declare their stream and consumer at each start. Such a declaration succeeds and
+/// changes nothing, unless the worker could not work with the queue as it is.
+package struct QueueRules {
+    /// The default limit on running jobs.
+    package static let runningMaxDefault: Int64 = 10_000
+
+    private let topic: TopicConfiguration
+
+    /// Creates the rules for a topic, which accept any consumer unless it is a job queue.
+    package init(_ topic: TopicConfiguration) { self.topic = topic }
+
+    /// Refuses a declaration of the stream with subjects that the queue would not store.
+    package func checkDeclaration(subjects: [ByteString]) throws(APIError) {
+        // JetStream gives a stream without subjects its name.
+        guard !TopicSetting.covers(topic.subjects + [topic.name], subjects) else { return }
+        throw .invalidStream(
+            "queue \(topic.name) does not have these subjects. Add them with `wiber queue edit`"
+        )
+    }
+
+    /// Refuses a declaration of the consumer that expects other deliveries than it would get.
+    func checkDeclaration(
+        _ sent: ConsumerConfiguration,
+        of current: ConsumerConfiguration,
+        isUpdate: Bool
+    ) throws(APIError) {
+        let differs = sent.metadata.contains {
+            TopicSetting.isOwnKey($0.key) && current.metadata[$0.key] != $0.value
+        }
+        guard !isUpdate, !differs else {
+            throw refusal("keeps the settings of its consumer. Change them with `wiber queue edit`")
+        }
+        guard !sent.isPush, sent.ackPolicy == .explicit else {
+            throw refusal("needs workers that pull, with the ack policy explicit")
+        }
+        let subjects = topic.subjects.filter { $0 != topic.name }
+        guard sent.filters.isEmpty || TopicSetting.covers(sent.filters, subjects) else {
+            throw refusal("gives its workers all jobs. Remove the filter, or create a second queue")
+        }
+    }
+
+    /// Checks the settings of a new, changed or restored consumer.
+    package func check(_ settings: ConsumerConfiguration) throws(APIError) {
+        guard let queue = topic.stream.queue, queue.part == .jobs else { return }
+        guard settings.name == JobQueue.consumerName else {
+            throw refusal("has only the consumer `\(JobQueue.consumerName)`. Use that durable name")
+        }
+        let dead = JobQueue.Part.dead.topic(of: topic.name)
+        let key = settings.metadata[KeySource.metadataKey]?.text ?? "none"
+        // A consumer with retry delays logs each delivery first, on which a cancel relies.
+        guard settings.deadLetterTopic == dead, key == queue.keyText,
+            settings.metadata[RetryDelays.metadataKey] != nil
+        else {
+            throw refusal(
+                "needs its key, retry delays and the dead-letter topic \(dead). Complete it with"
+                    + " `wiber queue add`, or change it with `wiber queue edit`"
+            )
+        }
+        guard settings.isDurable, !settings.isPush, settings.filters.isEmpty,
+            settings.inactiveThreshold == 0, settings.reorderWindow == 0
+        else {
+            throw refusal(
+                "needs a durable pull consumer without filters, an inactive threshold or"
+                    + " event-time order"
+            )
+        }
+    }
+
+    /// Refuses the requests that would lose the attempts, the retries and the cancels of jobs.
+    package func check(_ endpoint: Endpoint) throws(APIError) {
+        guard topic.isJobQueue, endpoint == .consumerDelete || endpoint == .consumerReset else {
+            return
+        }
+        throw refusal(
+            "has the state of its jobs in this consumer, which cannot be deleted or reset. Use"
+                + " `wiber job retry`, `wiber queue purge` or `wiber queue rm`"
+        )
+    }
+
+    private func refusal(_ text: String) -> APIError {
+        APIError(400, 10_003, "Queue \(topic.name) \(text).")
+    }
+}

@@ -1,0 +1,153 @@
+import WiberSettings
+
+/// One setting of a job queue, which the commands, `wiber apply` and the HTTP API share.
+package struct QueueSetting: Sendable {
+    /// The setting that stores the value.
+    enum Storage {
+        case topic(TopicSetting)
+        case consumer(ConsumerSetting)
+        /// ``QueuePlan`` has a rule for the value.
+        case special
+    }
+
+    /// The name in files and requests, and with dashes in commands.
+    package let name: String
+    /// The placeholder for a value in a command's help; `nil` for `true` or `false`.
+    package let noun: String?
+    /// The sentences that say what the setting does.
+    package let help: String
+    let storage: Storage
+
+    /// All settings; a list is one text with commas.
+    package static let all: [Self] = [
+        Self(
+            "key",
+            "subject:N",
+            "Serve the values of this subject token in turn, such as tenants."
+        ),
+        Self("ordered", nil, "Run the jobs of each key one at a time, in their order."),
+        Self("replicas", "n", "The number of replicas. (default: up to 3)"),
+        Self("subjects", "subjects", "The subjects of jobs. (default: NAME.>)", topic: "subjects"),
+        Self("description", "text", "A description of the queue.", topic: "description"),
+        Self(
+            "ack_wait",
+            "duration",
+            "Fail an attempt after this long without an answer. (default: 1m)",
+            consumer: "ack_wait"
+        ),
+        Self(
+            "attempts",
+            "n",
+            "Give a job up after this many attempts, or none. (default: 20)",
+            consumer: "max_deliver"
+        ),
+        Self(
+            "retry",
+            "first..longest",
+            "The delay after a failed attempt, which doubles each time. (default: 5s..1h)",
+            consumer: "retry"
+        ),
+        Self(
+            "max_running",
+            "n",
+            "Run at most this many jobs at once. (default: 10000)",
+            consumer: "max_ack_pending"
+        ),
+        Self(
+            "key_in_flight",
+            "n",
+            "Run at most this many jobs of each key at once, or unlimited. (default: 100)",
+            consumer: "key_in_flight"
+        ),
+        Self(
+            "key_rate",
+            "rate",
+            "Start at most this many jobs of each key, such as 10/s, or none.",
+            consumer: "key_rate"
+        ),
+        Self("rate", "rate", "Start at most this many jobs in total, or none.", consumer: "rate"),
+        Self(
+            "message_priorities",
+            nil,
+            "Start jobs in the order of their Wiber-Priority header.",
+            consumer: "message_priorities"
+        ),
+        Self("dead_max_age", "duration", "Keep dead jobs for this long, or none. (default: 30d)"),
+        Self(
+            "dedup_window",
+            "duration",
+            "Remember the IDs and the outcomes of jobs for this long. (default: 1h)",
+            topic: "dedup.window"
+        ),
+        Self(
+            "quota_messages",
+            "n",
+            "Refuse new jobs beyond this number, or none.",
+            topic: "quota.messages"
+        ),
+        Self(
+            "quota_bytes",
+            "size",
+            "Refuse new jobs beyond this total size, or none.",
+            topic: "quota.bytes"
+        ),
+        Self(
+            "max_message_size",
+            "size",
+            "Refuse a job that is larger than this, or none.",
+            topic: "max_message_size"
+        ),
+        Self(
+            "atomic_batches",
+            nil,
+            "Let a publisher store several jobs, or none of them.",
+            topic: "atomic_batches"
+        ),
+        Self(
+            "tags",
+            "tags",
+            "Place replicas only on nodes with all of these tags, or none.",
+            topic: "placement.tags"
+        ),
+        Self(
+            "spread",
+            "key",
+            "Spread the replicas over the values of this tag, or none.",
+            topic: "placement.spread"
+        ),
+    ]
+
+    /// The settings of a queue's consumer that the queue neither fixes nor has a name for.
+    package static let otherConsumerSettings = ConsumerSetting.all.filter { row in
+        let isNamed = all.contains { setting in
+            guard case .consumer(let own) = setting.storage else { return false }
+            return own.name == row.name
+        }
+        return !isNamed && !["key", "dead_letters", "ack_policy"].contains(row.name)
+    }
+
+    /// Returns the queue's name for a setting of its topic; `nil` if it has none.
+    package static func name(forTopicPath path: String) -> String? {
+        all.first { setting in
+            guard case .topic(let row) = setting.storage else { return false }
+            return row.path == path
+        }?.name
+    }
+
+    private init(
+        _ name: String,
+        _ noun: String?,
+        _ help: String,
+        topic: String = "",
+        consumer: String = ""
+    ) {
+        self.name = name
+        self.noun = noun
+        self.help = help
+        if let setting = TopicSetting.named[topic] {
+            storage = .topic(setting)
+        } else {
+            storage = ConsumerSetting.named[consumer].map(Storage.consumer) ?? .special
+        }
+    }
+}

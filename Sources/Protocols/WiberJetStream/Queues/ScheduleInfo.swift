@@ -1,0 +1,102 @@
+public import WiberBase
+
+/// The payload of `SCHEDULE.CREATE`, which creates or replaces a schedule.
+public struct ScheduleRequest: Equatable, Sendable {
+    /// Five cron fields, a word such as `@daily`, or `@every` with a duration.
+    public var cron = ""
+    /// The IANA time zone; empty for UTC.
+    public var zone = ""
+    /// The subject of each run.
+    public var subject = ""
+    /// The payload of each run.
+    public var payload = ""
+    /// The rule after an outage, `once` or `skip`; empty for `once`.
+    public var missed = ""
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        ScheduleRequest(),
+        [
+            Field("cron", \.cron, .text, .always),
+            Field("zone", \.zone, .text),
+            Field("subject", \.subject, .text, .always),
+            Field("payload", \.payload, .text),
+            Field("missed", \.missed, .text),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}
+
+/// The response to the requests that create, pause, resume or delete a schedule.
+public struct ScheduleInfo: Equatable, Sendable {
+    /// The schedule's name.
+    public var name = ""
+    /// The settings.
+    public var settings = ScheduleRequest()
+    /// Whether the schedule starts no runs.
+    public var isPaused = false
+    /// The time of the last run.
+    public var lastRun: Timestamp?
+    /// The time of the next run; `nil` while the schedule is paused.
+    public var nextRun: Timestamp?
+    /// The number of runs that were not stored.
+    public var missedRuns: UInt64 = 0
+    /// The time at which a run was last counted as missed.
+    public var lastMissed: Timestamp?
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        ScheduleInfo(),
+        [
+            Field("name", \.name, .text, .always),
+            Field("config", \.settings, .object(ScheduleRequest.table), .always),
+            Field("paused", \.isPaused, .flag, .always),
+            Field("last_run", \.lastRun, .optional(.time)),
+            Field("next_run", \.nextRun, .optional(.time)),
+            Field("missed_runs", \.missedRuns, .unsigned, .always),
+            Field("last_missed", \.lastMissed, .optional(.time)),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}
+
+/// The payload of `SCHEDULE.LIST`.
+public struct ScheduleQuery: Equatable, Sendable {
+    /// The ``SchedulePage/next`` of the previous page, or nothing.
+    public var after = ""
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        ScheduleQuery(),
+        [
+            Field("after", \.after, .text)
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}
+
+/// The response to `SCHEDULE.LIST`.
+public struct SchedulePage: Equatable, Sendable {
+    /// The schedules, in the order of their names.
+    public var schedules: [ScheduleInfo] = []
+    /// The position of the next page; empty if this is the last one.
+    public var next = ""
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        SchedulePage(),
+        [
+            Field("schedules", \.schedules, .list(.object(ScheduleInfo.table)), .always),
+            Field("next", \.next, .text),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}

@@ -1,0 +1,44 @@
+public import WiberBase
+
+/// A named schedule as its delay queue stores it: JSON on `schedule.<name>` (decision 128).
+public struct ScheduleRecord: Equatable, Sendable {
+    /// The maximum size of the JSON, in bytes.
+    public static let lengthMax = 32 << 10
+
+    /// The queue in which the record was written, which differs in a restored copy.
+    public var queue: ByteString = ""
+    /// The settings and the progress.
+    public var schedule = ScheduleInfo()
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        ScheduleRecord(),
+        [
+            Field("queue", \.queue, .text, .always),
+            Field("schedule", \.schedule, .object(ScheduleInfo.table), .always),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+
+    /// Reads a message of a delay queue; `nil` unless it has the subject of a schedule.
+    ///
+    /// An imported message can be malformed. It counts as a paused schedule, so it can be deleted.
+    public init?(_ body: MessageBody) {
+        guard let subject = body.subject, let name = DelayQueue.scheduleName(in: subject) else {
+            return nil
+        }
+        let isShort = body.payload.count <= Self.lengthMax
+        self = (isShort ? try? Self.table.decode(Array(body.payload)) : nil) ?? ScheduleRecord()
+        schedule.name = name
+    }
+
+    /// Returns the schedule as it acts in a queue, where that of another queue is paused.
+    public func schedule(in name: ByteString) -> ScheduleInfo {
+        var info = schedule
+        if queue != name { info.isPaused = true }
+        if info.isPaused { info.nextRun = nil }
+        return info
+    }
+}

@@ -55,8 +55,17 @@ package final class Cluster {
         formation = Formation(lower, meta, discovery, membership)
         levels = FeatureLevels(lower, meta)
         handshake = Handshake(lower, meta, membership, formation, levels)
-        readiness = Readiness(lower, meta, topicSync, discovery, membership, formation, handshake)
         contact = ClusterContact(lower, meta)
+        readiness = Readiness(
+            lower,
+            meta,
+            topicSync,
+            discovery,
+            membership,
+            formation,
+            handshake,
+            contact
+        )
         lookups = TopicLookups(lower, readiness)
         leadership = Leadership(lower, meta)
         firstElection = FirstElection(lower, topicSync)

@@ -6,7 +6,7 @@ import WiberShardContext
 import WiberStorage
 import WiberTransport
 
-/// Decides whether this node is ready to serve, and explains why not.
+/// Decides whether this node is ready to serve, and explains why not (decision 116).
 package final class Readiness {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -19,16 +19,21 @@ package final class Readiness {
     private let membership: Membership
     private let formation: Formation
     private let handshake: Handshake
+    private let contact: ClusterContact
 
     /// Returns whether a local replica lacks its subject index or its consumers.
     package var isLoading: (GroupSlot) -> Bool = { _ in false }
 
     /// The time without progress after which the node stops waiting for its replicas to load.
     private static let loadingStall = Instant.Span.seconds(10)
+    /// How long a starting node that knows its topics waits for their leaders and repairs.
+    private static let topicWait = Instant.Span.seconds(10)
 
     private var lastLoading: Instant?
     /// Whether the replicas have loaded once, after which a new index leaves the node ready.
     private var hasLoaded = false
+    /// Whether the start is over, after which no topic affects ``servingProblem()``.
+    private var hasStarted = false
 
     init(
         _ lower: ClusterDependencies,
@@ -37,7 +42,8 @@ package final class Readiness {
         _ discovery: Discovery,
         _ membership: Membership,
         _ formation: Formation,
-        _ handshake: Handshake
+        _ handshake: Handshake,
+        _ contact: ClusterContact
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -50,10 +56,54 @@ package final class Readiness {
         self.membership = membership
         self.formation = formation
         self.handshake = handshake
+        self.contact = contact
     }
 
-    /// The reason why this node is not ready, or `nil` if it is.
+    /// The reason why this node or one of its replicas does not work, or `nil` if all do.
     package func problem() -> String? {
+        if let reason = nodeProblem() { return reason }
+        guard !shard.configuration.isMesh else { return nil }
+        if let divergence = log.groups.divergences.first { return "\(divergence)" }
+        if let reason = recoveryProblem(ignoringSoleReplicas: meta.state.nodes.count > 1) {
+            return reason
+        }
+        if let reason = metadataProblem() { return reason }
+        let waiting = groups.first { $0.raft != nil && $0.leader == nil }
+        if let waiting {
+            return
+                "topic \(waiting.configuration.name) has no leader. \(RecoveryAdvice.lostMajority)"
+        }
+        guard !hasLoaded else { return nil }
+        lastLoading = lastLoading ?? shard.now
+        if let reason = loadingProblem() { return reason }
+        hasLoaded = true
+        hasStarted = true
+        return nil
+    }
+
+    /// The reason why clients should use another node, or `nil` if this one can serve them.
+    ///
+    /// A topic without a leader and an election in the meta group are no such reasons, because they
+    /// affect the other nodes as well.
+    package func servingProblem() -> String? {
+        if let reason = nodeProblem() { return reason }
+        guard !shard.configuration.isMesh else { return nil }
+        if let divergence = log.groups.divergence(of: .meta) { return "\(divergence)" }
+        if log.groups.isImpaired(.meta) { return recoveryText(.meta) }
+        if !hasStarted, let reason = startProblem() { return reason }
+        hasStarted = true
+        guard contact.isCutOff else { return nil }
+        return explained("this node has lost contact with the meta leader or a majority") + ". "
+            + RecoveryAdvice.lostMajority
+    }
+
+    private func startProblem() -> String? {
+        if let reason = metadataProblem() { return reason }
+        return topicSync.timeSinceRequest < Self.topicWait ? problem() : loadingProblem()
+    }
+
+    /// The reason why this node is not a running member of a cluster, or `nil` if it is.
+    private func nodeProblem() -> String? {
         if let reason = reasonForLeaving { return reason }
         // Replicas fill their disks together, and only their consumers can drain a work queue.
         if let full = disk.fullDisk, full.isHung { return full.summary }
@@ -70,10 +120,11 @@ package final class Readiness {
             }
             return explained(Bootstrap.reason(formation.obstacles))
         }
-        if let divergence = log.groups.divergences.first { return "\(divergence)" }
-        if let reason = recoveryProblem(ignoringSoleReplicas: meta.state.nodes.count > 1) {
-            return reason
-        }
+        return nil
+    }
+
+    /// The reason why this node's metadata may not be current or complete, or `nil`.
+    private func metadataProblem() -> String? {
         guard groups.meta.leader != nil else {
             return explained("the meta group has no leader") + ". " + RecoveryAdvice.lostMajority
         }
@@ -87,12 +138,7 @@ package final class Readiness {
         guard topicSync.areTopicsKnown, !topicSync.isCreatingConfiguredTopics else {
             return "this node has just started and is still syncing the topic list"
         }
-        let waiting = groups.first { $0.raft != nil && $0.leader == nil }
-        if let waiting {
-            return
-                "topic \(waiting.configuration.name) has no leader. \(RecoveryAdvice.lostMajority)"
-        }
-        return loadingProblem()
+        return nil
     }
 
     /// The reason why a change has failed, which includes a full disk; `nil` if none is known.
@@ -107,10 +153,7 @@ package final class Readiness {
     ///
     /// A load that stalls, for example on an archive, must not keep all other topics out of service.
     private func loadingProblem() -> String? {
-        guard !hasLoaded else { return nil }
-        let since = lastLoading ?? shard.now
-        lastLoading = since
-        if shard.now.since(since) < Self.loadingStall,
+        if let lastLoading, shard.now.since(lastLoading) < Self.loadingStall,
             let slot = groups.indices.first(where: {
                 $0 != .meta && groups[$0].raft != nil && isLoading($0)
             })
@@ -118,7 +161,6 @@ package final class Readiness {
             return
                 "topic \(groups[slot].configuration.name) is still loading its subjects or consumers"
         }
-        hasLoaded = true
         return nil
     }
 
@@ -133,7 +175,10 @@ package final class Readiness {
         let first = (log.groups.impairedGroups + waiting.map(\.id)).first { id in
             !ignoringSoleReplicas || meta.state.topic(id)?.replicas.count != 1
         }
-        guard let id = first else { return nil }
+        return first.map(recoveryText)
+    }
+
+    private func recoveryText(_ id: GroupID) -> String {
         if log.groups.isInstalling(id) {
             return "group \(id) is installing a snapshot from another node"
         }

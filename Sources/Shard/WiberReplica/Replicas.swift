@@ -10,6 +10,8 @@ package final class Replicas {
     package let consensus: RaftDriver
     package let ids: IDStore
     package let idUpkeep: IDUpkeep
+    package let subjects: SubjectStore
+    package let subjectUpkeep: SubjectUpkeep
     package let lifecycle: ReplicaLifecycle
     package let readIndex: ReadIndex
 
@@ -31,6 +33,8 @@ package final class Replicas {
         consensus = RaftDriver(lower, groups, clocks)
         ids = IDStore(lower, groups)
         idUpkeep = IDUpkeep(lower, groups, ids)
+        subjects = SubjectStore(lower, groups)
+        subjectUpkeep = SubjectUpkeep(lower, groups, subjects)
         lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus, ids)
         readIndex = ReadIndex(lower, groups, consensus)
         storage.diskReads.findInArchive = { [unowned groups] in groups.findInArchive($0) }
@@ -51,7 +55,7 @@ package final class Replicas {
     package var metrics: [Metric] {
         [
             groups.metrics, clocks.metrics, consensus.metrics, lifecycle.metrics, readIndex.metrics,
-            ids.metrics,
+            ids.metrics, subjects.metrics, subjectUpkeep.metrics,
         ].flatMap { $0 }
     }
 }

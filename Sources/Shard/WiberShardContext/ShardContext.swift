@@ -179,7 +179,9 @@ package final class ShardContext {
     }
 
     /// Ends the admin command with this token as refused.
-    package func refuse(_ token: UInt64, _ text: String) { finishCommand(token, .refused(text)) }
+    package func refuse(_ token: UInt64, _ code: ErrorCode, _ text: String) {
+        finishCommand(token, .failed(code, text))
+    }
 
     /// Returns the token for an admin command that a component of this shard submits.
     ///

@@ -18,6 +18,8 @@ package final class DiskHealth {
 
     /// The size of the files of message IDs in bytes, which counts toward the quota.
     package var idFileBytes = 0
+    /// The same for the files of subject indexes.
+    package var indexFileBytes = 0
 
     /// The minimum time between two measurements of the data directory.
     private static let usageIntervalMin = Instant.Span.milliseconds(100)
@@ -141,7 +143,8 @@ package final class DiskHealth {
         guard isBlocked || isStale || estimate > threshold else { return }
         let statistics = log.store.statistics
         // Write-ahead log files that await reuse count as free space.
-        let usedBytes = statistics.fileBytes - statistics.walFreeBytes + idFileBytes
+        let usedBytes =
+            statistics.fileBytes - statistics.walFreeBytes + idFileBytes + indexFileBytes
         usage = Usage(
             measuredAt: shard.now,
             bytes: UInt64(clamping: usedBytes) &+ UInt64(clamping: statistics.memtableBytes),

@@ -71,9 +71,13 @@ package final class AccountQuotas {
 
     /// The limits that apply to a topic; `nil` if its account has none for it.
     package func limits(_ slot: GroupSlot) -> TopicLimits? {
+        limits(in: groups[slot].account, replicas: groups[slot].configuration.replicas)
+    }
+
+    /// The limits for an account's topics with this number of replicas; `nil` if it has none.
+    package func limits(in account: AccountName, replicas: Int) -> TopicLimits? {
         guard shard.tenancy.isEnabled else { return nil }
-        return shard.accounts[groups[slot].account]?.jetStream?
-            .limits(replicas: groups[slot].configuration.replicas)
+        return shard.accounts[account]?.jetStream?.limits(replicas: replicas)
     }
 
     /// Whether a topic may have `count` consumers; the metrics count a refusal.
@@ -134,7 +138,10 @@ package final class AccountQuotas {
     ) -> QuotaRefusal? {
         guard shard.tenancy.isEnabled else { return nil }
         let slot = groups.slotOfName[topic.qualifiedName]
-        let old = slot.map { groups[$0].configuration }
+        let old =
+            meta.isRehearsing
+            ? meta.state.record(named: topic.qualifiedName)?.configuration
+            : slot.map { groups[$0].configuration }
         if let old, old.replicas == topic.replicas, old.reservedBytes == topic.reservedBytes,
             old.stream.isMemory == topic.stream.isMemory
         {
@@ -152,7 +159,9 @@ package final class AccountQuotas {
         {
             return refusal
         }
-        let others = slots(of: topic.account).filter {
+        // The table of groups knows nothing of a plan, so all its topics count as planned.
+        let planned = meta.isRehearsing ? settings(ofAllBut: topic.qualifiedName) : planned
+        let others = (meta.isRehearsing ? [] : slots(of: topic.account)).filter {
             $0 != slot && (pool.tier == nil || groups[$0].configuration.replicas == pool.tier)
         }
         shard.work.charge(steps: others.count)
@@ -167,7 +176,7 @@ package final class AccountQuotas {
         let before = isJoining ? TopicUsage() : Self.usage(of: old ?? topic, size, pool)
         var after = Self.usage(of: topic, size, pool)
         // As in nats-server, a new topic without max_bytes needs one byte that is not reserved.
-        if isJoining, topic.reservedBytes == nil, !topic.stream.isDelayQueue {
+        if isJoining, topic.reservedBytes == nil, topic.owner == nil {
             after.reserved.add(1, copies: 1, isMemory: pool.isMemory)
         }
         return exceeds(limit, from: before, to: after, others, new, pool)
@@ -184,12 +193,18 @@ package final class AccountQuotas {
             ? nil : refusal
     }
 
+    private func settings(ofAllBut topic: TopicName) -> [TopicConfiguration] {
+        meta.state.topics(of: topic.account, withSupervisor: true).compactMap {
+            $0.configuration.name == topic.name ? nil : $0.configuration
+        }
+    }
+
     private static func refusal(
         ofMaxBytesOf topic: TopicConfiguration,
         _ limits: TopicLimits
     ) -> QuotaRefusal? {
         guard let bytes = topic.reservedBytes else {
-            return limits.requiresMaxBytes && !topic.stream.isDelayQueue ? .needsMaxBytes : nil
+            return limits.requiresMaxBytes && topic.owner == nil ? .needsMaxBytes : nil
         }
         let most = (topic.stream.isMemory ? limits.memoryTopicBytes : limits.diskTopicBytes) ?? .max
         return bytes > most ? .maxBytes(limit: most) : nil
@@ -219,7 +234,9 @@ package final class AccountQuotas {
             )
         }
         for slot in others { add(groups[slot].configuration, committedSize(slot)) }
-        for topic in planned { add(topic, 0) }
+        for topic in planned {
+            add(topic, groups.slotOfName[topic.qualifiedName].map(committedSize) ?? 0)
+        }
         return reservesMore && total.reserved[isMemory: pool.isMemory] > limit
             || storesMore && total.used[isMemory: pool.isMemory] > limit
     }

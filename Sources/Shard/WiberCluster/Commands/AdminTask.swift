@@ -28,10 +28,21 @@ struct AdminTask {
         case decided(AdminOutcome, at: LogIndex)
     }
 
+    /// The way to a leader and back, on which no reply is lost while it stays the same.
+    struct Path: Equatable {
+        let leader: NodeID
+        let outgoing: ConnectionID?
+        let incoming: ConnectionID?
+    }
+
     let work: Work
-    let deadline: Instant
+    var deadline: Instant
     /// Whether the command ends only after all live nodes have applied it.
     var awaitsAllNodes = false
+    /// Whether the command deletes messages, so that it waits for as long as its leader works.
+    var isDeletion = false
+    /// The way on which a deletion was last sent.
+    var path: Path?
     var stage = Stage.waiting
     /// The earliest time of the next attempt.
     var nextAttempt: Instant

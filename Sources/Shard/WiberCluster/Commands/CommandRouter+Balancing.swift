@@ -30,7 +30,7 @@ extension CommandRouter {
     func advanceTransfer(_ token: UInt64, _ group: GroupID, to target: NodeID) {
         guard let task = adminTasks[token] else { return }
         guard let slot = groups.slotOfGroup[group] else {
-            return finish(token, .refused("The topic was deleted while the command was running."))
+            return finish(token, AdminOutcome(.topicDeleted))
         }
         let leader = groups[slot].leader
         // On a node without a replica, the leader is only a guess until a report confirms it.
@@ -44,7 +44,7 @@ extension CommandRouter {
                 "Node \(peers.name(of: target)) did not become leader in time (\(leaderText))."
                 + " It may be down or far behind. Check `wiber cluster status` and"
                 + " `wiber topic info`, then try again."
-            return finish(token, .late(text))
+            return finish(token, .failed(.unknown, text))
         }
         guard task.nextAttempt <= shard.now else { return }
         adminTasks[token]?.nextAttempt = shard.now + Self.transferRetryInterval
@@ -97,7 +97,10 @@ extension CommandRouter {
         if let move { send(move.encoded, .meta) }
         guard shard.now >= task.deadline else { return }
         let isStalled = !meta.isCurrent || moving == 0 && disk.fullDisk != nil
-        finish(token, isStalled ? .late(metaTimeoutText) : .balancing(movingTopics: moving))
+        finish(
+            token,
+            isStalled ? .failed(.noLeader, metaTimeoutText) : .balancing(movingTopics: moving)
+        )
     }
 
     func advanceLeaderChanges(
@@ -114,7 +117,7 @@ extension CommandRouter {
             let text =
                 "\(remaining.count) of \(targets.count) topics have not changed their leader yet."
                 + " Check `wiber cluster status`, then run the command again."
-            return finish(token, .late(text))
+            return finish(token, .failed(.unknown, text))
         }
         guard task.nextAttempt <= shard.now else { return }
         adminTasks[token]?.nextAttempt = shard.now + .milliseconds(100)

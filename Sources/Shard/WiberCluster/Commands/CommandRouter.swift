@@ -33,17 +33,14 @@ package final class CommandRouter {
     let quotas: AccountQuotas
     private let barrier: ApplyBarrier
     private let levels: FeatureLevels
+    package let rules: MetaRules
     unowned var delegate: (any ClusterDelegate)?
-    /// Returns why the settings of a restore or a standby are refused, by the rules of a higher layer.
-    package var refusalOfImport: (MetaCommand) -> String? = { _ in nil }
 
     /// The maximum number of admin commands in progress on one node.
     package static let tasksMax = 64
     private static let commandTimeout = Instant.Span.seconds(5)
-    /// The maximum size of a meta command, in bytes.
-    ///
-    /// An update contains a topic's configuration twice, and an entry is limited to 1 MiB.
-    private static let metaCommandMax = 256 << 10
+    /// The maximum number of deletions that have outlasted the timeout, and how long they may wait.
+    private static let lasting = (countMax: 1_024, timeMax: Instant.Span.seconds(3_600))
     /// The time after which the meta leader returns a queued command to its sender.
     private static let queueTimeout = Instant.Span.seconds(1)
     /// The request ID of a command that wants no reply; no token has this value.
@@ -61,6 +58,8 @@ package final class CommandRouter {
     var adminTasks: [UInt64: AdminTask] = [:]
     /// The tokens of the commands that await a remote leader's reply, by request ID.
     private var tokenOfRequest: [UInt64: UInt64] = [:]
+    /// The tokens of the deletions that have outlasted the timeout, and no longer take a place.
+    private var lastingTokens: Set<UInt64> = []
     private var queue = CommandQueue()
 
     init(
@@ -90,6 +89,7 @@ package final class CommandRouter {
         self.quotas = quotas
         self.barrier = barrier
         self.levels = levels
+        rules = MetaRules(meta, placement, quotas, levels)
     }
 
     // MARK: Submitting commands
@@ -98,8 +98,8 @@ package final class CommandRouter {
     ///
     /// A command that creates, updates or deletes a topic ends once all live nodes have applied it.
     package func begin(_ token: UInt64, _ command: MetaCommand) {
-        if let text = refusalOfImport(command) ?? placement.refusal(ofTiering: command) {
-            return shard.refuse(token, text)
+        if let cause = rules.refusal(bySender: command) {
+            return shard.finishCommand(token, AdminOutcome(cause))
         }
         adminTasks[token] = AdminTask(
             work: .command(.meta, levels.adapted(command).encoded),
@@ -114,6 +114,20 @@ package final class CommandRouter {
     package func begin(_ token: UInt64, _ command: [UInt8], _ group: GroupID) {
         start(token, .command(group, command), within: Self.commandTimeout)
     }
+
+    /// Starts an encoded command that deletes messages, and that ends when its leader answers.
+    package func beginDeletion(_ token: UInt64, _ command: [UInt8], _ group: GroupID) {
+        adminTasks[token] = AdminTask(
+            work: .command(group, command),
+            deadline: shard.now + Self.commandTimeout,
+            isDeletion: true,
+            nextAttempt: shard.now
+        )
+        advance(token)
+    }
+
+    /// Returns whether a command is a deletion that has outlasted the usual timeout.
+    package func isLasting(_ token: UInt64) -> Bool { lastingTokens.contains(token) }
 
     /// Sends an encoded command to a group's leader, without tracking it.
     ///
@@ -149,7 +163,7 @@ package final class CommandRouter {
     /// Handles a remote leader's reply to a command of this node.
     package func receive(_ reply: CommandReply, from node: NodeID) {
         guard let token = tokenOfRequest.removeValue(forKey: reply.request) else { return }
-        handleReply(token, reply.status, reply.index, reply.text)
+        handleReply(token, reply)
     }
 
     /// Registers an admin command and makes its first attempt.
@@ -166,6 +180,7 @@ package final class CommandRouter {
     func finish(_ token: UInt64, _ outcome: AdminOutcome) {
         guard let task = adminTasks.removeValue(forKey: token) else { return }
         if case .sent(let request?) = task.stage { tokenOfRequest[request] = nil }
+        lastingTokens.remove(token)
         shard.finishCommand(token, outcome)
     }
 
@@ -183,19 +198,30 @@ package final class CommandRouter {
     private func advanceCommand(_ token: UInt64, _ group: GroupID, _ command: [UInt8]) {
         guard let task = adminTasks[token] else { return }
         guard let slot = groups.slotOfGroup[group] else {
-            return finish(token, .refused("The topic was deleted while the command was running."))
+            return finish(token, AdminOutcome(.topicDeleted))
         }
         switch task.stage {
         case .waiting:
             guard !shard.diskPace.isOverdue(task.deadline, at: shard.now) else {
                 let text = group == .meta ? metaTimeoutText : topicTimeoutText(slot)
-                return finish(token, .late(text))
+                return finish(token, .failed(.noLeader, text))
             }
             guard task.nextAttempt <= shard.now else { return }
+            if task.isDeletion, let path = path(toLeaderOf: slot) { adminTasks[token]?.path = path }
             sendToLeader(token, command, slot)
         case .sent:
             guard shard.diskPace.isOverdue(task.deadline, at: shard.now) else { return }
-            finish(token, .late(group == .meta ? Self.commandUnknown : Self.purgeTimeoutText))
+            if let sent = task.path, sent == path(toLeaderOf: slot), !shard.isStopping,
+                shard.now < task.deadline + Self.lasting.timeMax,
+                isLasting(token) || lastingTokens.count < Self.lasting.countMax
+            {
+                lastingTokens.insert(token)
+                return
+            }
+            finish(
+                token,
+                .failed(.unknown, group == .meta ? Self.commandUnknown : Self.purgeTimeoutText)
+            )
         case .spreading: break
         case .decided(let outcome, let index):
             // Wait until the effect is visible on this node. If this node lags, reply at the
@@ -206,6 +232,12 @@ package final class CommandRouter {
                 finish(token, outcome)
             }
         }
+    }
+
+    private func path(toLeaderOf slot: GroupSlot) -> AdminTask.Path? {
+        guard let leader = groups[slot].leader else { return nil }
+        let peer = peers.index(of: leader).map { peers[$0] }
+        return AdminTask.Path(leader: leader, outgoing: peer?.openLink, incoming: peer?.incoming)
     }
 
     private func sendToLeader(_ token: UInt64, _ command: [UInt8], _ slot: GroupSlot) {
@@ -228,19 +260,18 @@ package final class CommandRouter {
     }
 
     /// Handles the leader's reply to an admin command of this node.
-    private func handleReply(
-        _ token: UInt64,
-        _ status: CommandReply.Status,
-        _ index: LogIndex,
-        _ text: String
-    ) {
-        switch status {
+    private func handleReply(_ token: UInt64, _ reply: CommandReply) {
+        let index = reply.index
+        switch reply.status {
         case .done where adminTasks[token]?.awaitsAllNodes == true:
             adminTasks[token]?.stage = .spreading
             barrier.wait(for: index) { [unowned self] in decide(token, .done, at: index) }
         case .done: decide(token, .done, at: index)
-        case .refused: decide(token, .refused(text), at: index)
-        case .unknown: finish(token, .late(Self.commandUnknown))
+        case .refused:
+            let code = reply.code.flatMap { ErrorCode(rawValue: $0) } ?? .badState
+            decide(token, .failed(code, reply.text), at: index)
+        case .unknown:
+            finish(token, .failed(.unknown, reply.text.isEmpty ? Self.commandUnknown : reply.text))
         case .notNow:
             adminTasks[token]?.stage = .waiting
             adminTasks[token]?.nextAttempt = shard.now + .milliseconds(50)
@@ -251,6 +282,7 @@ package final class CommandRouter {
     private func decide(_ token: UInt64, _ outcome: AdminOutcome, at index: LogIndex) {
         guard case .command(let group, _)? = adminTasks[token]?.work else { return }
         guard let slot = groups.slotOfGroup[group] else { return finish(token, outcome) }
+        if isLasting(token) { adminTasks[token]?.deadline = shard.now + Self.commandTimeout }
         adminTasks[token]?.stage = .decided(outcome, at: index)
         groups.markDirty(slot)
     }
@@ -285,22 +317,37 @@ package final class CommandRouter {
         accept(request.command, slot, origin)
     }
 
-    /// Tells the sender of a command its outcome.
-    ///
-    /// `index` is the command's entry, for `done`. For `refused`, `text` is the reason for the user,
-    /// and the sender applies `index` before it reports the refusal.
+    /// Tells the sender of a command its outcome; `index` is the command's entry, for `done`.
     package func answer(
         _ origin: CommandOrigin,
         _ status: CommandReply.Status,
         at index: LogIndex = .zero,
         text: String = ""
     ) {
+        send(CommandReply(request: 0, status: status, index: index, text: text), to: origin)
+    }
+
+    /// Refuses a command, whose sender applies `index` before it reports that.
+    package func refuse(
+        _ origin: CommandOrigin,
+        _ code: ErrorCode,
+        _ text: String,
+        at index: LogIndex = .zero
+    ) {
+        var reply = CommandReply(request: 0, status: .refused, index: index, text: text)
+        reply.code = code.rawValue
+        send(reply, to: origin)
+    }
+
+    private func send(_ reply: CommandReply, to origin: CommandOrigin) {
         switch origin {
         case .untracked: break
-        case .local(let token): handleReply(token, status, index, text)
+        case .local(let token): handleReply(token, reply)
         case .peer(let node, let request):
             guard let peerIndex = peers.index(of: node) else { return }
-            let reply = CommandReply(request: request, status: status, index: index, text: text)
+            var reply = reply
+            reply.request = request
+            if meta.state.level < .third { reply.code = nil }
             links.send(.commandReply(reply), to: peerIndex)
         }
     }
@@ -336,12 +383,8 @@ package final class CommandRouter {
             delegate?.receivedTopicCommand(bytes, in: slot, from: origin)
             return
         }
-        guard bytes.count <= Self.metaCommandMax else {
-            return answer(
-                origin,
-                .refused,
-                text: "The topic's subjects and description are too long in total. Shorten them."
-            )
+        if let cause = MetaRules.refusal(ofSize: bytes.count) {
+            return refuse(origin, cause.code, cause.text)
         }
         guard acceptsCommands else { return answer(origin, .notNow) }
         if let command = Self.decode(bytes), Self.isIndependent(command) {
@@ -362,26 +405,14 @@ package final class CommandRouter {
     /// Validates and proposes a command; `nil` is one that could not be decoded.
     private func propose(_ requested: MetaCommand?, _ origin: CommandOrigin) {
         let slot = GroupSlot.meta
-        guard let command = requested.flatMap(resolve) else {
+        guard let command = requested.flatMap(rules.resolve) else {
             let text =
                 "The leader does not support this command. It may be running an older version."
-            return answer(origin, .refused, text: text)
+            return refuse(origin, .unsupported, text)
         }
-        if let text = meta.state.refusal(of: command) ?? refusal(ofNew: command) {
-            return answer(origin, .refused, at: groups[slot].applied, text: text)
-        }
-        if let (account, cause) = quotas.refusal(of: command) {
-            shard.tenancy.noteRefusal(by: cause.limit, in: account)
-            return answer(origin, .refused, at: groups[slot].applied, text: cause.text)
-        }
-        guard command.level <= meta.state.level else {
-            if levels.isAboutToReach(command.level) { return answer(origin, .notNow) }
-            let text =
-                "This command needs feature level \(command.level), but the cluster is at"
-                + " level \(meta.state.level). Run `wiber cluster status` to see what blocks the"
-                + " upgrade."
-            return answer(origin, .refused, text: text)
-        }
+        let cause = rules.refusal(byLeader: command) { shard.tenancy.noteRefusal(by: $0, in: $1) }
+        if let cause { return refuse(origin, cause.code, cause.text, at: groups[slot].applied) }
+        guard command.level <= meta.state.level else { return answer(origin, .notNow) }
         // Every node proposes a JWT that a client has pushed.
         if case .storeAccount(let record) = command, meta.state.accounts[record.name] == record {
             return answer(origin, .done, at: groups[slot].applied)
@@ -390,39 +421,6 @@ package final class CommandRouter {
         guard let index = groups[slot].raft?.lastIndex else { return }
         if index <= groups[slot].applied { return answer(origin, .done, at: index) }
         delegate?.awaitCommit(of: index, in: slot, for: origin)
-    }
-
-    /// Fills in the choices that the meta leader makes: the replica count and the nodes.
-    ///
-    /// - Returns: `nil` for internal commands, which other nodes may not request.
-    private func resolve(_ command: MetaCommand) -> MetaCommand? {
-        switch command {
-        case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
-            return nil
-        case .recovered, .lostTopic: return nil
-        case .createTopic(var topic, _):
-            if topic.replicas == 0 {
-                (topic.replicas, topic.replicaGoal) = (meta.defaultReplicas, .clusterDefault)
-            }
-            let nodes = placement.place(replicas: topic.replicas, on: topic.placement)
-            return .createTopic(topic, replicas: nodes)
-        case .resize(let group, let nodes):
-            // A list of zeros asks the leader to choose that many nodes.
-            let named = nodes.filter { $0 != .zero }
-            guard named.isEmpty, !nodes.isEmpty else { return command }
-            let record = meta.state.topic(group)
-            let target = placement.place(
-                replicas: nodes.count,
-                on: record?.configuration.placement ?? TopicConfiguration.Placement(),
-                keeping: record?.replicas ?? []
-            )
-            // With too few nodes, keep the zeros. Validation then refuses with an explanation.
-            return target.count == nodes.count ? .resize(group, to: target) : command
-        case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
-            .restored, .abandonRestore, .promote, .tagNode, .claimTopic, .expireTopic,
-            .storeAccount, .note, .failover:
-            return command
-        }
     }
 
     /// Whether a command may be proposed while earlier entries are still unapplied.
@@ -451,23 +449,17 @@ package final class CommandRouter {
             || meta.state.topic(group)?.configuration.deleteAfterIdle == nil
     }
 
-    /// The reason why a new topic cannot be created on its chosen nodes, or `nil`.
-    private func refusal(ofNew command: MetaCommand) -> String? {
-        guard case .createTopic(let topic, let nodes) = command,
-            meta.state.group(named: topic.qualifiedName) == nil
-        else { return nil }
-        return placement.refusal(ofAnotherTopic: topic.qualifiedName)
-            ?? placement.refusal(ofNew: topic, on: nodes)
-    }
-
     // MARK: Metrics
 
-    /// The number of admin commands in progress.
-    package var taskCount: Int { adminTasks.count }
+    /// The number of admin commands in progress, apart from long deletions.
+    package var taskCount: Int { adminTasks.count - lastingTokens.count }
+
+    /// Whether any admin command is in progress.
+    package var hasTasks: Bool { !adminTasks.isEmpty }
 
     var queueLimits: [QueueLimit] {
         [
-            QueueLimit("commands", adminTasks.count, limit: Self.tasksMax),
+            QueueLimit("commands", taskCount, limit: Self.tasksMax),
             QueueLimit("commands for the meta log", queue.count, limit: CommandQueue.countMax),
         ]
     }

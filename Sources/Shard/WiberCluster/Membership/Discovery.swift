@@ -134,7 +134,9 @@ package final class Discovery {
             let old = meta.state.node(named: node.address.name)
             if let old, !isSuperseded(old, by: node) { continue }
             let command = MetaCommand.addNode(NodeRecord(node.address), replacing: old?.id)
-            guard let text = meta.state.refusal(of: command) else { return meta.propose(command) }
+            guard let text = meta.state.refusal(of: command)?.text else {
+                return meta.propose(command)
+            }
             refuse(node, text)
         }
     }

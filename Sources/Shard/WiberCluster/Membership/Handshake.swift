@@ -135,10 +135,18 @@ package final class Handshake {
         if hasRestarted { consensus.stepAll(.restarted(peers[peerIndex].id)) }
         levels.activate(hello.level)
         delegate?.reachableNodesChanged()
-        links.identify(connection, as: peerIndex)
+        links.identify(connection, as: peerIndex, isProven: isProven(hello, peerIndex))
         peers.heardFrom(peers[peerIndex].id)
         links.dialBack(peerIndex)
         meta.decideSoon()
+    }
+
+    /// Whether the sender has shown what a node needs in order to announce a new address.
+    private func isProven(_ hello: Hello, _ peerIndex: PeerIndex) -> Bool {
+        // A mesh has no registered stores, and takes its addresses from the routes' greetings.
+        guard !shard.configuration.isMesh else { return true }
+        return hello.cluster == log.superblock.clusterID && hello.store != .zero
+            && hello.store == membership.knownNodes.first { $0.id == peers[peerIndex].id }?.storeID
     }
 
     /// The peer index of the sender of `hello`, or `nil` if the sender is unknown.
@@ -341,6 +349,11 @@ package final class Handshake {
             case .handshake(connection, _) = peers[peerIndex].link
         else { return }
         let node = peers[peerIndex].id
+        // Behind NAT, a fallback reaches another machine, whose reply must have no effect.
+        let isExpected = reply.refusal == nil && reply.store == peers[peerIndex].storeID
+        guard isExpected || !peers[peerIndex].isDialingFallback else {
+            return shard.emit(.close(connection, reason: "the node is not at its source address"))
+        }
         if let refusal = reply.refusal {
             return handleRefusal(refusal, reply, peerIndex, connection)
         }

@@ -25,6 +25,8 @@ package final class MetaStore {
 
     /// The result of all meta entries that this node has applied.
     package private(set) var state = MetaState()
+    /// Whether ``state`` is a plan's copy, because ``rehearse(on:_:)`` is running.
+    private(set) var isRehearsing = false
     /// The position of ``state`` in the log.
     package private(set) var cursor = MetaCursor()
     /// The last value of ``stateInLog``, with the log positions for which it is valid.
@@ -112,6 +114,23 @@ package final class MetaStore {
             _ = cursor.apply(chunk, to: &state)
         }
         return state
+    }
+
+    /// Lets the rules that `body` calls read a plan's copy as ``state`` (decision 115).
+    ///
+    /// `body` must change nothing, and must not read ``stateInLog``.
+    package func rehearse<Value>(
+        on copy: MetaState,
+        _ body: () throws(CommandRefusal) -> Value
+    ) throws(CommandRefusal) -> Value {
+        let real = state
+        state = copy
+        isRehearsing = true
+        defer {
+            state = real
+            isRehearsing = false
+        }
+        return try body()
     }
 
     // MARK: Applying

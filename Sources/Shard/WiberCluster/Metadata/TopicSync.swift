@@ -137,12 +137,15 @@ package final class TopicSync {
         }
     }
 
+    /// The time since this node last asked for the topic list, which it stops once that is known.
+    var timeSinceRequest: Instant.Span { shard.now.since(lastRequestedAt ?? shard.now) }
+
     /// Whether a new cluster still lacks configured topics.
     ///
     /// The wait is limited, because a topic may be impossible to place.
     var isCreatingConfiguredTopics: Bool {
         awaitsConfiguredTopics && !hasConfiguredTopics
-            && shard.now.since(lastRequestedAt ?? shard.now) < shard.limits.answerWait
+            && timeSinceRequest < shard.limits.answerWait
     }
 
     /// Whether every configured topic exists or was deleted by a user.

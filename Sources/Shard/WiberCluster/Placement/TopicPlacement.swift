@@ -100,7 +100,7 @@ package final class TopicPlacement {
     /// never be able to if a missing node were lost for good.
     func refusal(ofNew topic: TopicConfiguration, on nodes: [NodeID]) -> String? {
         guard !nodes.isEmpty, topic.placement.isAnywhere || nodes.count == topic.replicas else {
-            return meta.state.refusal(of: .createTopic(topic, replicas: []))
+            return meta.state.refusal(of: .createTopic(topic, replicas: []))?.text
                 ?? "Cannot place the topic: no node is available."
         }
         let down = nodes.filter { !peers.isUp($0) }

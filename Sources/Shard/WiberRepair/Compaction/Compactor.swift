@@ -198,7 +198,7 @@ final class Compactor {
     private func isSparse(_ segment: SegmentSummary, _ slot: GroupSlot) -> Bool {
         let topic = groups[slot].topic
         // A restart reloads message IDs from the bodies, so keep those in the deduplication window.
-        guard topic.hasGone, segment.indices.upperBound < topic.oldestIDIndex ?? LogIndex(.max),
+        guard topic.hasGone, segment.indices.upperBound < topic.ids.oldestIndex ?? LogIndex(.max),
             segment.indices.upperBound <= groups[slot].applied
         else { return false }
         let live = topic.liveCount(from: segment.baseSequence, to: segment.nextSequence)

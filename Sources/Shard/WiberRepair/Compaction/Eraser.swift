@@ -9,7 +9,7 @@ import WiberTopic
 ///
 /// Each replica erases on its own once it has applied the entry. It first flushes the entries in
 /// memory to segments. ``Compactor`` then rewrites the affected segments, and the old files and the
-/// write-ahead log are overwritten.
+/// write-ahead log are overwritten. The files of the subject index are rewritten too.
 ///
 /// The work survives a restart: the log records the erasures, and each segment records the last
 /// erasure that it reflects.
@@ -18,6 +18,7 @@ package final class Eraser: TopicComponent {
     private let log: LogScheduler
     private let maintenance: SegmentMaintenance
     private let groups: GroupTable
+    private let subjects: SubjectStore
 
     private var overwrite = WALOverwrite()
     /// The state of each group, by slot.
@@ -38,6 +39,7 @@ package final class Eraser: TopicComponent {
         maintenance = lower.maintenance
         log = lower.storage.log
         groups = lower.replicas.groups
+        subjects = lower.replicas.subjects
         // A trim or a snapshot may have removed the entry that requested an erasure.
         let logs = log.groups
         overwrite.isInherited = logs.registeredGroups.contains { group in
@@ -66,9 +68,11 @@ package final class Eraser: TopicComponent {
 
     /// The number of message ranges that all replicas on this node have yet to erase.
     ///
-    /// An overwrite of the write-ahead log after a start counts as one.
+    /// An overwrite of the write-ahead log after a start counts as one, and so does the work on index
+    /// files for erasures that the log no longer lists.
     package var totalPendingCount: Int {
-        groups.indices.reduce(overwrite.owesFirstPass ? 1 : 0) { $0 + pendingCount($1) }
+        let isInherited = overwrite.owesFirstPass || subjects.owesErasures
+        return groups.indices.reduce(isInherited ? 1 : 0) { $0 + pendingCount($1) }
     }
 
     /// The last entry whose erasures a compaction of `segment` may carry out now.
@@ -81,7 +85,7 @@ package final class Eraser: TopicComponent {
         for pending in states[slot].erasures {
             let first = max(pending.erasure.first, segment.baseSequence)
             let end = min(pending.erasure.end, segment.nextSequence)
-            guard first < end, groups[slot].topic.remembersIDs(from: first, to: end) else {
+            guard first < end, groups[slot].topic.ids.remembers(from: first, to: end) else {
                 continue
             }
             through = min(through, pending.erasure.entry.previous)
@@ -199,8 +203,9 @@ package final class Eraser: TopicComponent {
             guard maintenance.flushForErasure(group, through: pending.erasure.entry) else {
                 continue
             }
+            let isUnindexed = subjects.erase(widened(pending.erasure, slot), slot)
             if let pass = pending.pass {
-                if overwrite.passesDone >= pass, isErased(pending.erasure, slot) {
+                if overwrite.passesDone >= pass, isUnindexed, isErased(pending.erasure, slot) {
                     done.append(index)
                 }
             } else {
@@ -219,6 +224,22 @@ package final class Eraser: TopicComponent {
                 ("left", "\(states[slot].erasures.count)"),
             ]
         )
+    }
+
+    /// Extends an erasure to the start of its segment or relocation.
+    ///
+    /// A standby logs one erasure for all deleted messages there (decision 112).
+    private func widened(_ erasure: Erasure, _ slot: GroupSlot) -> Erasure {
+        guard erasure.first < erasure.end else { return erasure }
+        let segments = log.groups.closedSegments(
+            groups[slot].id,
+            from: erasure.first,
+            to: erasure.first.next
+        )
+        let relocated = groups.withTopic(slot) { $0.relocations.boundary(upTo: erasure.first) }
+        var erasure = erasure
+        erasure.first = max(segments.first?.baseSequence ?? .zero, relocated)
+        return erasure
     }
 
     private func isErased(_ erasure: Erasure, _ slot: GroupSlot) -> Bool {

@@ -13,6 +13,7 @@ package final class Scrubber {
     private let log: LogScheduler
     private let diskReads: DiskReads
     private let groups: GroupTable
+    private let checkpoints: TopicCheckpoints
 
     /// The approximate size of one read, in bytes.
     private static let stepBytes = 256 << 10
@@ -39,6 +40,7 @@ package final class Scrubber {
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
+        checkpoints = lower.replicas.lifecycle.checkpoints
     }
 
     /// Starts the next read, if one is due and the disk is not busy.
@@ -62,6 +64,7 @@ package final class Scrubber {
                 }
                 return
             }
+            if let slot = groups.slotOfGroup[group] { checkpoints.verify(slot) }
             moveToNextGroup(after: group)
         }
         counters.passes += 1

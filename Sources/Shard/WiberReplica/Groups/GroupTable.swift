@@ -92,6 +92,18 @@ package final class GroupTable {
         }
     }
 
+    /// Visits the topics that exist now, unless they are deleted or renamed before their step.
+    package func scanTopics<Value>(
+        into initial: Value,
+        _ add: @escaping (inout Value, GroupSlot, Group) -> Void
+    ) -> Scan<Value> {
+        Scan(Array(groups.indices), into: initial) { [self, known = slotOfName] value, slot in
+            // A topic that is created again in a later slot would otherwise appear twice.
+            guard !groups[slot].isVacant, known[groups[slot].qualifiedName] == slot else { return }
+            add(&value, slot, groups[slot])
+        }
+    }
+
     /// Adds a group in a free slot, and returns the slot.
     func insert(_ group: Group) -> GroupSlot {
         let slot = freeSlots.popLast() ?? groups.endIndex
@@ -316,7 +328,7 @@ package final class GroupTable {
     ///
     /// - Returns: A refusal if the topic is lost, or `nil` if no member's address is known.
     package func redirect(_ slot: GroupSlot) -> AdminOutcome? {
-        guard !groups[slot].isLost else { return .refused(groups[slot].lostText) }
+        guard !groups[slot].isLost else { return .failed(.lost, groups[slot].lostText) }
         let nodes = [groups[slot].leader].compactMap { $0 } + groups[slot].members
         let peerIndices = nodes.compactMap { peers.index(of: $0) }
         guard
@@ -375,6 +387,7 @@ package final class GroupTable {
             BudgetUse(
                 budget,
                 used: memory.used,
+                cached: memory.cachedBytes,
                 limit: memory.limit,
                 isExhausted: memory.isExhausted
             )

@@ -3,7 +3,7 @@ package import WiberDedup
 import WiberLog
 import WiberShardContext
 import WiberStorage
-import WiberTopic
+package import WiberTopic
 
 /// Keeps the message IDs that do not fit into memory in files, and looks them up (decision 57).
 ///
@@ -63,9 +63,9 @@ package final class IDStore: TopicComponent {
 
     /// Keeps a replay within the budget, by leaving the IDs so far to be read again later.
     func didReplay(through index: LogIndex, _ slot: GroupSlot) {
-        guard !groups.withTopic(slot, { $0.hasSpaceForIDs }) else { return }
+        guard !groups.withTopic(slot, { $0.ids.hasSpace }) else { return }
         let (since, last) = groups.withTopic(slot) {
-            ($0.recentIDsSince, $0.oldestIDs($0.recentIDCount(through: index)).last?.last?.time)
+            ($0.ids.recentSince, $0.ids.oldest($0.ids.recentCount(through: index)).last?.last?.time)
         }
         if let last { change(olderIDs(slot)) { $0.addGap(since...last) } }
     }
@@ -96,7 +96,7 @@ package final class IDStore: TopicComponent {
         }
         body(&older.files)
         account(for: older.files, sign: 1)
-        groups[older.slot].topic.didSpillIDs(
+        groups[older.slot].topic.ids.didSpill(
             through: older.files.through,
             older.files.spans,
             isIncomplete: !older.files.gaps.isEmpty
@@ -122,7 +122,7 @@ package final class IDStore: TopicComponent {
     package func sweep(_ slot: GroupSlot) {
         guard let older = self[slot] else { return }
         groups.requestSweep(of: slot)
-        let limit = groups.withTopic(slot) { $0.idsExpiredBefore }
+        let limit = groups.withTopic(slot) { $0.ids.expiredBefore }
         guard older.files.hasExpired(before: limit) else { return }
         change(older) { obsoletePaths += $0.expire(before: limit) }
         guard older.files.isEmpty else { return }
@@ -177,6 +177,33 @@ package final class IDStore: TopicComponent {
                 counters.lookups += UInt64(records.count)
                 counters.falseMatches += UInt64(records.count { $0 == nil })
             }
+        }
+    }
+
+    /// Finds the newest record of each digest among the entries that are applied now.
+    ///
+    /// `completion` may be called at once. It gets `nil` if a file is unavailable for the moment.
+    package func find(
+        _ digests: [Digest128],
+        _ slot: GroupSlot,
+        completion: @escaping ([IDRecord?]?) -> Void
+    ) {
+        let applied = groups[slot].applied
+        let recent = groups.withTopic(slot) { topic in
+            digests.map { topic.ids.recentRecord(of: $0, through: applied) }
+        }
+        guard let older = self[slot] else { return completion(recent) }
+        guard older.files.gaps.isEmpty else { return completion(nil) }
+        let queries = digests.map {
+            (digest: $0, files: older.files.candidates(for: $0, after: .zero))
+        }
+        guard queries.contains(where: { !$0.files.isEmpty }) else { return completion(recent) }
+        run(.lookup(queries)) { [unowned self] result in
+            if case .damaged(let path) = result, isCurrent(older) {
+                didFindDamage(in: path, of: older)
+            }
+            guard case .found(let stored) = result else { return completion(nil) }
+            completion(zip(recent, stored).map { $0 ?? $1 })
         }
     }
 

@@ -30,9 +30,9 @@ package final class IDUpkeep {
     private final class PassState {
         let lane: Lane
         let older: OlderIDs
-        var filter: IDFilter
+        var filter: BloomFilter
 
-        init(_ lane: Lane, _ older: OlderIDs, _ filter: IDFilter) {
+        init(_ lane: Lane, _ older: OlderIDs, _ filter: BloomFilter) {
             self.lane = lane
             self.older = older
             self.filter = filter
@@ -99,11 +99,11 @@ package final class IDUpkeep {
         var largest = (slot: GroupSlot.meta, count: 0)
         for slot in groups.indices {
             let applied = groups[slot].applied
-            let count = groups.withTopic(slot) { $0.recentIDCount(through: applied) }
+            let count = groups.withTopic(slot) { $0.ids.recentCount(through: applied) }
             if count > largest.count { largest = (slot, count) }
         }
         let (since, records) = groups.withTopic(largest.slot) {
-            ($0.recentIDsSince, $0.oldestIDs(min(largest.count, newFileCount)))
+            ($0.ids.recentSince, $0.ids.oldest(min(largest.count, newFileCount)))
         }
         guard let last = records.last?.last else {
             dueAt[Lane.spill.rawValue] = shard.now + .milliseconds(10)
@@ -183,8 +183,8 @@ package final class IDUpkeep {
 
     /// Collects the IDs of a chunk, and returns whether that has finished the reading.
     private func take(_ chunk: Chunk, _ task: Rebuild) -> Bool {
-        let key = groups[task.older.slot].configuration.dedupKey
-        key.forEachRecord(in: chunk, since: task.gap.lowerBound, shard.digester) {
+        let rule = DedupRule(groups[task.older.slot].configuration)
+        rule.forEachRecord(in: chunk, since: task.gap.lowerBound, shard.digester) {
             if $0.time <= task.gap.upperBound { task.records.append($0) }
         }
         shard.work.charge(bytes: chunk.bytes.count)
@@ -233,7 +233,7 @@ package final class IDUpkeep {
     private func begin(_ pass: IDPass, _ lane: Lane, _ older: OlderIDs) {
         dueAt[lane.rawValue] = .distantFuture
         let total = idsOnDisk + (pass.inputs.isEmpty ? pass.file.count : 0)
-        let filter = IDFilter(byteCount: filterBytes(for: pass.file.count, among: total))
+        let filter = BloomFilter(byteCount: filterBytes(for: pass.file.count, among: total))
         step(pass, PassState(lane, older, filter))
     }
 

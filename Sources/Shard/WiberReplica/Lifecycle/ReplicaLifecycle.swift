@@ -22,6 +22,8 @@ package final class ReplicaLifecycle: TopicComponent {
     private let clocks: TopicClocks
     let consensus: RaftDriver
     private let ids: IDStore
+    /// The checkpoints that shorten the replay.
+    package let checkpoints: TopicCheckpoints
     unowned var delegate: (any ReplicaDelegate)?
 
     /// The state on disk from which each replica is activated.
@@ -44,6 +46,7 @@ package final class ReplicaLifecycle: TopicComponent {
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         peers = lower.transport.peers
+        checkpoints = TopicCheckpoints(lower, groups)
         self.groups = groups
         self.clocks = clocks
         self.consensus = consensus
@@ -296,11 +299,13 @@ package final class ReplicaLifecycle: TopicComponent {
         from: LogIndex,
         through: LogIndex,
         bodiesFrom: LogIndex = .zero,
+        idsFrom: LogIndex = .zero,
         byteBudget: Int = 1 << 20
     ) -> [Chunk]? {
         if let chunk = log.groups.chunk(id, at: from) { return [chunk] }
         guard var plan = log.groups.plan(id, from: from, byteBudget: byteBudget) else { return nil }
         plan.bodiesFrom = bodiesFrom
+        plan.idsFrom = idsFrom
         guard let chunks = try? log.readBlocking(plan) else {
             // Repeat the read asynchronously, because only that path repairs damage.
             diskReads.read(plan) { [unowned self] chunks in
@@ -354,21 +359,26 @@ package final class ReplicaLifecycle: TopicComponent {
         // Every entry from here on is replayed. Earlier ones matter only if they delete messages.
         var replayStart = newest
         if let windowStart {
-            let start = max(windowStart, groups.withTopic(slot) { $0.recentIDsSince })
+            let start = max(windowStart, groups.withTopic(slot) { $0.ids.recentSince })
             replayStart = min(newest, max(first, log.groups.firstIndex(id, since: start) ?? last))
         }
         let bodiesFrom = groups[slot].configuration.dedupKey == .content ? replayStart : newest
         var index = max(first, groups[slot].skippedTo)
+        let restored = checkpoints.restore(slot, start: index)
         guard recoverArchive(slot, from: index) else { return false }
         while index <= last {
             if index < replayStart {
-                index = min(replayStart, firstRemovals(id, from: index) ?? replayStart)
+                let next = firstRemovals(id, from: max(index, restored.next))
+                index = min(replayStart, next ?? replayStart)
             }
-            guard let chunks = readChunks(id, from: index, through: last, bodiesFrom: bodiesFrom),
-                let end = chunks.last
-            else {
-                return false
-            }
+            let chunks = readChunks(
+                id,
+                from: index,
+                through: last,
+                bodiesFrom: bodiesFrom,
+                idsFrom: replayStart
+            )
+            guard let chunks, let end = chunks.last else { return false }
             for chunk in chunks {
                 if chunk.header.index <= committed {
                     groups[slot].topic.recovered(chunk, digester: shard.digester)
@@ -452,7 +462,7 @@ package final class ReplicaLifecycle: TopicComponent {
                 "Replicas being removed from this node, until their files are deleted.",
                 removals.count
             ),
-        ]
+        ] + checkpoints.metrics
     }
 
     /// Does nothing, because this component has no state of its own for a slot.

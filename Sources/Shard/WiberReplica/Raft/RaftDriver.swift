@@ -298,7 +298,8 @@ package final class RaftDriver {
             if groups[slot].isLeader, groups[slot].topic.mayTrim {
                 groups[slot].topic.feedHead(chunk)
             }
-            groups[slot].topic.countPublishes(UInt64(chunk.header.count), now: shard.now)
+            let remnants = groups[slot].configuration.stream.queue == nil ? 0 : chunk.remnantCount
+            groups[slot].topic.countPublishes(UInt64(chunk.header.count) - remnants, now: shard.now)
             groups[slot].lastMessageTime = chunk.lastMessageTime ?? groups[slot].lastMessageTime
             delegate?.didApply(chunk, in: slot)
         }

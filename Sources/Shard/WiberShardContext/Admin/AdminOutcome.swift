@@ -1,15 +1,15 @@
+public import WiberBase
+
 /// The result of an ``AdminCommand``.
 public enum AdminOutcome: Equatable, Sendable {
     /// The command succeeded.
     ///
     /// After a transfer, the node leads. A move or a drain has only started.
     case done
-    /// The command was refused.
+    /// The command failed, and the text gives the reason and the remedy.
     ///
-    /// The text gives the reason and the remedy.
-    case refused(String)
-    /// The command timed out or found no leader, and may still take effect.
-    case late(String)
+    /// After the code `UNKNOWN`, it may still take effect.
+    case failed(ErrorCode, String)
     /// One block of a backup.
     ///
     /// The last block ends the session.
@@ -18,16 +18,23 @@ public enum AdminOutcome: Equatable, Sendable {
     case elsewhere(host: String, httpPort: Int)
     /// A JSON document, such as a message.
     case message([UInt8])
-    /// The requested item does not exist.
-    ///
-    /// The text gives the reason.
-    case missing(String)
-    /// Too many commands are in progress.
-    ///
-    /// The client may retry.
-    case busy(String)
-    /// The user's permissions do not allow the command, for the given reason.
-    case forbidden(String)
+
+    /// Creates the outcome of a refused command.
+    package init(_ refusal: CommandRefusal) { self = .failed(refusal.code, refusal.text) }
+
+    /// Whether the command failed because no leader or no disk answered in time.
+    public var isLate: Bool {
+        guard case .failed(let code, _) = self else { return false }
+        return [.unknown, .noLeader, .storage, .unavailable].contains(code)
+    }
+
+    /// The text of a failure, unless the command was only late or met too many others.
+    public var refusal: String? {
+        guard case .failed(let code, let text) = self, !isLate, code != .overloaded else {
+            return nil
+        }
+        return text
+    }
 
     /// Balancing has ended, but too few nodes may be available for some topics.
     package static func balanced(shortTopics: Int) -> AdminOutcome {

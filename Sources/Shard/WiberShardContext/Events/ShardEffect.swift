@@ -1,5 +1,6 @@
 public import WiberAuth
 public import WiberDedup
+public import WiberIndexFiles
 public import WiberLog
 
 /// An action that the host performs for a shard.
@@ -17,8 +18,9 @@ public enum ShardEffect: Sendable {
     /// Connects to another node.
     ///
     /// The host answers with `.dialed` or `.dialFailed`. With peer TLS, the other side's
-    /// certificate must name `node`.
-    indirect case dial(ConnectionID, node: String, host: String, port: Int)
+    /// certificate must name `node`. With `ip`, the connection goes to that address in place of the
+    /// addresses of `host`, and is checked in the same way.
+    indirect case dial(ConnectionID, node: String, host: String, port: Int, ip: String?)
     /// Connects to a hub as a leaf, reads its INFO, and starts TLS if either side asks for it.
     ///
     /// The host answers with `.hubDialed` or `.dialFailed`. It then treats the hub like a client.
@@ -57,6 +59,10 @@ public enum ShardEffect: Sendable {
     ///
     /// The host answers with `.idsCompleted`.
     indirect case runIDs(token: UInt64, IDJob)
+    /// Runs a lookup on a read thread, or any other job for index files on the flush thread.
+    ///
+    /// The host answers with `.indexCompleted`.
+    indirect case runIndex(token: UInt64, IndexJob)
     /// Runs a job on an archive thread.
     ///
     /// The host answers with `.archiveCompleted`.

@@ -2,6 +2,7 @@ public import WiberAuth
 public import WiberBackup
 public import WiberBase
 public import WiberDedup
+public import WiberIndexFiles
 public import WiberLog
 public import WiberSubject
 
@@ -83,6 +84,8 @@ public enum ShardEvent: Sendable {
     indirect case recoveryCompleted(token: UInt64, Result<GroupRecovery.Outcome, LogError>)
     /// A `.runIDs` has finished.
     indirect case idsCompleted(token: UInt64, IDJob.Result)
+    /// A `.runIndex` has finished.
+    indirect case indexCompleted(token: UInt64, IndexJob.Result)
     /// A `.runArchive` has finished.
     indirect case archiveCompleted(token: UInt64, Result<ArchiveAnswer, ArchiveError>)
     /// The host has news about the remotes.

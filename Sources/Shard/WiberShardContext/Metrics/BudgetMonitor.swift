@@ -11,6 +11,8 @@ package final class BudgetMonitor {
     static let recoveryDelay = Instant.Span.seconds(10)
     /// How long publishes must have waited for `dedup_memory`, because short waits are normal.
     static let dedupDelay = Instant.Span.seconds(1)
+    /// The same for `subject_memory` with index files, which take longer to write.
+    static let indexDelay = Instant.Span.seconds(10)
 
     /// A period in which a budget has been exhausted again and again.
     private struct Shortage {
@@ -40,6 +42,7 @@ package final class BudgetMonitor {
         let since = shortages[budget]?.since ?? now
         shortages[budget] = Shortage(since: since, lastSeen: now)
         guard budget != .dedupMemory || since + Self.dedupDelay <= now,
+            budget != .subjectMemory || use.cached == 0 || since + Self.indexDelay <= now,
             exhausted.insert(BudgetSet(budget)).inserted
         else { return nil }
         var metadata = [("budget", budget.name)]
@@ -75,6 +78,9 @@ package final class BudgetMonitor {
         let used = series("wiber_budget_used", "Use of the budget, in bytes or as a count.") {
             $0.amounts?.used
         }
+        let cached = series("wiber_budget_cached", "Part of the use that is a cache, in bytes.") {
+            $0.amounts == nil ? nil : $0.cached
+        }
         let limits = series("wiber_budget_limit", "Limit of the budget, in bytes or as a count.") {
             $0.amounts?.limit
         }
@@ -82,6 +88,6 @@ package final class BudgetMonitor {
         let states = series("wiber_budget_exhausted", help) {
             exhausted.contains(BudgetSet($0.budget)) ? 1 : 0
         }
-        return used + limits + states
+        return used + cached + limits + states
     }
 }

@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 
 /// The settings of a node's HTTP port for applications, apart from TLS and the users.
@@ -10,6 +11,8 @@ public struct AppSettings: Equatable, Sendable {
     public var allowsAnyOrigin = false
     /// The host names with a dot that requests without credentials may use, in lower case.
     public var allowedHosts: [ByteString] = []
+    /// The proxies that may state a client's address.
+    public var trustedProxies = TrustedProxies()
 
     /// Creates the default settings, which admit no web page.
     public init() {}

@@ -5,7 +5,8 @@
 /// charges what it does, and continues in the next turn once ``isExhausted`` is `true` (decision 48).
 ///
 /// With a clock from the host, the meter also counts real time. Work that was not charged then
-/// still uses up the budget (decision 91).
+/// still uses up the budget (decision 91). So does a pause of the thread, but that is not reported
+/// as work (decision 117).
 package final class WorkMeter {
     /// A kind of work, whose raw value names it in the log.
     package enum Activity: String, CaseIterable, Sendable {
@@ -37,7 +38,9 @@ package final class WorkMeter {
     package let budget: Int
     /// Returns a monotonic time in nanoseconds, which may be coarse; `nil` in a simulation.
     @exclusivity(unchecked) package var clock: (() -> UInt64)?
-    /// The real time that the meter has counted in place of missing charges, in nanoseconds.
+    /// Returns the thread's CPU time in nanoseconds, and is slow; `nil` in a simulation.
+    @exclusivity(unchecked) package var cpuClock: (() -> UInt64)?
+    /// The time without pauses that the meter has counted for missing charges, in nanoseconds.
     @exclusivity(unchecked) package private(set) var unchargedTime = 0
 
     /// The work of the current activity, as of the last charge or reading of the clock.
@@ -50,6 +53,10 @@ package final class WorkMeter {
     /// The work of each activity in this turn; the current one's entry is out of date.
     @exclusivity(unchecked) private var totals = Totals.zero
     @exclusivity(unchecked) private var lastTotals = Totals.zero
+    /// The part of ``totals`` for which the thread did not run.
+    @exclusivity(unchecked) private var pauses = Totals.zero
+    /// The CPU time at which the clock first had the value of its last reading.
+    @exclusivity(unchecked) private var cpuTime: UInt64 = 0
 
     /// One number for each activity, by its index.
     private typealias Totals = SIMD16<Int>
@@ -101,20 +108,33 @@ package final class WorkMeter {
     /// Ends a turn, and renews all budgets.
     package func renew() {
         _ = change(to: .events)
-        (lastTotals, totals) = (totals, .zero)
+        lastTotals = totals &- pauses
+        totals = .zero
+        pauses = .zero
         (counted, reading.counted) = (0, 0)
     }
 
     /// Ignores the time since the last reading, which the host has spent outside the shard.
     package func resume() {
-        if let time = clock?() { reading = (time, counted) }
+        guard let time = clock?() else { return }
+        if time != reading.time { _ = takeCPUTime() }
+        reading = (time, counted)
+    }
+
+    /// Returns the CPU time since the last call in units, or `nil` if it is unknown.
+    private func takeCPUTime() -> Int? {
+        guard let now = cpuClock?() else { return nil }
+        defer { cpuTime = now }
+        return Int(clamping: now &- cpuTime) / Self.nanosecondsPerUnit
     }
 
     private func countTime(until time: UInt64) {
         let elapsed = Int(clamping: time &- reading.time) / Self.nanosecondsPerUnit
         let missing = max(0, elapsed - (counted &- reading.counted))
+        let paused = min(missing, max(0, elapsed - (takeCPUTime() ?? elapsed)))
         counted = counted &+ missing
-        unchargedTime = unchargedTime &+ missing &* Self.nanosecondsPerUnit
+        pauses[activity.index] &+= paused
+        unchargedTime = unchargedTime &+ (missing - paused) &* Self.nanosecondsPerUnit
         reading = (time, counted)
     }
 }

@@ -12,6 +12,8 @@ final class IncomingLink {
     var node: NodeID?
     /// The node ID in the sender's verified certificate; `nil` without TLS.
     var certifiedName: String?
+    /// Whether the sender has shown more than the name of ``node``, which any stranger may know.
+    var isProven = false
     var reader = FrameReader(firstFrameMax: IncomingLink.helloLengthMax)
     var parts = FrameAssembler()
     /// When the first part of the current large frame arrived.
@@ -22,5 +24,20 @@ final class IncomingLink {
     init(address: String, since: Instant) {
         self.address = address
         self.since = since
+    }
+
+    /// The sender's IP address, if it may be dialed in place of the DNS name `host`.
+    func fallback(for host: String) -> String? {
+        guard isProven, !isRefused, !Self.isIPAddress(host),
+            let source = HostPort(address, defaultPort: 0)?.host
+        else { return nil }
+        // A connection from a loopback address has come through a local proxy or tunnel.
+        let isLoopback =
+            source == "::1" || source.hasPrefix("127.") || source.hasPrefix("::ffff:127.")
+        return isLoopback ? nil : source
+    }
+
+    private static func isIPAddress(_ host: String) -> Bool {
+        host.contains(":") || host.allSatisfy { $0.isNumber || $0 == "." }
     }
 }

@@ -31,6 +31,10 @@ package final class Peer {
         ///
         /// A failure then suggests that the process is gone (docs/invariants.md, "Fast failover").
         var followsLoss = false
+        /// The IP address that this attempt uses because the node's name has failed, or `nil`.
+        ///
+        /// Such an attempt does not count in `failures`.
+        var fallback: String?
     }
 
     /// The state of the node's disk, from its heartbeats.
@@ -134,8 +138,11 @@ package final class Peer {
     ///
     /// Retries alternate between ``address`` and ``otherAddress``.
     var dialedAddress: NodeAddress {
-        dial.failures.isMultiple(of: 2) ? address : otherAddress ?? address
+        isDialingFallback || dial.failures.isMultiple(of: 2) ? address : otherAddress ?? address
     }
+
+    /// Whether the current attempt goes to the source of the incoming link (decision 116).
+    package var isDialingFallback: Bool { dial.fallback != nil }
 
     /// Sets the node's address, or with `nil` marks the entry as unused.
     ///

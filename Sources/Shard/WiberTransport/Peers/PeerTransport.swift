@@ -60,7 +60,8 @@ package final class PeerTransport {
             nodeOfOutgoing[connection] = peers[index].id
             outgoingReaders[connection] = FrameReader(firstFrameMax: Self.replyLengthMax)
             let name = peers[index].address.name
-            shard.emit(.dial(connection, node: name, host: address.host, port: port))
+            let ip = peers[index].dial.fallback
+            shard.emit(.dial(connection, node: name, host: address.host, port: port, ip: ip))
         }
     }
 
@@ -70,7 +71,9 @@ package final class PeerTransport {
             shard.emit(.close(old, reason: "the node connected first"))
             resetLink(old, index)
         }
-        if peers[index].link == .idle { scheduleDial(index, after: .milliseconds(0)) }
+        guard peers[index].link == .idle else { return }
+        peers[index].dial.fallback = nil
+        scheduleDial(index, after: .milliseconds(0))
     }
 
     /// Starts the handshake on a connection that this node has dialed.
@@ -88,7 +91,8 @@ package final class PeerTransport {
     package func dialFailed(_ connection: ConnectionID, _ reason: String) {
         guard let index = indexOfCurrentLink(connection) else { return }
         resetLink(connection, index)
-        peers[index].dial.failures += 1
+        let isFirst = peers[index].dial.failures == 0
+        noteFailure(index)
         let backoff = min(UInt64(1_000), UInt64(25) << min(peers[index].dial.failures, 6))
         scheduleDial(
             index,
@@ -98,7 +102,7 @@ package final class PeerTransport {
             peers[index].dial.followsLoss = false
             delegate?.peerRefusedConnection(peers[index].id)
         }
-        if peers[index].dial.failures == 1 {
+        if isFirst {
             shard.trace(
                 .info,
                 "node unreachable",
@@ -107,9 +111,31 @@ package final class PeerTransport {
         }
     }
 
+    /// Counts a failed attempt, and chooses the address of the next one (decision 116).
+    ///
+    /// A name server may still have the old address of a node that has moved. So each failure of
+    /// the name is followed by one attempt at the address from which the node is sending.
+    private func noteFailure(_ index: PeerIndex) {
+        let peer = peers[index]
+        guard !peer.isDialingFallback else {
+            peer.dial.fallback = nil
+            return
+        }
+        peer.dial.failures += 1
+        // The address of a silent node may already belong to another machine.
+        guard peer.health == .alive, let connection = peer.incoming else { return }
+        peer.dial.fallback = incoming[connection]?.fallback(for: peer.address.host)
+    }
+
     /// Marks the link to a peer as open, after the peer has accepted the handshake.
     package func open(_ index: PeerIndex, _ connection: ConnectionID, isSameIncarnation: Bool) {
+        if let ip = peers[index].dial.fallback {
+            let address = peers[index].address
+            let facts = [("node", address.name), ("host", address.host), ("address", ip)]
+            shard.trace(.info, "node reached at its source address instead of its host name", facts)
+        }
         peers[index].link = .open(connection)
+        peers[index].dial.fallback = nil
         peers[index].dial.failures = 0
         peers[index].dial.followsLoss = false
         peers[index].saidGoodbye = false
@@ -138,8 +164,10 @@ package final class PeerTransport {
     }
 
     /// Sets the time of the next dial, which happens only if the link is idle by then.
+    ///
+    /// An attempt at the fallback address does not wait.
     private func scheduleDial(_ index: PeerIndex, after span: Instant.Span) {
-        peers[index].dial.dueAt = shard.now + span
+        peers[index].dial.dueAt = peers[index].isDialingFallback ? shard.now : shard.now + span
         nextDial = min(nextDial, peers[index].dial.dueAt)
     }
 
@@ -172,7 +200,10 @@ package final class PeerTransport {
     }
 
     /// Attributes all further frames on an incoming connection to a peer.
-    package func identify(_ connection: ConnectionID, as index: PeerIndex) {
+    ///
+    /// With `isProven`, this node may also dial the peer at the connection's source address.
+    package func identify(_ connection: ConnectionID, as index: PeerIndex, isProven: Bool) {
+        incoming[connection]?.isProven = isProven
         incoming[connection]?.reader.version = peers[index].wireVersion
         incoming[connection]?.node = peers[index].id
     }
@@ -201,7 +232,7 @@ package final class PeerTransport {
         scheduleDial(index, after: .milliseconds(UInt64.random(in: 10...50, using: &shard.random)))
         delegate?.outgoingLinkEnded(peers[index].id)
         guard wasOpen else {
-            peers[index].dial.failures += 1
+            noteFailure(index)
             scheduleDial(index, after: .milliseconds(500))
             return
         }
@@ -235,6 +266,7 @@ package final class PeerTransport {
             incoming[connection] = nil
             peers[index].incoming = nil
         }
+        peers[index].dial.fallback = nil
         scheduleDial(index, after: .milliseconds(0))
         delegate?.linksDropped(index)
     }

@@ -1,7 +1,7 @@
 package import WiberBase
 import WiberCluster
 import WiberJetStream
-import WiberMeta
+package import WiberMeta
 import WiberRaft
 import WiberReplica
 import WiberSettings
@@ -38,7 +38,7 @@ package final class AdminService {
         self.messages = messages
     }
 
-    /// Starts a command, or reports `.busy` if too many are in progress.
+    /// Starts a command, or fails with `OVERLOADED` if too many are in progress.
     package func submit(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
         commandCount += 1
         guard
@@ -46,7 +46,7 @@ package final class AdminService {
                 || command.isRead
         else {
             let text = "Too many admin commands are in progress. Try again in a moment."
-            return shard.finishCommand(token, .busy(text))
+            return shard.finishCommand(token, .failed(.overloaded, text))
         }
         // This node's metadata may be stale, so confirm it before reporting a missing topic.
         let isUnknown =
@@ -57,34 +57,65 @@ package final class AdminService {
         lookups.lookUp(isCommand: !command.isRead) { [unowned self] result in
             switch result {
             case .current: perform(token, command, in: account)
-            case .busy(let text): shard.finishCommand(token, .busy(text))
-            case .late(let text): shard.finishCommand(token, .late(text))
+            case .busy(let text): shard.finishCommand(token, .failed(.overloaded, text))
+            case .late(let text): shard.finishCommand(token, .failed(.noLeader, text))
             }
         }
     }
 
     // MARK: - Commands
 
-    private func update(_ token: UInt64, _ record: TopicRecord, _ changes: TopicChanges) {
-        let before = record.configuration
+    /// Returns the command for the meta log that creates, changes, resizes or deletes a topic.
+    ///
+    /// `group` is the topic that the command names, if it exists.
+    package func metaCommand(
+        for command: AdminCommand,
+        on group: GroupID?,
+        in account: AccountName
+    ) throws(CommandRefusal) -> MetaCommand {
+        if case .createTopic(var topic) = command {
+            topic.account = account
+            let conflict = topic.isRestoring ? nil : StreamConfiguration.conflict(in: topic)
+            if let conflict { throw CommandRefusal(.badArguments, conflict) }
+            return .createTopic(topic, replicas: [])
+        }
+        guard let group else { throw .noTopic(command.topic ?? "") }
+        switch command {
+        case .updateTopic(_, let changes): return try update(group, changes)
+        case .setReplicas(_, let count): return try resize(group, count)
+        case .deleteTopic: return .deleteTopic(group)
+        case _:
+            throw CommandRefusal(.unsupported, "The command does not change a topic's settings.")
+        }
+    }
+
+    private func update(
+        _ group: GroupID,
+        _ changes: TopicChanges
+    ) throws(CommandRefusal) -> MetaCommand {
+        guard let before = meta.state.topic(group)?.configuration else { throw .topicDeleted }
         let after = changes.applied(to: before)
         // A conflict that the topic already has must not prevent every other change.
         let conflict =
             StreamConfiguration.conflict(in: before) == nil
             ? StreamConfiguration.conflict(in: after) : nil
-        let command = MetaCommand.updateTopic(record.group, from: before, to: after)
-        begin(token, command, unless: changes.refusal(for: before) ?? conflict)
+        let command = MetaCommand.updateTopic(group, from: before, to: after)
+        guard let problem = changes.refusal(for: before) ?? conflict else { return command }
+        // The metadata words some of the same rules better.
+        throw meta.state.refusal(of: command) ?? CommandRefusal(.badArguments, problem)
     }
 
-    /// Starts a command, unless its settings break a rule.
-    private func begin(_ token: UInt64, _ command: MetaCommand, unless problem: String?) {
-        guard let problem else { return commands.begin(token, command) }
-        // The metadata words some of the same rules better.
-        let text =
-            if case .updateTopic = command { meta.state.refusal(of: command) ?? problem } else {
-                problem
-            }
-        shard.finishCommand(token, .refused(text))
+    private func resize(_ group: GroupID, _ count: Int) throws(CommandRefusal) -> MetaCommand {
+        let most = min(meta.state.nodes.count { !$0.isDrained }, Configuration.nodesMax)
+        guard count >= 1, count <= most else {
+            throw CommandRefusal(
+                .placement,
+                "Invalid replica count: use 1 to \(most). Each replica needs its own node, and"
+                    + " drained nodes do not count."
+            )
+        }
+        // The meta leader chooses the nodes.
+        return .resize(group, to: Array(repeating: .zero, count: count))
     }
 
     private func perform(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
@@ -92,18 +123,14 @@ package final class AdminService {
         case .transfer(let topic, let node): transfer(token, topic, in: account, to: node)
         case .balance: commands.balanceReplicas(token)
         case .balanceLeaders: commands.balanceLeaders(token, outcome: .done)
-        case .createTopic(var topic):
-            topic.account = account
-            let conflict = topic.isRestoring ? nil : StreamConfiguration.conflict(in: topic)
-            begin(token, .createTopic(topic, replicas: []), unless: conflict)
-        case .updateTopic(let name, let changes):
-            guard let record = topicID(name, in: account, token).flatMap(meta.state.topic) else {
-                return
+        case .createTopic, .updateTopic, .deleteTopic, .setReplicas:
+            let slot = command.topic.flatMap { groups.slot(named: $0.utf8, in: account) }
+            do {
+                let group = slot.map { groups[$0].id }
+                commands.begin(token, try metaCommand(for: command, on: group, in: account))
+            } catch {
+                shard.finishCommand(token, AdminOutcome(error))
             }
-            update(token, record, changes)
-        case .deleteTopic(let name):
-            guard let topic = topicID(name, in: account, token) else { return }
-            commands.begin(token, .deleteTopic(topic))
         case .purge(let name, let before): send(token, name, in: account, .purge(before: before))
         case .keep(let name, let count): send(token, name, in: account, .keep(newest: count))
         case .purgeSubject(let name, let subject, let before, let keep):
@@ -122,13 +149,12 @@ package final class AdminService {
             }
             let isResized = meta.state.topic(topic)?.configuration.replicas != nodes.count
             commands.begin(token, isResized ? .resize(topic, to: nodes) : .move(topic, to: nodes))
-        case .setReplicas(let name, let count): setReplicas(token, name, in: account, count)
         case .beginBackup(let name):
             if let topic = topicID(name, in: account, token) {
                 backups.begin(token, of: topic, isManaged: true)
             }
         case .readBackup(let session) where backups.isForeign(session, to: account):
-            shard.refuse(token, "This backup has ended. Start a new one.")
+            shard.refuse(token, .notFound, "This backup has ended. Start a new one.")
         case .readBackup(let session): backups.read(token, session)
         case .endBackup(let session):
             if !backups.isForeign(session, to: account) { backups.end(session) }
@@ -162,7 +188,8 @@ package final class AdminService {
         _ command: TopicCommand
     ) {
         guard let topic = topicID(name, in: account, token) else { return }
-        commands.begin(token, command.encoded, topic)
+        if case .importBlock = command { return commands.begin(token, command.encoded, topic) }
+        commands.beginDeletion(token, command.encoded, topic)
     }
 
     private func importBlock(
@@ -175,7 +202,7 @@ package final class AdminService {
         if let slot = groups.slot(named: name.utf8, in: account),
             groups[slot].configuration.standby?.remote.isEmpty == true
         {
-            return shard.refuse(token, groups[slot].configuration.inertText)
+            return shard.refuse(token, .badState, groups[slot].configuration.inertText)
         }
         send(token, name, in: account, .importBlock(block))
     }
@@ -190,38 +217,26 @@ package final class AdminService {
             let names = members.map { peers.name(of: $0) }.joined(separator: ", ")
             return shard.refuse(
                 token,
+                .badArguments,
                 "Node \(node) has no replica of the topic. Choose one of \(names)."
             )
         }
         guard meta.state.node(target)?.isDrained == false else {
             return shard.refuse(
                 token,
+                .badState,
                 "Node \(node) is drained. Run `wiber cluster drain \(node) --undo` first."
             )
         }
         guard !shard.clock.isUnfitToLead(target) else {
             return shard.refuse(
                 token,
+                .clock,
                 "The clock of node \(node) disagrees with the cluster. Run `wiber time`, and"
                     + " correct the clock first."
             )
         }
         commands.transfer(token, id, to: target)
-    }
-
-    private func setReplicas(_ token: UInt64, _ name: String, in account: AccountName, _ count: Int)
-    {
-        guard let id = topicID(name, in: account, token) else { return }
-        let eligible = meta.state.nodes.count { !$0.isDrained }
-        guard count >= 1, count <= min(eligible, Configuration.nodesMax) else {
-            return shard.refuse(
-                token,
-                "Invalid replica count: use 1 to \(min(eligible, Configuration.nodesMax)). Each"
-                    + " replica needs its own node, and drained nodes do not count."
-            )
-        }
-        // The meta leader chooses the nodes.
-        commands.begin(token, .resize(id, to: Array(repeating: .zero, count: count)))
     }
 
     private func replaceNode(_ token: UInt64, _ name: String, by address: NodeAddress?) {
@@ -231,6 +246,7 @@ package final class AdminService {
         guard address != nil || !peers.isConnected(old.id) else {
             return shard.refuse(
                 token,
+                .badState,
                 "Cannot replace node \(name) while it is running. Stop it and send the"
                     + " command to another node, or name its replacement with --by, --host and"
                     + " --port."
@@ -241,6 +257,7 @@ package final class AdminService {
         guard old.storeID != .zero || record.name != old.name || !isOnlyRecord else {
             return shard.refuse(
                 token,
+                .badState,
                 "Node \(name) has never joined, so there is nothing to replace. Start it"
                     + " with an empty data directory on any machine. It reports its own address."
             )
@@ -253,10 +270,7 @@ package final class AdminService {
     /// Returns the ID of a topic, or refuses the command and returns `nil`.
     private func topicID(_ name: String, in account: AccountName, _ token: UInt64) -> GroupID? {
         if let slot = groups.slot(named: name.utf8, in: account) { return groups[slot].id }
-        shard.refuse(
-            token,
-            "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics."
-        )
+        shard.finishCommand(token, AdminOutcome(.noTopic(name)))
         return nil
     }
 
@@ -269,7 +283,7 @@ package final class AdminService {
             known.isEmpty
             ? readiness.problem() ?? "This node does not know any other nodes yet."
             : "Node '\(names[unknown])' does not exist. The nodes are \(known)."
-        shard.refuse(token, text)
+        shard.refuse(token, known.isEmpty ? .badState : .noNode, text)
         return nil
     }
 

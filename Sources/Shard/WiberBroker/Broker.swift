@@ -20,6 +20,7 @@ package final class Broker {
     private let admission: PublishAdmission
     private let restorer: Restorer
     private let outlines: OutlineImporter
+    private let indexFlags: IndexFlagWriter
 
     package let commits: CommitQueue
     package let consumerLog: ConsumerLog
@@ -34,15 +35,18 @@ package final class Broker {
     package let retention: Retention
     package let relocator: Relocator
     package let indexer: SubjectIndexer
+    package let subjectCaches: SubjectCacheSweeper
     package let purger: Purger
     package let timers: TimerWriter
     package let messages: MessageReader
+    package let jobStore: JobStore
     package let admin: AdminService
     package let copies: CopyWriter
     package let validator: ImportValidator
     package let logFences: LogFences
     package var republisher: Republisher { admission.republisher }
     package var fences: FenceTable { admission.fences }
+    package var schedules: NamedSchedules { timers.schedules }
 
     /// Creates the components on top of the lower layers.
     package init(
@@ -68,6 +72,7 @@ package final class Broker {
         commits = CommitQueue(lower)
         consumerLog = ConsumerLog(lower)
         logFences = LogFences(lower, commits, consumerLog)
+        indexFlags = IndexFlagWriter(lower, commits, consumerLog)
         idle = IdleExpiry(lower, commits)
         admission = PublishAdmission(lower, commits, idle)
         publisher = Publisher(lower, commits, idle, admission)
@@ -82,18 +87,26 @@ package final class Broker {
         relocator = Relocator(lower, commits, consumerLog)
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, consumerLog)
-        timers = TimerWriter(lower, commits, admission, purger)
+        subjectCaches = SubjectCacheSweeper(lower)
+        timers = TimerWriter(
+            lower,
+            commits,
+            admission,
+            purger,
+            NamedSchedules(lower, consumerLog, admission)
+        )
         validator = ImportValidator(lower, consumerLog)
         restorer = Restorer(lower, commits, consumerLog, purger, archiver, validator)
         outlines = OutlineImporter(lower, commits, consumerLog, retention, validator)
         messages = MessageReader(lower)
+        jobStore = JobStore(lower, commits, consumerLog, retention, backups.finishedJobs)
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission, validator)
-        commands.refusalOfImport = { [unowned validator] in validator.refusal(of: $0) }
+        commands.rules.refusalOfImport = { [unowned validator] in validator.refusal(of: $0) }
         cluster.reports.describeArchive = { [unowned archiver] in archiver.status($0) }
         cluster.readiness.isLoading = {
             [unowned consumerLog, groups = lower.replicas.groups] slot in
-            groups.withTopic(slot) { $0.lacksMessages } || consumerLog.isReplaying(slot)
+            groups.withTopic(slot) { $0.lacksIndex } || consumerLog.isReplaying(slot)
         }
         idle.hasQueuedPublishes = { [unowned publisher] in publisher.hasQueued($0) }
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
@@ -103,7 +116,9 @@ package final class Broker {
     package func connect(to interest: any InterestOracle) { admission.interest = interest }
 
     /// The components with state for each topic that other targets cannot name.
-    package var privateComponents: [any TopicComponent] { [admission, restorer, outlines, timers] }
+    package var privateComponents: [any TopicComponent] {
+        [admission, restorer, outlines, timers, schedules, indexFlags]
+    }
 
     // MARK: - Group events
 
@@ -113,12 +128,15 @@ package final class Broker {
         consumerLog.load(slot)
         logFences.endTurn(of: slot)
         timers.advance(slot)
+        schedules.advance(slot)
+        retention.markers.endTurn(of: slot)
         publisher.flush(slot)
         purger.endTurn(of: slot)
         backups.endTurn(of: slot)
         restorer.advance(slot)
         outlines.advance(slot)
         consumerLog.checkpointPositions(slot)
+        commits.confirmLeadership(slot)
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
     }
 
@@ -128,6 +146,7 @@ package final class Broker {
         commits.answerWaiters(slot)
         purger.answerPurges(slot)
         quotas.didCommit(in: slot)
+        schedules.didCommit(in: slot)
         archiver.didCommit(in: slot)
     }
 
@@ -162,15 +181,22 @@ package final class Broker {
         guard let command = try? TopicCommand.decode(bytes) else {
             let text =
                 "The leader does not support this command. It may be running an older version."
-            return commands.answer(origin, .refused, text: text)
+            return commands.refuse(origin, .unsupported, text)
         }
         if case .importBlock(let block) = command {
             let isStandby = groups[slot].configuration.standby != nil
             return isStandby
                 ? outlines.begin(block, slot, origin) : restorer.begin(block, slot, origin)
         }
+        guard let isSchedule = schedules.isTarget(of: command, slot) else {
+            return commands.answer(origin, .notNow)
+        }
+        guard !isSchedule else {
+            let text = "This message is a schedule. Delete it with `wiber schedule rm`."
+            return purger.refuseAsLeader(origin, CommandRefusal(.badState, text), slot)
+        }
         backups.finishedJobs.willPerform(command, slot)
-        purger.begin(command, slot, origin)
+        purger.begin(groups.withTopic(slot) { command.sparingSchedules(in: $0) }, slot, origin)
     }
 
     /// Returns whether the group has queued publishes, a purge or a restore block in progress.
@@ -196,6 +222,7 @@ package final class Broker {
             commits.metrics, admission.metrics, publisher.metrics, autoCreation.metrics,
             backups.metrics, archiver.metrics, retention.metrics, purger.metrics,
             relocator.metrics, restorer.metrics, messages.metrics, admin.metrics, timers.metrics,
+            schedules.metrics,
         ].flatMap { $0 }
     }
 }

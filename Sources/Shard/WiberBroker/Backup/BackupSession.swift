@@ -8,21 +8,22 @@ struct IDWindow {
     /// The first sequence that may have such an ID; the maximum if there is none.
     let first: Sequence
     private let since: Timestamp
-    private let key: TopicConfiguration.DedupKey
+    private let rule: DedupRule
     private let digester: Digester
 
     /// Creates the window of a topic, or an empty one unless it `isWanted`.
     init(_ topic: TopicState, isWanted: Bool, _ digester: @escaping Digester) {
         let (last, length) = (topic.lastTime.rawValue, topic.configuration.dedupWindow)
-        first = (isWanted ? topic.oldestIDSequence : nil) ?? Sequence(.max)
+        first = (isWanted ? topic.ids.oldestSequence : nil) ?? Sequence(.max)
         since = Timestamp(last - min(last, length))
-        (key, self.digester) = (topic.configuration.dedupKey, digester)
+        rule = DedupRule(topic.configuration)
+        self.digester = digester
     }
 
     /// Returns the digest of a message's ID, if that is in the window.
     func digest(of message: Message) -> Digest128? {
         guard message.sequence >= first, message.time >= since else { return nil }
-        return key.digest(of: message.body, digester)
+        return rule.digest(of: message.body, digester)
     }
 }
 
@@ -32,6 +33,8 @@ struct BackupSession {
     let account: AccountName
     /// Whether the management API has started the backup, which needs a role.
     var isManaged = false
+    /// The job queue that the topic is a part of, if this is a managed backup.
+    var queue: ByteString?
     /// The messages that are wanted; `nil` for a whole backup.
     var part: Backups.Part?
     /// The token of the command that waits for the next block, if there is one.
@@ -77,7 +80,9 @@ struct BackupSession {
         private let finished: FinishedJobs.Window
         /// The pieces of the consumers' checkpoint that are not sent yet.
         private var checkpoint: ArraySlice<[UInt8]>
-        private let consumerCount: Int
+        private var retries: DeferredRetries
+        /// The consumers when the backup started.
+        private let consumers: ConsumerState
 
         init(
             _ contents: TopicContents,
@@ -86,8 +91,9 @@ struct BackupSession {
             part: Backups.Part?,
             finished: FinishedJobs.Window
         ) {
-            checkpoint = consumers.portableCheckpoint[...]
-            consumerCount = consumers.count
+            self.consumers = consumers.portable
+            checkpoint = self.consumers.checkpointWithoutRetries[...]
+            retries = DeferredRetries(of: consumers)
             (self.contents, self.window, isPart) = (contents, window, part != nil)
             start = part?.start ?? min(contents.firstSequence, window.first)
             next = start
@@ -172,7 +178,9 @@ struct BackupSession {
 
         /// Returns the next block of consumers, or `nil` if all have been returned.
         mutating func consumerBlock() -> [UInt8]? {
-            guard let records = checkpoint.popFirst() else { return nil }
+            guard let records = checkpoint.popFirst() ?? retries.nextPiece(of: consumers) else {
+                return nil
+            }
             let block = ConsumerBlock(
                 last: last,
                 nextSequence: contents.nextSequence,
@@ -187,7 +195,7 @@ struct BackupSession {
                 last: last,
                 nextSequence: isPart ? max(next, last.next) : contents.nextSequence,
                 totals: totals,
-                consumers: UInt32(consumerCount)
+                consumers: UInt32(consumers.count)
             )
             return writer.block(.end, end.payload)
         }

@@ -48,6 +48,9 @@ package final class Backups {
     /// The maximum number of backups whose client may be reading a large message.
     private static let largeBlocksMax = 2
 
+    /// The number of captures that the backup of one job queue keeps open.
+    private static let queueCapturesMax = 3
+
     /// The time after which a backup that is not being read is ended.
     private static let idleTimeout = Instant.Span.seconds(60)
 
@@ -81,15 +84,21 @@ package final class Backups {
         guard !groups[slot].configuration.isRestoring else {
             return shard.refuse(
                 token,
+                .restoring,
                 "Topic \(name) is being restored. Back it up after the restore has finished."
             )
         }
         guard groups[slot].configuration.primary == nil else {
-            return shard.refuse(token, "Topic \(name) belongs to `wiber standby`, and has no data.")
+            return shard.refuse(
+                token,
+                .badArguments,
+                "Topic \(name) belongs to `wiber standby`, and has no data."
+            )
         }
         guard disk.fullDisk == nil else {
             return shard.refuse(
                 token,
+                .diskFull,
                 "This node's disk is nearly full, and a backup prevents files from being"
                     + " deleted. Use another node."
             )
@@ -109,6 +118,7 @@ package final class Backups {
         else {
             return shard.refuse(
                 token,
+                .limit,
                 "This node is already serving \(wholeCount) backups. Try again when one"
                     + " has finished."
             )
@@ -116,7 +126,7 @@ package final class Backups {
         guard !groups[slot].proxiesReads else {
             return shard.finishCommand(
                 token,
-                groups.redirect(slot) ?? .refused(groups.unreadableText(slot))
+                groups.redirect(slot) ?? .failed(.badState, groups.unreadableText(slot))
             )
         }
         let session = shard.token()
@@ -124,6 +134,7 @@ package final class Backups {
             group: id,
             account: account,
             isManaged: isManaged,
+            queue: isManaged ? groups[slot].configuration.queueName : nil,
             pendingToken: token,
             lastUse: shard.now
         )
@@ -151,7 +162,7 @@ package final class Backups {
         else {
             return shard.finishCommand(
                 token,
-                .busy("Too many standbys are reading from this node.")
+                .failed(.overloaded, "Too many standbys are reading from this node.")
             )
         }
         let (session, id) = (shard.token(), groups[slot].id)
@@ -168,7 +179,7 @@ package final class Backups {
     /// Answers the command `token` with the next block of a backup.
     package func read(_ token: UInt64, _ session: UInt64) {
         guard let backup = sessions[session], backup.pendingToken == nil else {
-            return shard.refuse(token, "This backup has ended. Start a new one.")
+            return shard.refuse(token, .notFound, "This backup has ended. Start a new one.")
         }
         sessions[session]?.pendingToken = token
         sessions[session]?.lastUse = shard.now
@@ -257,10 +268,10 @@ package final class Backups {
         }
     }
 
-    private func fail(_ session: UInt64, _ text: String) {
+    private func fail(_ session: UInt64, _ text: String, code: ErrorCode = .badState) {
         let token = sessions[session]?.pendingToken
         end(session)
-        if let token { shard.refuse(token, text) }
+        if let token { shard.refuse(token, code, text) }
     }
 
     // MARK: - Building blocks
@@ -313,7 +324,7 @@ package final class Backups {
             return
         }
         guard let slot = groups.slotOfGroup[group] else {
-            return fail(session, "The topic was deleted during the backup.")
+            return fail(session, "The topic was deleted during the backup.", code: .noTopic)
         }
         // Keep a single reference, so that the block is mutated without a copy.
         sessions[session]?.cursor = nil
@@ -360,9 +371,14 @@ package final class Backups {
     /// With tenants, each account gets only one of the large blocks.
     ///
     /// Operators have places of their own, so that an account's clients cannot hold up its backup.
+    /// The captures of a job queue share a place, because their client reads one while the others wait.
     private func hasSpaceForLargeBlock(_ session: UInt64) -> Bool {
         let holders = sessions.values.filter {
             $0.hasLargeBlock && $0.isManaged == sessions[session]?.isManaged
+        }
+        if let own = sessions[session], own.queue != nil {
+            let shared = holders.count { $0.account == own.account && $0.queue == own.queue }
+            if shared > 0 { return shared < Self.queueCapturesMax }
         }
         return holders.count < Self.largeBlocksMax
             && !(shard.tenancy.hasTenants

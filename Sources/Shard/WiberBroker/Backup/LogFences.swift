@@ -31,8 +31,8 @@ package final class LogFences {
     package func settle(_ slot: GroupSlot) -> Bool {
         guard consumerLog.mayAppend(slot) else { return false }
         commits.finishChunk(slot)
-        // The next sweep logs them. They may belong to a rollup that has been acknowledged.
-        guard groups.withTopic(slot, { $0.removalQueueCount }) == 0 else { return false }
+        // The next sweeps log these removals.
+        guard !groups.withTopic(slot, { $0.owesRemovals }) else { return false }
         if !groups.withTopic(slot, { $0.tail.isFenced }) { append(isFenced: true, slot) }
         return groups[slot].applied == groups[slot].lastEntry.index
     }
@@ -66,6 +66,7 @@ package final class LogFences {
     }
 
     private func append(isFenced: Bool, _ slot: GroupSlot) {
+        if Mutant.fenceNotLogged.isOn { return }
         guard let entry = groups[slot].nextEntry else { return }
         let tail = groups.withTopic(slot) { $0.tail }
         consensus.propose(slot, tail.fenceChunk(isFenced, group: groups[slot].id, entry: entry))

@@ -14,12 +14,12 @@ final class OutlineFinisher {
     private struct Head {
         let end: Sequence
         let erasures: ErasureList
+        /// The erasures that this topic has yet to log; `nil` before the last page.
+        var walk: ErasureWalk?
     }
 
-    /// The number of deleted messages in a range after which one for each segment is erased.
-    ///
-    /// The rewrite of a segment drops all its deleted messages.
-    private static let erasedSinglyMax = 4_096
+    /// The maximum number of erasures that one turn logs.
+    private static let erasuresPerTurn = 4_096
 
     private let lower: BrokerDependencies
     private let groups: GroupTable
@@ -52,22 +52,33 @@ final class OutlineFinisher {
     }
 
     /// Ends a page whose deletions are in the log, under the same precondition.
-    func finish(_ page: OutlineBlock, _ slot: GroupSlot) {
+    ///
+    /// - Returns: `false` if erasures are left, for which a later turn must call it again.
+    func finish(_ page: OutlineBlock, _ slot: GroupSlot) -> Bool {
         // The primary's erasures never reach a saved topic, so no shared message may stay in its files.
         if let end = groups[slot].configuration.standby?.successor?.fork.end,
             end == page.sequences.lowerBound
         {
-            erase([end.previous..<end], slot)
+            var walk = ErasureWalk([end.previous..<end])
+            advance(&walk, slot)
         }
         guard page.nextRemoved == .zero, page.consumers?.end.isEmpty != false,
-            let head = heads.removeValue(forKey: slot), lower.cluster.meta.level >= .third
-        else { return }
+            var head = heads.removeValue(forKey: slot), lower.cluster.meta.level >= .third
+        else { return true }
         let own = ErasureList(consumerLog.appendedPositions(slot))
-        erase(own.missing(from: head.erasures), slot)
+        var walk = head.walk ?? ErasureWalk(own.missing(from: head.erasures))
+        advance(&walk, slot)
+        // The list follows the erasures, so that the next leader repeats an unfinished walk.
+        guard walk.isDone, groups.withTopic(slot, { $0.removalQueueCount }) == 0 else {
+            head.walk = walk
+            heads[slot] = head
+            return false
+        }
         for (key, position) in own.changes(to: head.erasures) {
             consumerLog.append(position, for: key, slot)
         }
         if mark(of: page, slot) != head.end, needsMark(slot) { logMark(head.end, of: page, slot) }
+        return true
     }
 
     func reset(_ slot: GroupSlot) { if !heads.isEmpty { heads[slot] = nil } }
@@ -96,31 +107,17 @@ final class OutlineFinisher {
 
     // MARK: Erasures
 
-    /// Erases the messages in the ranges that are already deleted.
-    private func erase(_ ranges: [Range<Sequence>], _ slot: GroupSlot) {
-        for sequence in ranges.flatMap({ deleted(in: $0, slot) }).sorted() {
-            lower.topics[slot].erase(sequence, length: 0)
-        }
-        retention.logRemovals(slot)
-    }
-
-    private func deleted(in range: Range<Sequence>, _ slot: GroupSlot) -> [Sequence] {
-        let start = range.lowerBound
-        var boundaries = lower.storage.log.groups.closedSegments(
-            groups[slot].id,
-            from: start,
-            to: range.upperBound
-        )
-        .flatMap { [$0.baseSequence, $0.nextSequence] }
-        let topic = groups[slot].topic
-        var found: [Sequence] = []
-        var end = range.upperBound
-        while start < end, let last = Erasure.lastDeleted(in: start..<end, of: topic) {
-            found.append(last)
-            while let boundary = boundaries.last, boundary > last { boundaries.removeLast() }
-            end = found.count < Self.erasedSinglyMax ? last : boundaries.last ?? start
+    /// Logs the next erasures of messages that are already deleted.
+    private func advance(_ walk: inout ErasureWalk, _ slot: GroupSlot) {
+        let found = walk.next(most: Self.erasuresPerTurn, of: groups[slot].topic) { range in
+            lower.storage.log.groups.closedSegments(
+                groups[slot].id,
+                from: range.lowerBound,
+                to: range.upperBound
+            ).flatMap { [$0.baseSequence, $0.nextSequence] }
         }
         lower.shard.work.charge(steps: 32 * found.count)
-        return found
+        for sequence in found { lower.topics[slot].erase(sequence, length: 0) }
+        retention.logRemovals(slot)
     }
 }

@@ -64,7 +64,7 @@ final class OutlineImporter: TopicComponent {
         guard tasks[slot] == nil, consumerLog.mayAppend(slot), consumerLog.isSettled(slot),
             !groups.withTopic(slot, { $0.limitsWait })
         else { return commands.answer(origin, .notNow) }
-        func refuse(_ text: String) { commands.answer(origin, .refused, text: text) }
+        func refuse(_ text: String) { commands.refuse(origin, .badState, text) }
         shard.work.charge(bytes: 16 * bytes.count)
         guard let page = try? OutlineBlock(Block.decode(bytes[...])) else {
             return refuse("The block is not a valid outline.")
@@ -107,24 +107,21 @@ final class OutlineImporter: TopicComponent {
         guard isImporting(slot), groups[slot].isLeader, var task = tasks.removeValue(forKey: slot)
         else { return }
         guard groups[slot].configuration.standby != nil else {
-            return commands.answer(task.origin, .refused, text: "The topic has been promoted.")
+            return commands.refuse(task.origin, .badState, "The topic has been promoted.")
         }
         if consumerLog.mayAppend(slot) {
             commits.finishChunk(slot)
             guard skip(to: task.page.value.sequences.upperBound, slot) else {
-                return commands.answer(
-                    task.origin,
-                    .refused,
-                    text: "A mirror is too far ahead of it."
-                )
+                return commands.refuse(task.origin, .badState, "A mirror is too far ahead of it.")
             }
             logConsumers(&task, slot)
             let first = topics[slot].purge(.purge(before: task.page.value.sequences.lowerBound))
             removeMessages(&task, slot)
             retention.logPurge(slot)
             retention.logRemovals(slot)
-            if task.removed.isEmpty, groups.withTopic(slot, { $0.tail.firstSequence }) >= first {
+            if task.removed.isEmpty, groups.withTopic(slot, { $0.tail.firstSequence }) >= first,
                 finisher.finish(task.page.value, slot)
+            {
                 commits.wait(for: groups[slot].lastEntry.index, slot, answering: task.origin)
                 return commits.answerWaiters(slot)
             }
@@ -192,7 +189,7 @@ final class OutlineImporter: TopicComponent {
             guard let chunks else {
                 tasks[slot] = nil
                 let text = diskReads.archiveFailure ?? DiskReads.failureText
-                return commands.answer(task.origin, .refused, text: text)
+                return commands.refuse(task.origin, .badState, text)
             }
             tasks[slot]?.isReading = false
             guard groups[slot].isLeader else { return }

@@ -74,7 +74,7 @@ final class Restorer: TopicComponent {
     func begin(_ bytes: [UInt8], _ slot: GroupSlot, _ origin: CommandOrigin) {
         let name = groups[slot].configuration.name
         guard groups[slot].configuration.isRestoring else {
-            return commands.answer(origin, .refused, text: ImportError.notRestoring.text(name))
+            return commands.refuse(origin, .badState, ImportError.notRestoring.text(name))
         }
         guard mayImport(slot), states[slot].importTask == nil, !archiver.holdsRestore(slot) else {
             return commands.answer(origin, .notNow)
@@ -88,15 +88,15 @@ final class Restorer: TopicComponent {
             }
             task = try makeTask(block, slot, origin)
         } catch let refusal as ImportRefusal {
-            return purger.refuseAsLeader(origin, refusal.text, slot)
+            return purger.refuseAsLeader(origin, CommandRefusal(.badArguments, refusal.text), slot)
         } catch {
-            return commands.answer(origin, .refused, text: "\(error)")
+            return commands.refuse(origin, .corrupt, "\(error)")
         }
         guard task.objects == nil || shard.configuration.archive != nil else {
-            return commands.answer(origin, .refused, text: "\(ArchiveError.notConfigured)")
+            return commands.refuse(origin, .badState, "\(ArchiveError.notConfigured)")
         }
         if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot) {
-            return purger.refuseAsLeader(origin, text, slot)
+            return purger.refuseAsLeader(origin, CommandRefusal(.badState, text), slot)
         }
         states[slot].importTask = task
         blockCount += 1
@@ -128,7 +128,7 @@ final class Restorer: TopicComponent {
             }
         } catch {
             let text = error.text(groups[slot].configuration.name)
-            return commands.answer(task.origin, .refused, text: text)
+            return commands.refuse(task.origin, .badState, text)
         }
         // Continue after the next commit or sweep.
         states[slot].importTask = task
@@ -227,7 +227,7 @@ final class Restorer: TopicComponent {
                 return groups.markDirty(slot)
             }
             states[slot].importTask = nil
-            commands.answer(task.origin, .refused, text: "\(error)")
+            commands.refuse(task.origin, .badState, "\(error)")
         }
         return token
     }
@@ -238,7 +238,7 @@ final class Restorer: TopicComponent {
             return false
         }
         return raft.refusal == nil && !log.groups.mustWait(groups[slot].id)
-            && !groups.needsExhaustedReplica(slot) && groups.withTopic(slot) { $0.hasSpaceForIDs }
+            && !groups.needsExhaustedReplica(slot) && groups.withTopic(slot) { $0.ids.hasSpace }
     }
 
     /// Returns the next chunk to append, or `nil` if all messages and gaps are in the log.
@@ -310,10 +310,10 @@ final class Restorer: TopicComponent {
             guard let task = states[slot].importTask, task.read == token else { return }
             guard let chunks else {
                 states[slot].importTask = nil
-                return commands.answer(
+                return commands.refuse(
                     task.origin,
-                    .refused,
-                    text: diskReads.archiveFailure ?? DiskReads.failureText
+                    .badState,
+                    diskReads.archiveFailure ?? DiskReads.failureText
                 )
             }
             states[slot].importTask?.read = nil

@@ -19,6 +19,8 @@ package struct StatePiece {
     package var leavesNone = false
     /// Whether the leader has logged everything, and is about to hand over.
     package var isHandover = false
+    /// The tables whose memory the applied state can share after this entry.
+    package var sharedRetries = SharedRetries()
 
     package init(records: [UInt8]) { self.records = records }
 }
@@ -58,6 +60,10 @@ package final class ConsumerLog: TopicComponent {
         var appendedPositions: CopyPositions?
         /// The last state entry of this leader that has more than a position.
         var lastConsumerEntry = LogIndex.zero
+        /// The tables that wait for an entry of this leader, oldest first.
+        var shared: [(entry: EntryID, retries: SharedRetries)] = []
+        /// The rest of a standby's checkpoint, and the entry that must be applied first.
+        var deferred: (retries: DeferredRetries, after: LogIndex)?
     }
 
     private enum Phase {
@@ -142,6 +148,8 @@ package final class ConsumerLog: TopicComponent {
         guard chunk.header.hasState || chunk.header.kind == .state else { return }
         if chunk.header.kind == .state { state.unapplied -= min(1, state.unapplied) }
         apply(chunk, slot)
+        guard state.shared.first?.entry == chunk.id else { return }
+        state.replayed.consumers.adopt(state.shared.removeFirst().retries)
     }
 
     /// Starts or continues loading the state of an active replica.
@@ -296,6 +304,7 @@ package final class ConsumerLog: TopicComponent {
     ///
     /// In other topics, the checkpoints of the consumers include the positions.
     func checkpointPositions(_ slot: GroupSlot) {
+        guard states[slot].deferred == nil else { return continueCheckpoint(slot) }
         guard states[slot].replayed.growth >= log.groups.segmentSize else { return }
         let replayed = states[slot].replayed
         let (count, positions) = (replayed.consumers.count, replayed.consumers.positions.count)
@@ -306,14 +315,35 @@ package final class ConsumerLog: TopicComponent {
         else { return }
         var consumers = replayed.consumers
         consumers.positions = CopyPositions()  // Each checkpoint starts with the newest ones.
-        let pieces = count == 0 ? [[]] : consumers.checkpoint
+        let pieces = count == 0 ? [[]] : consumers.checkpointWithoutRetries
+        let retries = DeferredRetries(of: consumers)
         for (index, records) in pieces.enumerated() {
             var piece = StatePiece(records: records)
             piece.leavesNone = count == 0
             piece.startsCheckpoint = count > 0 && index == 0
-            piece.endsCheckpoint = count > 0 && index == pieces.count - 1
+            piece.endsCheckpoint = count > 0 && index == pieces.count - 1 && retries.isEmpty
             append(piece, slot)
         }
+        if !retries.isEmpty { states[slot].deferred = (retries, .zero) }
+    }
+
+    /// States the next waiting retries of a standby, between the entries of its outlines.
+    private func continueCheckpoint(_ slot: GroupSlot) {
+        let state = states[slot]
+        // After a promotion, the running consumers write their own checkpoint.
+        if groups[slot].configuration.standby == nil { state.deferred = nil }
+        guard var rest = state.deferred, rest.after <= groups[slot].applied, isSettled(slot),
+            mayAppend(slot)
+        else { return }
+        guard let records = rest.retries.nextPiece(of: state.replayed.consumers) else {
+            state.deferred = nil
+            return
+        }
+        var piece = StatePiece(records: records)
+        piece.endsCheckpoint = rest.retries.isEmpty
+        // The entry changes no consumer, so an outline need not wait for it.
+        rest.after = propose(piece, slot)
+        state.deferred = rest
     }
 
     private func propose(_ piece: StatePiece, _ slot: GroupSlot) -> LogIndex {
@@ -328,6 +358,11 @@ package final class ConsumerLog: TopicComponent {
         if piece.leavesNone { entry.stateFrom = .zero }
         state.appendedFrom = entry.stateFrom
         state.unapplied += 1
+        if !piece.sharedRetries.isEmpty {
+            // Each version keeps pages alive, so only the oldest and the newest stay.
+            if state.shared.count == 2 { state.shared.removeLast() }
+            state.shared.append((id, piece.sharedRetries))
+        }
         let chunk = group.topic.control(
             .state,
             entry.encoded(with: piece.records),
@@ -354,6 +389,8 @@ package final class ConsumerLog: TopicComponent {
         let state = states[slot]
         (state.appendedFrom, state.unapplied) = (nil, 0)
         (state.appendedPositions, state.lastConsumerEntry) = (nil, .zero)
+        state.shared = []
+        state.deferred = nil
     }
 
     /// Discards the state of a retired replica, or of a slot that now holds another group.

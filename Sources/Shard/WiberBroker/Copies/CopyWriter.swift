@@ -36,6 +36,8 @@ package final class CopyWriter {
     private let idle: IdleExpiry
     private let admission: PublishAdmission
     private let validator: ImportValidator
+    /// The topics in which a copy has waited for the index files.
+    private var waitingSlots: Set<GroupSlot> = []
 
     init(
         _ lower: BrokerDependencies,
@@ -96,6 +98,25 @@ package final class CopyWriter {
         return admit(message.body, size: size, at: message.time, slot)
     }
 
+    /// Notes that a copy must wait, and returns whether it may be waiting for the index files.
+    package func beginWaitForSubject(_ slot: GroupSlot) -> Bool {
+        guard groups.withTopic(slot, { $0.subjectLoader != nil }) else { return false }
+        waitingSlots.insert(slot)
+        return true
+    }
+
+    /// Returns whether a copy has begun to wait for the index files since the last call.
+    package func takeWaitForSubject(_ slot: GroupSlot) -> Bool { waitingSlots.remove(slot) != nil }
+
+    /// Starts to load the subject of a copy that follows the one that waits.
+    package func prefetch(_ copy: MessageBody, _ slot: GroupSlot) {
+        let need = PublishRules(groups[slot].configuration).subjectNeed
+        let rollsUp = groups[slot].configuration.allowsRollup && copy.rollup == .subject
+        Rewrite(subject: admission.rewriter.mapper.subject(of: copy, slot)).apply(to: copy) {
+            _ = admission.subjects.load($0.subject, need, rollsUp: rollsUp, for: .prefetch, slot)
+        }
+    }
+
     /// Appends the next chunk of a primary's messages to its standby, exactly as they are.
     package func restore(
         _ messages: inout Validated<ArraySlice<ImportedMessage>>,
@@ -103,7 +124,7 @@ package final class CopyWriter {
         _ slot: GroupSlot
     ) -> Outcome {
         if let outcome = obstacle(slot) { return outcome }
-        guard groups.withTopic(slot, { $0.hasSpaceForIDs }) else { return .later }
+        guard groups.withTopic(slot, { $0.ids.hasSpace }) else { return .later }
         let (id, last) = (groups[slot].id, groups[slot].lastEntry)
         let entry = EntryID(index: last.index.next, term: last.term)
         let all = messages.value
@@ -189,7 +210,8 @@ package final class CopyWriter {
 
     /// Adds the change of a source's counter to this topic's, and skips any other message.
     private func aggregate(_ body: MessageBody, at time: Timestamp, _ slot: GroupSlot) -> Outcome {
-        guard !admission.awaitsIndex(slot) else { return .later }
+        guard !admission.awaitsIndex(slot), admission.subjects.load(body.subject, .newest, slot)
+        else { return .later }
         do {
             return try admission.rewriter.aggregate(body, slot).apply(to: body) {
                 append($0, PublishConditions(), at: time, slot)

@@ -35,10 +35,11 @@ package final class Republisher {
     /// republish.
     ///
     /// The result is zero if the subject has no message, or the subject index is not available.
+    /// Admission refuses a message whose subject is in the index but not loaded.
     func previousSequence(of body: MessageBody, _ slot: GroupSlot) -> Sequence? {
         guard groups[slot].configuration.stream.copying.republish != nil else { return nil }
         return topics.update(slot) {
-            !$0.awaitsIndex() && $0.isIndexComplete ? $0.newestSequence(of: body) : .zero
+            $0.awaitsIndex() ? .zero : (try? $0.newestSequence(of: body)) ?? .zero
         }
     }
 

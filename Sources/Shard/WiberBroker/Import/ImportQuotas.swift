@@ -93,29 +93,36 @@ struct ImportQuotas {
 
     // MARK: Consumers
 
-    /// Checks the consumers that a topic has after a piece, which deletes those that `isReplaced`.
+    /// Checks the consumers that a topic has after a piece, which replaces those in a `range`.
     ///
     /// A limit refuses only growth, so that a standby at its limit still learns of acknowledgements.
     func check(
         _ piece: CheckpointPiece,
         of source: String,
         _ slot: GroupSlot,
-        isReplaced: (_ name: ByteString) -> Bool
+        range: (start: OutlinePosition, end: OutlinePosition)?
     ) throws(ImportRefusal) {
         let start = "The \(source)'s consumers"
         guard !piece.needsSecondLevel || meta.level >= .second else {
             throw ImportRefusal("\(start) need feature level 2. Finish the upgrade to 0.2.")
         }
+        let isSlice = range?.start.isInsideConsumer == true || range?.end.isInsideConsumer == true
+        guard !piece.needsThirdLevel && !isSlice || meta.level >= .third else {
+            throw ImportRefusal(
+                "\(start) need feature level 3. Finish the upgrade of this cluster."
+            )
+        }
         let present = consumerLog.consumers(slot)?.all ?? []
         let defined = Set(piece.configurations.map(\.name))
         let kept = present.filter {
             let name = $0.definition.configuration.name
-            return !defined.contains(name) && !isReplaced(name)
+            return !defined.contains(name)
+                && range.map { $0.start.covers(name, before: $0.end) } != true
         }
         let count = kept.count + defined.count
         let ackPendingMax = quotas.limits(slot)?.ackPending ?? 0
         // The node creates the consumers of copies and delay queues itself, whatever the limits are.
-        let exempt = groups[slot].configuration.owner == nil ? 0 : 1
+        let exempt = groups[slot].configuration.intended.delayTarget == nil ? 0 : 1
         guard count <= max(present.count, exempt) || quotas.admits(consumers: count, slot) else {
             throw ImportRefusal(
                 "\(start) exceed the account's max_consumers. Raise it to \(count)."
@@ -130,7 +137,10 @@ struct ImportQuotas {
                 "\(start) exceed the account's max_ack_pending. Raise it to \(new.ackPendingMax)."
             )
         }
-        let bytes = piece.configurations.reduce(size(of: kept) + piece.memoryBytes) {
+        let outside =
+            range.flatMap { consumerLog.consumers(slot)?.bytesOutside(from: $0.start, to: $0.end) }
+            ?? 0
+        let bytes = piece.configurations.reduce(size(of: kept) + outside + piece.memoryBytes) {
             $0 + Self.size(of: $1)
         }
         guard bytes <= size(of: present) || hasMemory(for: bytes, slot) else {

@@ -245,12 +245,28 @@ package final class ImportValidator {
 
     /// Checks a piece of a backup's consumers, which adds to the earlier pieces.
     func validate(
-        _ block: ConsumerBlock,
+        _ given: ConsumerBlock,
         _ slot: GroupSlot
     ) throws(ImportRefusal) -> Validated<ConsumerBlock> {
+        let topic = groups[slot].configuration
+        let block = topic.isJobQueue ? Self.adapted(given, toQueue: topic.name) : given
         let piece = try piece(block.records, before: block.nextSequence, of: "backup")
-        try quotas.check(piece, of: "backup", slot) { _ in false }
+        for settings in piece.configurations {
+            do { try QueueRules(topic).check(settings) } catch { throw ImportRefusal(error.text) }
+        }
+        try quotas.check(piece, of: "backup", slot, range: nil)
         return Validated(block)
+    }
+
+    /// Keeps a queue that is restored under another name from sending dead jobs to the original.
+    private static func adapted(_ block: ConsumerBlock, toQueue name: ByteString) -> ConsumerBlock {
+        let dead = JobQueue.Part.dead.topic(of: name)
+        let records = block.records.withUnsafeBytes {
+            try? WiberConsumer.CheckpointPiece.redirecting($0, deadLettersTo: dead)
+        }
+        // The caller reports corrupt records.
+        guard let records else { return block }
+        return ConsumerBlock(last: block.last, nextSequence: block.nextSequence, records: records)
     }
 
     /// Checks a page of an outline, whose consumers replace those in its range of names.
@@ -260,9 +276,12 @@ package final class ImportValidator {
     ) throws(ImportRefusal) -> Validated<OutlineBlock> {
         guard let part = page.consumers else { return Validated(page) }
         let piece = try piece(part.records, before: page.sequences.upperBound, of: "origin")
-        try quotas.check(piece, of: "origin", slot) {
-            !($0 < part.start) && (part.end.isEmpty || $0 < part.end)
-        }
+        try quotas.check(
+            piece,
+            of: "origin",
+            slot,
+            range: (OutlinePosition(part.start), OutlinePosition(part.end))
+        )
         return Validated(page)
     }
 

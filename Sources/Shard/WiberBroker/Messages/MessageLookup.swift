@@ -1,5 +1,6 @@
 import WiberBase
 import WiberShardContext
+import WiberTopic
 
 /// A request for a single message.
 struct MessageLookup {
@@ -15,7 +16,7 @@ struct MessageLookup {
     let group: GroupID
     let account: AccountName
     let query: MessageQuery
-    let deadline: Instant
+    var deadline: IndexDeadline
     /// The read index, or `nil` until the leader has confirmed it and this node has applied it.
     var index: LogIndex?
     /// The sequence that is being read from disk or the archive, or `nil` if there is no read.
@@ -24,6 +25,10 @@ struct MessageLookup {
     var reading: Sequence?
     /// For a query by time, the first sequence that has not been scanned.
     var next: Sequence?
+    /// For a query by subject, the search that is under way.
+    var search: MessageSearch?
+    /// The result of a search of several steps, which is repeated only if the message is deleted.
+    var found: Sequence?
 
     var isCommand: Bool { if case .command = requester { true } else { false } }
 }

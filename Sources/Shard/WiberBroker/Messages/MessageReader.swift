@@ -5,6 +5,7 @@ import WiberPeerProtocol
 import WiberReplica
 package import WiberShardContext
 import WiberStorage
+import WiberSubject
 import WiberTopic
 
 /// The result of resolving a query to a sequence.
@@ -12,7 +13,7 @@ private enum Resolution {
     case at(Sequence)
     /// The message does not exist, or the query ends with another outcome.
     case ended(AdminOutcome)
-    /// The subject index is still loading.
+    /// The subject index is still loading, or is being searched.
     case pending
 }
 
@@ -34,8 +35,7 @@ package final class MessageReader {
     /// The maximum number of lookups in progress for components.
     private static let findsMax = 1_024
 
-    /// The time allowed for a lookup, including an election, loading the subject index and a
-    /// repair.
+    /// The time that a lookup may go without progress, which covers an election or a repair.
     private static let timeout = Instant.Span.seconds(10)
 
     /// The maximum number of ranges in the reply to a query for removed messages.
@@ -43,6 +43,9 @@ package final class MessageReader {
 
     /// The maximum number of chunks that a query by time scans in one step.
     private static let chunksPerScan = 64
+
+    /// The number of steps that a search by subject takes at a time.
+    private static let searchSteps = 4_096
 
     private static let unreadableText =
         "This node could not read the message from disk or repair it in time. Use another"
@@ -68,20 +71,19 @@ package final class MessageReader {
     /// Starts a lookup in the named topic for the admin command `token`.
     func begin(_ token: UInt64, _ name: String, in account: AccountName, _ query: MessageQuery) {
         guard let slot = groups.slot(named: name.utf8, in: account) else {
-            let text = "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics."
-            return shard.finishCommand(token, .missing(text))
+            return shard.finishCommand(token, AdminOutcome(.noTopic(name)))
         }
-        if let text = query.refusal { return shard.refuse(token, text) }
+        if let text = query.refusal { return shard.refuse(token, .badArguments, text) }
         guard hasPlace(isCommand: true, in: account) else {
             let text =
                 "This node already has \(lookups.count) message lookups in progress."
                 + " Try again in a moment, or use another node."
-            return shard.finishCommand(token, .busy(text))
+            return shard.finishCommand(token, .failed(.overloaded, text))
         }
         guard !groups[slot].proxiesReads else {
             return shard.finishCommand(
                 token,
-                groups.redirect(slot) ?? .late(groups.unreadableText(slot))
+                groups.redirect(slot) ?? .failed(.noLeader, groups.unreadableText(slot))
             )
         }
         let id = shard.token()
@@ -90,13 +92,13 @@ package final class MessageReader {
             group: groups[slot].id,
             account: groups[slot].account,
             query: query,
-            deadline: shard.now + Self.timeout
+            deadline: IndexDeadline(now: shard.now, patience: Self.timeout)
         )
         lookupCount += 1
         readIndex.request(slot) { [unowned self] result in
             switch result {
             case .applied(let index): didConfirm(id, index)
-            case .timedOut: finish(id, .late(groups.unreadableText(slot)))
+            case .timedOut: finish(id, .failed(.noLeader, groups.unreadableText(slot)))
             }
         }
     }
@@ -118,7 +120,7 @@ package final class MessageReader {
             group: groups[slot].id,
             account: groups[slot].account,
             query: query,
-            deadline: shard.now + Self.timeout
+            deadline: IndexDeadline(now: shard.now, patience: Self.timeout)
         )
         findCount += 1
         lookupCount += 1
@@ -133,8 +135,8 @@ package final class MessageReader {
         recent.sweep()
         for id in lookups.keys.sorted() {
             advance(id)
-            guard let lookup = lookups[id], lookup.deadline <= shard.now else { continue }
-            finish(id, .late(timeoutText(lookup)))
+            guard let lookup = lookups[id], lookup.deadline.time <= shard.now else { continue }
+            finish(id, .failed(lookup.reading == nil ? .unknown : .storage, timeoutText(lookup)))
         }
     }
 
@@ -147,7 +149,7 @@ package final class MessageReader {
 
     /// Redirects a topic's lookups to another node, because this node no longer has a replica.
     package func redirectReads(_ slot: GroupSlot) {
-        let outcome = groups.redirect(slot) ?? .late(groups.unreadableText(slot))
+        let outcome = groups.redirect(slot) ?? .failed(.noLeader, groups.unreadableText(slot))
         endReads(of: groups[slot].id, outcome)
     }
 
@@ -166,7 +168,7 @@ package final class MessageReader {
         }
 
         if case .since(let start) = lookup.query { return scan(id, since: start, slot) }
-        switch resolve(lookup.query, slot) {
+        switch resolve(id, lookup.query, slot) {
         case .pending: break
         case .ended(let outcome): finish(id, outcome)
         case .at(let sequence):
@@ -182,7 +184,7 @@ package final class MessageReader {
                     lookups[id]?.reading = nil
                     advance(id)
                 }
-            case .gap, .end: finish(id, .late(Self.unreadableText))
+            case .gap, .end: finish(id, .failed(.storage, Self.unreadableText))
             }
         }
     }
@@ -193,7 +195,10 @@ package final class MessageReader {
         case .command(let token): shard.finishCommand(token, outcome)
         case .component(let completion):
             findCount -= 1
-            if case .missing = outcome { completion(.missing) } else { completion(.failed) }
+            switch outcome {
+            case .failed(.noMessage, _), .failed(.noTopic, _): completion(.missing)
+            case _: completion(.failed)
+            }
         }
     }
 
@@ -222,24 +227,59 @@ package final class MessageReader {
     /// Resolves a query against the applied state.
     ///
     /// A query by time needs a scan instead.
-    private func resolve(_ query: MessageQuery, _ slot: GroupSlot) -> Resolution {
-        let found: Sequence?
+    private func resolve(_ id: UInt64, _ query: MessageQuery, _ slot: GroupSlot) -> Resolution {
         switch query {
         case .at(let sequence):
             let text = missingText(of: sequence, slot)
-            return text.map { .ended(.missing($0)) } ?? .at(sequence)
+            return text.map { .ended(.failed(.noMessage, $0)) } ?? .at(sequence)
         case .since: return .pending
         case .removed(let from): return .ended(.message(removedRunsJSON(from: from, slot)))
-        case .last(let subject):
-            if let resolution = requireIndex(slot) { return resolution }
-            found = groups[slot].topic.newest(of: Array(subject.utf8))
-        case .next(let subject, let from):
-            if let resolution = requireIndex(slot) { return resolution }
-            found = groups[slot].topic.first(of: Array(subject.utf8), from: from)
+        case .last(let subject): return search(id, .newest, of: subject, from: .zero, slot)
+        case .next(let subject, let from): return search(id, .oldest, of: subject, from: from, slot)
         }
+    }
+
+    /// Starts or continues the search for a subject's message.
+    private func search(
+        _ id: UInt64,
+        _ goal: MessageSearch.Goal,
+        of subject: String,
+        from start: Sequence,
+        _ slot: GroupSlot
+    ) -> Resolution {
+        var hasMoved = false
+        defer {
+            // One topic must not keep all places for long.
+            if lookups.count - findCount <= Self.lookupsMax / 2 {
+                groups.withTopic(slot) {
+                    lookups[id]?.deadline.update(hasMoved: hasMoved, in: $0, now: shard.now)
+                }
+            }
+        }
+        if let resolution = requireIndex(slot) { return resolution }
+        if let found = lookups[id]?.found, !groups[slot].topic.isRemoved(found) {
+            return .at(found)
+        }
+        let begun = lookups[id]?.search.take()
+        let walk = SubjectWalk(pattern: Array(subject.utf8))
+        var search = begun ?? MessageSearch(goal, walks: [walk], in: start..<Sequence(.max))
+        let cost = groups.withTopic(slot) { search.advance(in: $0, most: Self.searchSteps) }
+        shard.work.charge(steps: cost)
+        guard search.isDone else {
+            hasMoved = cost > 0
+            lookups[id]?.search = search
+            let read = search.pendingRead
+            read?.onEnd = { [unowned self, weak read] in
+                if read?.answer != nil { advance(id) }
+            }
+            if read == nil { shard.requestSweep() }
+            return .pending
+        }
+        let found = search.popFirst()
+        if begun != nil { lookups[id]?.found = found }
         if let found { return .at(found) }
         let name = groups[slot].configuration.name
-        return .ended(.missing("Topic \(name) has no matching message on this subject."))
+        return .ended(.failed(.noMessage, "Topic \(name) has no matching message on this subject."))
     }
 
     /// Returns why the topic does not contain a message, or `nil` if it does.
@@ -262,7 +302,7 @@ package final class MessageReader {
             let text =
                 "Topic \(groups[slot].configuration.name) is being restored. Look up the"
                 + " message by sequence, or wait for the restore to finish."
-            return .ended(.refused(text))
+            return .ended(.failed(.restoring, text))
         }
         if groups[slot].topic.isIndexComplete { return nil }
         guard !groups[slot].topic.isIndexTooLarge else {
@@ -271,7 +311,7 @@ package final class MessageReader {
                 "The topic's subject index exceeds the node's limit of"
                 + " \(groups.subjectBudget.limit) bytes (subject_memory). Look up the message by"
                 + " sequence instead."
-            return .ended(.refused(text))
+            return .ended(.failed(.badState, text))
         }
         groups.askForIndex(slot)
         return .pending
@@ -296,10 +336,11 @@ package final class MessageReader {
     /// The query is resolved again, because the message may have been deleted or superseded.
     private func finishDiskRead(_ id: UInt64, _ chunks: [Chunk]) {
         guard let lookup = lookups[id], let sequence = lookup.reading else { return }
-        if let text = diskReads.archiveFailure { return finish(id, .late(text)) }
+        if let text = diskReads.archiveFailure { return finish(id, .failed(.storage, text)) }
         if case .since(let start) = lookup.query { return finishScanRead(id, since: start, chunks) }
         lookups[id]?.reading = nil
-        guard let slot = slot(for: lookup), case .at(sequence) = resolve(lookup.query, slot) else {
+        guard let slot = slot(for: lookup), case .at(sequence) = resolve(id, lookup.query, slot)
+        else {
             return advance(id)
         }
         deliver(id, sequence, chunks, slot)
@@ -325,7 +366,7 @@ package final class MessageReader {
                 return false
             }
         }
-        finish(id, json.map { .message($0) } ?? .late(Self.unreadableText))
+        finish(id, json.map { .message($0) } ?? .failed(.storage, Self.unreadableText))
     }
 
     // MARK: - Searching by time
@@ -348,7 +389,7 @@ package final class MessageReader {
             case .end:
                 let name = groups[slot].configuration.name
                 let text = "Topic \(name) has no message at or after \(start.rfc3339)."
-                return finish(id, .missing(text))
+                return finish(id, .failed(.noMessage, text))
             }
         }
         shard.requestSweep()
@@ -357,7 +398,7 @@ package final class MessageReader {
     private func finishScanRead(_ id: UInt64, since start: Timestamp, _ chunks: [Chunk]) {
         lookups[id]?.reading = nil
         guard let lookup = lookups[id], let slot = slot(for: lookup) else { return }
-        guard !chunks.isEmpty else { return finish(id, .late(Self.unreadableText)) }
+        guard !chunks.isEmpty else { return finish(id, .failed(.storage, Self.unreadableText)) }
         if !deliverFirst(for: id, since: start, in: chunks, slot) { scan(id, since: start, slot) }
     }
 

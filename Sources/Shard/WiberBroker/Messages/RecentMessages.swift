@@ -2,6 +2,7 @@ import WiberBase
 import WiberLog
 import WiberRaft
 import WiberReplica
+import WiberShardContext
 import WiberStorage
 import WiberTopic
 
@@ -26,7 +27,7 @@ final class RecentMessages {
     private let groups: GroupTable
 
     /// The memory of one generation of messages, of which two are kept, in bytes.
-    private static let generationBytes = 16 << 20
+    private let generationBytes: Int
     /// The size of the messages after which loading pauses until they are asked for again.
     private static let loadBytes = 4 << 20
     private static let wantedMax = 4_096
@@ -41,6 +42,7 @@ final class RecentMessages {
     init(_ lower: BrokerDependencies) {
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
+        generationBytes = max(2 * Self.loadBytes, lower.shard.configuration.memory.buffer(16 << 20))
     }
 
     /// Returns a message that exists, or `nil` if it must be loaded first.
@@ -86,7 +88,7 @@ final class RecentMessages {
     }
 
     private func insert(_ found: Found, for key: Key) {
-        if newerBytes > Self.generationBytes { (older, newer, newerBytes) = (newer, [:], 0) }
+        if newerBytes > generationBytes { (older, newer, newerBytes) = (newer, [:], 0) }
         guard newer.updateValue(found, forKey: key) == nil else { return }
         newerBytes += found.body.length + Self.overhead
     }

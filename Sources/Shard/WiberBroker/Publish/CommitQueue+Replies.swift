@@ -25,7 +25,7 @@ extension CommitQueue {
 
     private static let timeToLiveTableFullText =
         "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
-        + " Nats-TTL, or wait for messages to expire."
+        + " Nats-TTL, or delete schedules and messages that never expire."
 
     /// Returns the reply to `count` publishes that have the same outcome.
     func reply(_ result: ForwardRun, _ count: UInt32, _ slot: GroupSlot) -> PublishReply {

@@ -24,6 +24,7 @@ package final class CommitQueue: TopicComponent {
     let topics: TopicWriter
     private let clocks: TopicClocks
     private let consensus: RaftDriver
+    private let readIndex: ReadIndex
     private let commands: CommandRouter
     let unstored: UnstoredMessages
 
@@ -38,6 +39,8 @@ package final class CommitQueue: TopicComponent {
     private final class State {
         /// The waiters, ordered by fence.
         var waiters = RingBuffer<CommitWaiter>()
+        /// The numbers of the rounds in which a majority confirms that this node still leads.
+        var rounds: (needed: UInt64, started: UInt64, confirmed: UInt64) = (0, 0, 0)
     }
 
     init(_ lower: BrokerDependencies) {
@@ -51,6 +54,7 @@ package final class CommitQueue: TopicComponent {
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
         consensus = lower.replicas.consensus
+        readIndex = lower.replicas.readIndex
         commands = lower.cluster.commands
     }
 
@@ -97,13 +101,34 @@ package final class CommitQueue: TopicComponent {
 
     /// Sends outcomes to their recipient, once they and all earlier waiters are committed.
     func answer(_ outcomes: PublishOutcomes, to target: PublishBatch.Target, _ slot: GroupSlot) {
-        var fence = max(outcomes.fence ?? .zero, states[slot].waiters.last?.fence ?? .zero)
+        let state = states[slot]
+        let fence = max(outcomes.fence ?? .zero, state.waiters.last?.fence ?? .zero)
+        var waiter = CommitWaiter(fence: fence, answer: .outcomes(outcomes.runs, target))
         if fence == CommitWaiter.open, groups.withTopic(slot, { $0.isBuilderEmpty }) {
-            fence = groups[slot].lastEntry.index
+            waiter.fence = groups[slot].lastEntry.index
+            // A failed condition is a read, and a deposed leader would give a stale answer.
+            if groups[slot].members.count > 1, outcomes.hasConflict {
+                waiter.round = state.rounds.started + 1
+                state.rounds.needed = max(state.rounds.needed, waiter.round)
+            }
         }
-        states[slot].waiters.append(
-            CommitWaiter(fence: fence, answer: .outcomes(outcomes.runs, target))
-        )
+        state.waiters.append(waiter)
+    }
+
+    /// Starts the next round for the failed conditions that no new entry confirms (Raft §8).
+    func confirmLeadership(_ slot: GroupSlot) {
+        let state = states[slot]
+        guard state.rounds.needed > state.rounds.started,
+            state.rounds.started == state.rounds.confirmed
+        else { return }
+        state.rounds.started += 1
+        readIndex.request(slot) { [unowned self] result in
+            switch result {
+            case .applied: state.rounds.confirmed += 1
+            case .timedOut: state.rounds.started -= 1
+            }
+            if states[slot] === state { groups.markDirty(slot) }
+        }
     }
 
     /// Answers a command once the entry at `index` is committed.
@@ -138,7 +163,9 @@ package final class CommitQueue: TopicComponent {
 
     /// Answers the waiters whose fences are committed, in order.
     func answerWaiters(_ slot: GroupSlot) {
-        while let waiter = states[slot].waiters.first, waiter.fence <= answerableIndex(slot) {
+        while let waiter = states[slot].waiters.first, waiter.fence <= answerableIndex(slot),
+            waiter.round <= states[slot].rounds.confirmed || waiter.fence < groups[slot].applied
+        {
             states[slot].waiters.popFirst()
             switch waiter.answer {
             case .run(let connection, let ticket, let sequences):
@@ -152,6 +179,7 @@ package final class CommitQueue: TopicComponent {
     /// Reports an unknown outcome to all waiters, because the next leader may still commit their
     /// entries.
     func failWaiters(_ slot: GroupSlot) {
+        defer { reset(slot) }
         while let waiter = states[slot].waiters.popFirst() {
             switch waiter.answer {
             case .run(let connection, let ticket, _):

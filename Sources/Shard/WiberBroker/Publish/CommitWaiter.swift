@@ -20,4 +20,6 @@ struct CommitWaiter {
     /// The index that must be committed, or ``open`` until the chunk is finished.
     var fence: LogIndex
     var answer: Answer
+    /// The round that must confirm this node's leadership, unless an entry after the fence does.
+    var round: UInt64 = 0
 }

@@ -22,9 +22,6 @@ package struct Fence: Equatable {
         }
     }
 
-    /// The start of the status that refuses a request, which the leader's epoch follows.
-    package static let refusal = "409 Fenced "
-
     /// Identifies the resource, such as an MQTT session.
     let resource: UInt64
     let token: Token

@@ -120,6 +120,20 @@ package final class InternalPublisher {
         _ slot: GroupSlot,
         completion: @escaping (Outcome) -> Void
     ) {
+        withCopy(of: original, subject: subject, headers: headers, id: id, slot) {
+            publish($0, slot, completion: completion)
+        }
+    }
+
+    /// Lends a message with the payload of a stored one, other fields, and an internal `id`.
+    package func withCopy(
+        of original: MessageBody,
+        subject: [UInt8],
+        headers: [UInt8],
+        id: [UInt8],
+        _ slot: GroupSlot,
+        _ use: (MessageBody) -> Void
+    ) {
         (subject + headers + id).withUnsafeBytes { parts in
             var body = MessageBody(payload: original.payload)
             body.hops = original.hops
@@ -127,7 +141,7 @@ package final class InternalPublisher {
             if groups[slot].stores(own) { body.subject = own }
             body.headers = .init(rebasing: parts.dropFirst(subject.count).prefix(headers.count))
             body.internalID = .init(rebasing: parts.suffix(id.count))
-            publish(body, slot, completion: completion)
+            use(body)
         }
     }
 

@@ -33,6 +33,7 @@ final class PublishAdmission: TopicComponent {
     unowned var interest: (any InterestOracle)?
     private let lastIDs: LastIDLoader
     let rewriter: PublishRewriter
+    let subjects: PublishSubjects
     let republisher: Republisher
     let fences: FenceTable
 
@@ -74,6 +75,7 @@ final class PublishAdmission: TopicComponent {
         self.idle = idle
         lastIDs = LastIDLoader(lower, commits)
         rewriter = PublishRewriter(lower)
+        subjects = PublishSubjects(lower, rewriter.mapper)
         republisher = Republisher(lower)
         fences = FenceTable(shard)
     }
@@ -108,7 +110,11 @@ final class PublishAdmission: TopicComponent {
         willAdmit: () -> Void = {}
     ) -> Bool {
         var context = context(slot, now: clocks.messageTime(slot))
-        guard prepare(&run, context, mayWait: mayWait) else { return false }
+        let awaitsWrite = subjects.awaitsWrite(slot)
+        guard awaitsWrite ? !mayWait : prepare(&run, context, mayWait: mayWait) else {
+            finish(context)
+            return false
+        }
         willAdmit()
         let isClockRefused = shard.clock.refusesPublishes(as: shard.selfID)
         let refusal = context.rules.refusal ?? (isClockRefused ? .clockUntrusted : nil)
@@ -116,6 +122,7 @@ final class PublishAdmission: TopicComponent {
         for index in publishes.indices {
             do throws(PublishRefusal) {
                 if let refusal { throw PublishRefusal(refusal) }
+                if awaitsWrite { throw PublishRefusal(.subjectsUnknown) }
                 let key = keys.isEmpty ? PublishRun.Key() : keys[index]
                 if publishes[index].body.isBatch {
                     try admit(batch: publishes[index].body, &context, &run.outcomes)
@@ -129,6 +136,7 @@ final class PublishAdmission: TopicComponent {
             }
         }
         if !keys.isEmpty || run.usesFeatures { ids[slot]?.forgetAnswers() }
+        topics[slot].releaseSubjects(of: .run, count: run.count)
         finish(context)
         groups.markDirty(slot)
         return true
@@ -144,11 +152,13 @@ final class PublishAdmission: TopicComponent {
         _ slot: GroupSlot
     ) -> Admission? {
         var (context, key) = (context(slot, now: time), PublishRun.Key())
-        if context.rules.needsIndex || conditions.rollup == .subject, awaitsIndex(slot) {
-            return .refused(.subjectsUnknown)
-        }
+        let rollsUp = conditions.rollup == .subject
+        guard !(context.rules.needsIndex || rollsUp) || !awaitsIndex(slot),
+            conditions.isExempt || !subjects.awaitsWrite(slot),
+            subjects.load(body.subject, context.rules.subjectNeed, rollsUp: rollsUp, slot)
+        else { return .refused(.subjectsUnknown) }
         if !conditions.isExempt {
-            key.digest = context.rules.dedupKey.digest(of: body, shard.digester)
+            key.digest = context.rules.dedup.digest(of: body, shard.digester)
         }
         if let digest = key.digest {
             let older = context.group.configuration.isMirror ? nil : ids[slot]
@@ -156,6 +166,7 @@ final class PublishAdmission: TopicComponent {
         }
         defer { finish(context) }
         guard context.group.topic.fits(length: body.encodedLength, wall: time) else { return nil }
+        defer { topics[slot].releaseSubjects(of: .ownMessage, count: 1) }
         return add(body, conditions, key, &context)
     }
 
@@ -194,7 +205,7 @@ final class PublishAdmission: TopicComponent {
     }
 
     private func hasSpaceForIDs(_ slot: GroupSlot) -> Bool {
-        if groups.withTopic(slot, { $0.hasSpaceForIDs }) { return true }
+        if groups.withTopic(slot, { $0.ids.hasSpace }) { return true }
         groups.retryLater(slot)
         return false
     }
@@ -203,9 +214,10 @@ final class PublishAdmission: TopicComponent {
     func prepare(_ run: inout PublishRun, _ context: Context, mayWait: Bool) -> Bool {
         let slot = context.slot
         let hasIndex = !(context.rules.needsIndex || run.needsIndex) || !awaitsIndex(slot)
-        guard hasIndex || !mayWait, findKeys(&run, context, mayWait: mayWait) else { return false }
-        guard mayWait, run.usesFeatures else { return true }
-        var isReady = true
+        guard hasIndex || !mayWait else { return false }
+        var isReady = subjects.load(run, context.rules, for: .run, slot) || !mayWait
+        guard findKeys(&run, context, mayWait: mayWait) else { return false }
+        guard mayWait, run.usesFeatures else { return isReady }
         for publish in run.publishes {
             if !publish.body.isBatch {
                 isReady = rewriter.isReady(publish, slot) && isReady
@@ -218,15 +230,15 @@ final class PublishAdmission: TopicComponent {
 
     /// Computes the deduplication keys of a run, and returns `false` if it should wait for the disk.
     private func findKeys(_ run: inout PublishRun, _ context: Context, mayWait: Bool) -> Bool {
-        let kind = context.rules.dedupKey
-        guard kind == .content || kind == .id && run.hasIDs else { return true }
+        let rule = context.rules.dedup
+        guard rule.applies(hasIDs: run.hasIDs) else { return true }
         let (older, hasSpace) = (ids[context.slot], hasSpaceForIDs(context.slot))
         if mayWait, !hasSpace || older?.isBusy == true { return false }
         let digester = shard.digester
         groups.withTopic(context.slot) { topic in
             for publish in run.publishes {
-                let digest = publish.body.isBatch ? nil : kind.digest(of: publish.body, digester)
-                if let digest { topic.prefetch(digest) }
+                let digest = publish.body.isBatch ? nil : rule.digest(of: publish.body, digester)
+                if let digest { topic.ids.prefetch(digest) }
                 run.keys.append(PublishRun.Key(digest: digest))
             }
         }
@@ -466,24 +478,5 @@ final class PublishAdmission: TopicComponent {
             ),
             commits.unstored.metric,
         ]
-    }
-}
-
-extension AdmissionRefusal {
-    fileprivate var outcome: PublishOutcome {
-        switch self {
-        case .idsUnavailable: .idsUnavailable
-        case .subjectMemoryFull: .subjectsFull
-        case .subjectsUnknown: .subjectsUnknown
-        case .deadlineMemoryFull: .timesToLiveFull
-        case .lastIDUnknown: .lastIDUnknown
-        case .kept: .kept
-        case .quotaOfMessages: .quotaOfMessages
-        case .quotaOfBytes: .quotaOfBytes
-        case .quotaOfSubject: .quotaOfSubject
-        case .accountFull: .accountFull
-        case .wildcardTooCostly: .subjectInvalid
-        case .tooLarge, .fieldTooLong: .tooLarge
-        }
     }
 }

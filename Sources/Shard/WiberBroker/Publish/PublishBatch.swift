@@ -18,6 +18,9 @@ struct PublishBatch {
         case peer(NodeID, request: UInt64)
     }
 
+    /// The maximum number of publishes with wildcards, because admission cannot pause in a batch.
+    static let wildcardsMax = 32
+
     /// The publishes, each as a 32-bit length followed by an encoded `MessageBody`.
     var bodies: [UInt8] = []
     var count = 0
@@ -31,10 +34,16 @@ struct PublishBatch {
     /// Such a batch accepts no more publishes, because they would overtake later batches whose
     /// refusals are still in flight.
     var wasSent = false
+    /// Whether the batch has waited for its subjects, which further publishes would prolong.
+    var isClosed = false
+    /// The number of publishes whose subjects have been requested ahead of their turn.
+    var prefetchedCount = 0
     /// Whether the bodies are JetStream requests instead of publishes.
     var isRequests = false
     /// The number of publishes that use a feature such as a schedule, which take longer to admit.
     var featureCount = 0
+    /// The number of publishes whose condition or rollup has a wildcard.
+    var wildcardCount = 0
 
     /// Creates an empty batch for clients of this node.
     init(order: UInt64, since: Instant) {
@@ -46,8 +55,8 @@ struct PublishBatch {
     /// Whether the next publish must start a new batch.
     var isFull: Bool {
         if case .peer = target { return true }
-        return wasSent || bodies.count >= 512 << 10 || count >= ChunkHeader.countMax
-            || featureCount >= 256
+        return wasSent || isClosed || bodies.count >= 512 << 10 || count >= ChunkHeader.countMax
+            || featureCount >= 256 || wildcardCount >= Self.wildcardsMax
     }
 
     /// The size of the bodies in bytes, without their length prefixes.

@@ -19,6 +19,9 @@ struct PublishOutcomes {
         return runs[0].first
     }
 
+    /// Whether any publish has failed a condition.
+    var hasConflict: Bool { runs.contains { $0.outcome == .conflict || $0.outcome == .idConflict } }
+
     /// Records a stored publish; `value` is that of its counter or batch, if any.
     mutating func recordStored(_ sequence: Sequence, wantsStamp: Bool, value: String = "") {
         fence = CommitWaiter.open

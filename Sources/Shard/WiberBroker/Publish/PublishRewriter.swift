@@ -32,25 +32,50 @@ final class PublishRewriter {
 
     /// Starts to load the earlier message that a publish needs, and returns whether it is there.
     ///
-    /// - Precondition: The subject index is complete, if the topic or the publish needs it.
+    /// A publish whose subject is not loaded counts as ready, because it waits for that subject.
     func isReady(_ publish: PublishRun.Publish, _ slot: GroupSlot) -> Bool {
         let (body, group) = (publish.body, groups[slot])
-        var needed = Sequence.zero
+        var needed: Sequence?
         if group.configuration.stream.isCounter {
-            needed = newest(of: mapper.subject(of: body, slot) ?? subject(of: body, slot), slot)
+            needed = try? newest(
+                of: mapper.subject(of: body, slot) ?? subject(of: body, slot),
+                slot
+            )
         } else if group.configuration.stream.isDelayQueue {
-            needed = DelayRules.replaced(by: body) ?? .zero
+            needed = DelayRules.replaced(by: body)
         } else if publish.options.has(.scheduler), group.configuration.stream.allowsSchedules {
-            needed = newest(
+            needed = try? newest(
                 of: NATSHeaders.bytes(of: "Nats-Scheduler", in: body.headers) ?? [],
                 slot
             )
         }
+        guard let needed else { return true }
         return (try? message(needed, slot)) != nil || !isLive(needed, slot)
     }
 
     /// Returns the changes to a publish that arrives at the time `now`.
+    ///
+    /// `count` is the number of earlier messages in its atomic batch.
     func rewrite(
+        _ publish: PublishRun.Publish,
+        after count: Int = 0,
+        now: Timestamp,
+        _ slot: GroupSlot
+    ) throws(PublishRefusal) -> Rewrite {
+        guard let rules = JobRules(groups[slot].configuration), try rules.isNewJob(publish) else {
+            return try applyFeatures(publish, now: now, slot)
+        }
+        var rewrite = try applyFeatures(publish, now: now, slot)
+        let next = groups.withTopic(slot) { $0.admittedNextSequence }
+        try rules.addID(
+            of: publish.body,
+            at: Sequence(next.rawValue &+ UInt64(count)),
+            to: &rewrite
+        )
+        return rewrite
+    }
+
+    private func applyFeatures(
         _ publish: PublishRun.Publish,
         now: Timestamp,
         _ slot: GroupSlot
@@ -104,12 +129,17 @@ final class PublishRewriter {
     }
 
     /// The sequence of a subject's newest message, or zero if it has none.
-    func newest(of subject: [UInt8], _ slot: GroupSlot) -> Sequence {
-        subject.withUnsafeBytes { subject in
+    ///
+    /// - Throws: A refusal if the index or the subject is not loaded.
+    func newest(of subject: [UInt8], _ slot: GroupSlot) throws(PublishRefusal) -> Sequence {
+        let newest = subject.withUnsafeBytes { subject -> Sequence? in
             var body = MessageBody(payload: subject)
             body.subject = subject
-            return groups.withTopic(slot) { $0.newestSequence(of: body) }
+            return groups.withTopic(slot) { try? $0.newestSequence(of: body) }
         }
+        if let newest { return newest }
+        let wantsIndex = groups.withTopic(slot) { $0.wantsIndex }
+        throw PublishRefusal(wantsIndex ? .subjectsUnknown : .subjectsFull)
     }
 
     private func isLive(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
@@ -128,11 +158,6 @@ final class PublishRewriter {
         return found.body
     }
 
-    private func requireIndex(_ slot: GroupSlot) throws(PublishRefusal) {
-        guard !groups.withTopic(slot, { $0.isIndexComplete }) else { return }
-        throw PublishRefusal(groups[slot].topic.wantsIndex ? .subjectsUnknown : .subjectsFull)
-    }
-
     // MARK: Features
 
     /// Returns a counter, and the sequence of the stored message that has its value.
@@ -141,10 +166,12 @@ final class PublishRewriter {
         _ slot: GroupSlot
     ) throws(PublishRefusal) -> (counter: Counter, sequence: Sequence) {
         if let earlier = batch[subject] { return (try Counter(earlier), .zero) }
-        try requireIndex(slot)
-        var last = newest(of: subject, slot)
+        var last = try newest(of: subject, slot)
         if Mutant.counterFromCommitted.isOn {
-            last = groups[slot].topic.newest(of: subject) ?? .zero
+            let walks = [SubjectWalk(pattern: subject)]
+            var search = MessageSearch(.newest, walks: walks, in: .zero..<Sequence(.max))
+            _ = search.advance(in: groups[slot].topic, most: .max)
+            last = search.popFirst() ?? .zero
         }
         return (try Counter(try message(last, slot)), last)
     }
@@ -206,11 +233,20 @@ final class PublishRewriter {
         guard groups[slot].configuration.stream.allowsSchedules else {
             throw PublishRefusal(.schedulesDisabled)
         }
-        try requireIndex(slot)
-        let sequence = newest(of: scheduler, slot)
+        let sequence = try newest(of: scheduler, slot)
         guard let old = try message(sequence, slot) else { return nil }
         guard old.withBody({ $0.timer != nil }) else { throw PublishRefusal(.schedulerInvalid) }
         return PublishConditions.Replaced(sequence, length: old.length)
+    }
+
+    /// Returns the rules for the messages of a delay queue; `nil` if its target is missing.
+    func delayRules(_ slot: GroupSlot) -> DelayRules? {
+        guard let target = groups.delayTarget(of: slot) else { return nil }
+        var usage = groups.withTopic(slot) { $0.admittedUsage }
+        if !groups[target].configuration.quota.isUnlimited, let report = reports.current(target) {
+            usage = (usage.messages &+ report.messages, usage.bytes &+ report.bytes)
+        }
+        return DelayRules(target: groups[target].configuration, usage: usage)
     }
 
     private func delay(
@@ -220,14 +256,9 @@ final class PublishRewriter {
     ) throws(PublishRefusal) -> Rewrite {
         let body = publish.body
         guard publish.options.has(.delay), body.internalID == nil, let subject = body.subject,
-            let target = groups.delayTarget(of: slot)
+            let rules = delayRules(slot)
         else { throw DelayRules.refusal("publish it to a subject of its topic, with Wiber-Delay") }
-        var usage = groups.withTopic(slot) { $0.admittedUsage }
-        if !groups[target].configuration.quota.isUnlimited, let report = reports.current(target) {
-            usage = (usage.messages &+ report.messages, usage.bytes &+ report.bytes)
-        }
-        var rewrite = try DelayRules(target: groups[target].configuration, usage: usage)
-            .rewrite(body, publish.options, subject: Array(subject), now: now)
+        var rewrite = try rules.rewrite(body, publish.options, subject: Array(subject), now: now)
         guard let sequence = DelayRules.replaced(by: body) else { return rewrite }
         // The same subject shows that the publisher has the permission for the old message.
         let old = try message(sequence, slot)

@@ -7,9 +7,11 @@ package import WiberTopic
 struct PublishRules {
     /// The reason why the topic stores no publishes at all, if any.
     let refusal: PublishOutcome?
-    let dedupKey: TopicConfiguration.DedupKey
+    let dedup: DedupRule
     /// Whether every publish depends on the subject index.
     let needsIndex: Bool
+    /// The part of its subject that every publish needs in memory, if any.
+    let subjectNeed: SubjectNeed?
     /// Whether any publish may be stored in another form.
     let rewrites: Bool
     let isDelayQueue: Bool
@@ -24,17 +26,18 @@ struct PublishRules {
         refusal =
             topic.isMirror || topic.standby != nil
             ? .mirror : topic.isRestoring ? .restoring : topic.stream.isSealed ? .sealed : nil
-        dedupKey = topic.dedupKey
+        dedup = DedupRule(topic)
         isDelayQueue = topic.stream.isDelayQueue
         rewrites =
             topic.stream.copying.transform != nil || topic.stream.deleteMarkerTimeToLive > 0
-            || topic.stream.isCounter || isDelayQueue
+            || topic.stream.isCounter || isDelayQueue || topic.stream.queue != nil
         republishes = topic.stream.copying.republish != nil
         // A publish fits a full topic if it replaces a message, and only the index knows that.
         let replaces = topic.stream.discardsNewPerSubject || !topic.quota.isUnlimited
         needsIndex =
             replaces && topic.retention.maxPerSubject != nil || republishes
             || topic.stream.isCounter
+        subjectNeed = topic.retention.maxPerSubject != nil ? .rows : needsIndex ? .newest : nil
         keepsOnlyWanted = topic.stream.retentionPolicy == .interest
         sizeMax = UInt64(topic.stream.messageSizeMax)
         allowsRollup = topic.allowsRollup

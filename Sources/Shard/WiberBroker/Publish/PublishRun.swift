@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberReplica
+import WiberSubject
 import WiberTopic
 
 /// Consecutive publishes to one topic, which are checked and admitted together (decision 60).
@@ -12,6 +13,13 @@ package struct PublishRun {
         let options: PublishOptions
         /// Whether a forwarded body could not be decoded.
         var isMalformed = false
+
+        /// Whether admission may have to search thousands of subjects for a condition or a rollup.
+        var hasWildcard: Bool {
+            guard !options.isPlain else { return false }
+            return options.value(of: .lastSubject, in: body.headers).map(Subject.isLiteral) == false
+                || options.has(.rollup) && body.subject.map(Subject.isLiteral) == false
+        }
     }
 
     /// A publish's deduplication key, and what the IDs on disk say about it.
@@ -35,6 +43,11 @@ package struct PublishRun {
     private(set) var usesFeatures = false
 
     var count: Int { publishes.count }
+
+    /// Whether the run must be split into batches, so that other work can come between them.
+    var hasTooManyWildcards: Bool {
+        needsIndex && publishes.count(where: \.hasWildcard) > PublishBatch.wildcardsMax
+    }
 
     /// Adds a publish, whose header block `options` describes.
     @inline(__always)

@@ -164,7 +164,9 @@ extension Publisher {
     }
 
     private func failUnknown(_ forward: OutstandingForward) {
-        guard !forward.batch.isRequests else { return }  // The client's own timeout ends these.
+        guard !forward.batch.isRequests else {
+            return didLose(requests: forward.batch, of: forward.group)
+        }
         if Mutant.forwardSentTwice.isOn { return retry(forward) }
         counters.unknownOutcomes += UInt64(forward.batch.count)
         guard case .clients(let runs) = forward.batch.target else { return }

@@ -10,6 +10,8 @@ package protocol RequestHandler: AnyObject {
     func perform(_ request: LeaderRequest, _ slot: GroupSlot)
     /// Tells the client that no leader has received a request, or that the topic was deleted.
     func refuse(_ request: LeaderRequest, in account: AccountName, isTopicDeleted: Bool)
+    /// Called for a forwarded request whose receipt the leader has not confirmed.
+    func didLose(_ request: LeaderRequest, in account: AccountName)
     /// Returns what to send again for a request that a leader may or may not have performed.
     func repetition(of request: LeaderRequest) -> LeaderRequest?
     /// Called before requests leave for another node, which must know the client's subscriptions.
@@ -93,6 +95,13 @@ extension Publisher {
         batch.visitRequests {
             requestHandler?.refuse($0, in: groups[slot].account, isTopicDeleted: isTopicDeleted)
         }
+    }
+
+    /// Reports the requests of a forwarded batch that got no reply.
+    func didLose(requests batch: PublishBatch, of group: GroupID) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        let account = groups[slot].account
+        batch.visitRequests { requestHandler?.didLose($0, in: account) }
     }
 
     /// Returns the requests to send again from a forwarded batch that got no reply, if any.

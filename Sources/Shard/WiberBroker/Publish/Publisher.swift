@@ -108,7 +108,7 @@ package final class Publisher: TopicComponent {
             counters.publishes += UInt64(run.count)
             let state = states[slot]
             guard state.outbox.isEmpty, state.outstandingForwards == 0, admission.mayAdmit(slot),
-                admission.admit(&run, slot, mayWait: true)
+                !run.hasTooManyWildcards, admission.admit(&run, slot, mayWait: true)
             else { return queue(run, slot, from: connection) }
             commits.answer(run, of: connection, slot)
         }
@@ -177,6 +177,7 @@ package final class Publisher: TopicComponent {
                 guard count == 0 || !batch.isFull && byteCount + length <= room else { return }
                 batch.append(publish.body)
                 if publish.options.usesFeature { batch.featureCount += 1 }
+                if publish.hasWildcard { batch.wildcardCount += 1 }
                 (count, byteCount) = (count + 1, byteCount + length)
             }
         }
@@ -264,7 +265,9 @@ package final class Publisher: TopicComponent {
             } else if !batch.isRequests, outstanding == 0,
                 admission.mayAdmit(slot, isUrgent: isUrgent(batch, slot))
             {
-                guard admitFirst(batch, slot) else { return }
+                guard admitFirst(batch, slot) else {
+                    return admission.subjects.prefetch(&states[slot].outbox, slot)
+                }
             } else if !batch.isRequests, refusesForFullDisk(slot) {
                 popOutbox(slot)
                 refuseForFullDisk(batch, slot)
@@ -300,6 +303,7 @@ package final class Publisher: TopicComponent {
         // up.
         let waited = shard.now.since(batch.since).nanoseconds
         let mayWait = waited < shard.limits.answerWait.nanoseconds / 2
+        if mayWait, admission.subjects.isRunWaiting(slot) { return false }
         shard.work.charge(bytes: 2 * batch.byteCount + batch.count * WorkMeter.step)
         return batch.bodies.withUnsafeBytes { bytes in
             withRun { run in

@@ -10,6 +10,8 @@ import WiberTopic
 /// Only `max_age` and TTLs leave markers, as in nats-server. Purges, deletions and the other limits
 /// do not. Markers are written on a full disk too, because expiry must be able to free space.
 final class MarkerWriter {
+    private typealias Place = (sequence: Sequence, time: Timestamp)
+
     private let shard: ShardContext
     private let log: LogScheduler
     private let diskReads: DiskReads
@@ -24,8 +26,15 @@ final class MarkerWriter {
     /// The size of one disk read, in bytes.
     private static let readBytes = 256 << 10
 
+    /// The time after a waiting message within which later ones load their subjects, in nanoseconds.
+    private static let prefetchSpan: UInt64 = 1_000_000_000
+    /// The maximum number of messages that load their subjects together.
+    private static let prefetchMax = 512
+
     /// The groups for which a disk read is in progress.
     private var reading: Set<GroupID> = []
+    /// The groups whose next expired message waits for the rows of its subject.
+    private var loading: Set<GroupID> = []
     private(set) var writtenCount: UInt64 = 0
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ admission: PublishAdmission) {
@@ -43,12 +52,16 @@ final class MarkerWriter {
     ///
     /// `read` are the chunks of the last disk read.
     func advance(_ slot: GroupSlot, read: [Chunk] = []) {
+        loading.remove(groups[slot].id)
         guard !reading.contains(groups[slot].id) else { return }
         var chunks = read
         var left = Self.stepMax
         while left > 0, let sequence = nextExpired(slot) {
             if let chunk = chunks.first(where: { $0.has(sequence) }) {
-                left -= max(Int(chunk.header.count) / 64, expire(from: sequence, in: chunk, slot))
+                let (count, waiting) = expire(from: sequence, in: chunk, slot)
+                topics[slot].releaseSubjects(of: .ownMessage, count: count)
+                if let waiting { return prefetch(after: waiting, in: chunks, slot) }
+                left -= max(Int(chunk.header.count) / 64, count)
                 continue
             }
             left -= 1
@@ -57,6 +70,26 @@ final class MarkerWriter {
             case .plan(let plan): return start(plan, for: sequence, slot)
             case .chunk, .gap: topics[slot].expire(sequence)
             case .end: return
+            }
+        }
+    }
+
+    /// Continues with a message whose subject may have been loaded in this turn.
+    func endTurn(of slot: GroupSlot) {
+        if !loading.isEmpty, loading.contains(groups[slot].id) { advance(slot) }
+    }
+
+    /// Starts to load the subjects of the messages that are likely to expire next.
+    private func prefetch(after waiting: Place, in chunks: [Chunk], _ slot: GroupSlot) {
+        loading.insert(groups[slot].id)
+        let end = Timestamp(waiting.time.rawValue &+ Self.prefetchSpan)
+        var left = Self.prefetchMax
+        for chunk in chunks where chunk.header.nextSequence > waiting.sequence {
+            chunk.forEachMessage(from: waiting.sequence) { message in
+                guard left > 0, message.time <= end else { return false }
+                guard groups.withTopic(slot, { $0.isLive(message.sequence) }) else { return true }
+                left -= 1
+                return admission.subjects.load(message.body.subject, .rows, for: .prefetch, slot)
             }
         }
     }
@@ -87,17 +120,23 @@ final class MarkerWriter {
         }
     }
 
-    /// Expires `first` and the messages after it that are next in turn, and returns their number.
-    private func expire(from first: Sequence, in chunk: Chunk, _ slot: GroupSlot) -> Int {
+    /// Expires `first` and the messages after it that are next in turn.
+    ///
+    /// - Returns: Their number, and the message that must wait for its subject, if any.
+    private func expire(
+        from first: Sequence,
+        in chunk: Chunk,
+        _ slot: GroupSlot
+    ) -> (count: Int, waiting: Place?) {
+        var waiting: Place?
         var (next, count) = (Optional(first), 0)
         chunk.forEachMessage(from: first) { message in
             guard let wanted = next, message.sequence == wanted else {
                 return next.map { message.sequence < $0 && chunk.has($0) } ?? false
             }
-            if !DeleteMarker.isMarker(message.body),
-                groups.withTopic(slot, { $0.isLastOfSubject(message) })
-            {
-                write(for: message.body.subject, slot)
+            guard DeleteMarker.isMarker(message.body) || markIfLast(message, slot) else {
+                waiting = (wanted, message.time)
+                return false
             }
             topics[slot].expire(wanted)
             count += 1
@@ -105,8 +144,17 @@ final class MarkerWriter {
             return true
         }
         // A body is missing only if its message has been deleted.
-        if count == 0 { topics[slot].expire(first) }
-        return max(1, count)
+        if count == 0, waiting == nil { topics[slot].expire(first) }
+        return (max(1, count), waiting)
+    }
+
+    /// Writes a marker if a message is the last of its subject, or returns `false` to wait.
+    private func markIfLast(_ message: Message, _ slot: GroupSlot) -> Bool {
+        guard admission.subjects.load(message.body.subject, .rows, slot),
+            let isLast = groups.withTopic(slot, { try? $0.isLastOfSubject(message) })
+        else { return false }
+        if isLast { write(for: message.body.subject, slot) }
+        return true
     }
 
     /// Adds a marker to the open chunk.
@@ -131,7 +179,10 @@ final class MarkerWriter {
     }
 
     /// Abandons the read for a retired replica.
-    func didRetire(_ slot: GroupSlot) { reading.remove(groups[slot].id) }
+    func didRetire(_ slot: GroupSlot) {
+        reading.remove(groups[slot].id)
+        loading.remove(groups[slot].id)
+    }
 }
 
 extension Chunk {

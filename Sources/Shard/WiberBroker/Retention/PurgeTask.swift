@@ -16,7 +16,7 @@ struct PurgeTask {
         /// Deletes the messages whose subjects match a pattern.
         case subject(SubjectPurge, SubjectPurge.Progress)
         /// Deletes nothing, and replies with this error message.
-        case refused(String)
+        case refused(CommandRefusal)
     }
 
     /// The progress of an erasure.
@@ -40,6 +40,8 @@ struct PurgeTask {
 
     /// The last round in which a purge by subject has taken a step.
     var round: UInt64?
+    /// The read of the index files that its last step has started.
+    var read: IndexRead?
 
     var isBySubject: Bool {
         if case .subject = work { return true }

@@ -38,6 +38,7 @@ package final class Purger: TopicComponent {
     private final class State {
         /// The commands in progress, in order of arrival.
         var purges: [PurgeTask] = []
+        var watch = PurgeWatch(now: .zero)
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ consumerLog: ConsumerLog) {
@@ -64,7 +65,7 @@ package final class Purger: TopicComponent {
             states[slot].purges.count < Self.purgesMax
         else { return commands.answer(origin, .notNow) }
         commits.finishChunk(slot)
-        if let text = refusal(of: command, slot) { return refuseAsLeader(origin, text, slot) }
+        if let cause = refusal(of: command, slot) { return refuseAsLeader(origin, cause, slot) }
         purgeCount += 1
         enqueue(work(for: command, slot), slot, origin)
         advance(slot, isSweep: false)
@@ -73,11 +74,11 @@ package final class Purger: TopicComponent {
 
     /// Refuses a command because of the topic's state, once a majority has confirmed that this node
     /// still leads.
-    func refuseAsLeader(_ origin: CommandOrigin, _ text: String, _ slot: GroupSlot) {
+    func refuseAsLeader(_ origin: CommandOrigin, _ cause: CommandRefusal, _ slot: GroupSlot) {
         guard states[slot].purges.count < Self.purgesMax else {
             return commands.answer(origin, .notNow)
         }
-        enqueue(.refused(text), slot, origin)
+        enqueue(.refused(cause), slot, origin)
     }
 
     /// Returns whether a purge of the topic is in progress.
@@ -94,74 +95,73 @@ package final class Purger: TopicComponent {
     }
 
     /// Returns why a command cannot be performed, or `nil` if it can.
-    private func refusal(of command: TopicCommand, _ slot: GroupSlot) -> String? {
+    private func refusal(of command: TopicCommand, _ slot: GroupSlot) -> CommandRefusal? {
         guard !groups[slot].configuration.isRestoring else {
-            return
+            return CommandRefusal(
+                .restoring,
                 "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
-                + " restore` to finish, or delete the topic."
+                    + " restore` to finish, or delete the topic."
+            )
         }
         let topic = groups[slot].configuration
         let protected = topic.awaitsActivation ? topic.intended : topic
-        if let text = Self.protectionText(command, protected) { return text }
+        let text = command.protectionText(in: protected) { groups[slot].topic.isLive($0) }
+        if let text {
+            return CommandRefusal(protected.stream.isSealed ? .sealed : .badState, text)
+        }
         // The state of a parked topic does not know its retention hold.
         if topic.isFrozen || topic.standby?.successor != nil || protected.keepFrom != topic.keepFrom
         {
-            return topic.inertText
+            return .badState(topic.inertText)
         }
         if groups[slot].configuration.isSupervised {
             // Below feature level 3, the primary's erasures arrive as plain deletions.
             guard case .erase(let sequence) = command, !groups[slot].topic.isLive(sequence) else {
-                return "Topic \(groups[slot].configuration.name) is a standby. Delete its messages"
-                    + " on the primary."
+                return CommandRefusal(
+                    .badState,
+                    "Topic \(groups[slot].configuration.name) is a standby. Delete its messages"
+                        + " on the primary."
+                )
             }
         }
         let isHeld = groups[slot].topic.reachesFloor(command)
+        let hold = isHeld ? CommandRefusal(.kept, retentionHoldText(slot)) : nil
         switch command {
-        case .purge, .keep: return isHeld ? retentionHoldText(slot) : nil
+        case .purge, .keep: return hold
         case .importBlock: return nil
         case .remove(let sequence):
             guard !groups[slot].topic.isLive(sequence) else {
-                return isHeld ? retentionHoldText(slot) : nil
+                return hold
             }
 
-            return
+            return CommandRefusal(
+                .noMessage,
                 "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
-                + " may already have been removed."
+                    + " may already have been removed."
+            )
         case .erase(let sequence):
             // Success would tell the client that a message is cancelled, although it has fired.
             if groups[slot].configuration.stream.isDelayQueue, !groups[slot].topic.isLive(sequence)
             {
-                return "Message \(sequence) is no longer waiting."
+                return CommandRefusal(.noMessage, "Message \(sequence) is no longer waiting.")
             }
             guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
-                return isHeld ? retentionHoldText(slot) : nil
+                return hold
             }
-            return
+            return CommandRefusal(
+                .noMessage,
                 "Message \(sequence) never existed in topic \(groups[slot].configuration.name)."
+            )
         case .purgeSubject(let purge):
             let isValid = purge.pattern.withUnsafeBytes { Subject.isValid($0) }
             guard isValid else {
-                return "Invalid subject: use tokens separated by dots, such as orders.*.paid."
+                return CommandRefusal(
+                    .badName,
+                    "Invalid subject: use tokens separated by dots, such as orders.*.paid."
+                )
             }
-            return isHeld ? retentionHoldText(slot) : nil
+            return hold
         }
-    }
-
-    /// Returns why `sealed`, `deny_purge` or `deny_delete` forbids a command, if one of them does.
-    private static func protectionText(
-        _ command: TopicCommand,
-        _ topic: TopicConfiguration
-    ) -> String? {
-        let (isDenied, setting) =
-            switch command {
-            case .purge, .keep, .purgeSubject: (topic.stream.deniesPurge, "deny_purge")
-            case .remove, .erase: (topic.stream.deniesDelete, "deny_delete")
-            case .importBlock: (false, "")
-            }
-        guard isDenied else { return nil }
-        // Sealing a stream sets both flags.
-        let reason = topic.stream.isSealed ? "is sealed" : "has \(setting) set"
-        return "Nothing was removed: topic \(topic.name) \(reason), which cannot be undone."
     }
 
     private func retentionHoldText(_ slot: GroupSlot) -> String {
@@ -189,6 +189,7 @@ package final class Purger: TopicComponent {
 
     private func enqueue(_ work: PurgeTask.Work, _ slot: GroupSlot, _ origin: CommandOrigin) {
         let id = shard.token()
+        if !hasPurges(slot) { states[slot].watch = PurgeWatch(now: shard.now) }
         states[slot].purges.append(PurgeTask(origin: origin, work: work, confirmation: id))
         readIndex.request(slot) { [unowned self] result in
             switch result {
@@ -206,7 +207,14 @@ package final class Purger: TopicComponent {
     }
 
     /// Continues the topic's purges, if this node is the leader.
-    package func sweep(_ slot: GroupSlot) { advance(slot, isSweep: true) }
+    package func sweep(_ slot: GroupSlot) {
+        guard hasPurges(slot) else { return }
+        advance(slot, isSweep: true)
+        let deadline = groups.withTopic(slot) { states[slot].watch.check($0, now: shard.now) }
+        if shard.diskPace.isOverdue(deadline, at: shard.now) {
+            failPurges(slot, text: PurgeWatch.stalledText)
+        }
+    }
 
     private func advance(_ slot: GroupSlot, isSweep: Bool) {
         guard groups[slot].isLeader, !states[slot].purges.isEmpty else { return }
@@ -227,21 +235,39 @@ package final class Purger: TopicComponent {
             case .erasure(let sequence, let stage):
                 guard stage == .waiting else { continue }
                 states[slot].purges[index].work = .erasure(sequence, advanceErasure(sequence, slot))
-            case .subject(let purge, var progress):
-                guard !progress.isDecided else { continue }
+            case .subject(_, let progress):
+                guard !progress.isDecided, progress.pendingRead == nil else { continue }
                 // A new command adds only its own first step to the turn.
                 let isNew = index == states[slot].purges.count - 1 && !shard.work.isExhausted
                 guard isSweep ? rounds.admit(&states[slot].purges[index], at: shard.now) : isNew
                 else { continue }
-                topics[slot].purge(purge, &progress)
-                let steps = groups.subjectBudget.takeSteps()
-                shard.work.charge(steps: steps)
-                rounds.charge(steps: steps)
-                states[slot].purges[index].work = .subject(purge, progress)
+                rounds.charge(steps: step(index, slot))
             }
         }
         // A purge that finds no more messages appends no entry, so no commit would answer it.
         answerPurges(slot)
+    }
+
+    /// Queues the next removals of a purge by subject, and returns the number of steps taken.
+    @discardableResult
+    private func step(_ index: Int, _ slot: GroupSlot) -> Int {
+        guard case .subject(let purge, var progress) = states[slot].purges[index].work else {
+            return 0
+        }
+        topics[slot].purge(purge, &progress)
+        let (steps, read) = (groups.subjectBudget.takeSteps(), progress.pendingRead)
+        shard.work.charge(steps: steps)
+        states[slot].purges[index].work = .subject(purge, progress)
+        states[slot].purges[index].read = read
+        if steps > 0 { states[slot].watch.hasStepped = true }
+        read?.onEnd = { [unowned self, weak read] in
+            guard read?.answer != nil, !shard.work.isExhausted, groups[slot].isLeader,
+                let index = states[slot].purges.firstIndex(where: { $0.read === read })
+            else { return }
+            step(index, slot)
+            if states[slot].purges[index].read == nil { shard.requestTopicSweep() }
+        }
+        return steps
     }
 
     /// Continues the erasure of a message, which may already be deleted, and returns the new stage.
@@ -287,7 +313,8 @@ package final class Purger: TopicComponent {
         for index in states[slot].purges.indices {
             switch states[slot].purges[index].work {
             case .message(sequence, true), .erasure(sequence, .reading):
-                states[slot].purges[index].work = .refused("Nothing was removed. \(text)")
+                let cause = CommandRefusal(.badState, "Nothing was removed. \(text)")
+                states[slot].purges[index].work = .refused(cause)
             case .head, .message, .erasure, .subject, .refused: continue
             }
         }
@@ -323,7 +350,7 @@ package final class Purger: TopicComponent {
             "The topic's subject index exceeds the node's limit of \(groups.subjectBudget.limit)"
             + " bytes (subject_memory). Purge by sequence instead, with --before or --keep."
         for task in tasks where task.isBySubject {
-            commands.answer(task.origin, .refused, text: text)
+            commands.refuse(task.origin, .badState, text)
         }
     }
 
@@ -353,7 +380,7 @@ package final class Purger: TopicComponent {
             guard case .head(let target) = task.work else { continue }
             _ = topics[slot].purge(.purge(before: target))
         }
-        for task in held { commands.answer(task.origin, .refused, text: retentionHoldText(slot)) }
+        for task in held { commands.refuse(task.origin, .kept, retentionHoldText(slot)) }
     }
 
     // MARK: - Listing erasures
@@ -399,9 +426,10 @@ package final class Purger: TopicComponent {
         let done = tasks.filter { isDone($0, slot) }
         guard !done.isEmpty else { return }
         states[slot].purges = tasks.filter { !isDone($0, slot) }
+        states[slot].watch.hasStepped = true
         for purge in done {
-            if case .refused(let text) = purge.work {
-                commands.answer(purge.origin, .refused, text: text)
+            if case .refused(let cause) = purge.work {
+                commands.refuse(purge.origin, cause.code, cause.text)
             } else {
                 commands.answer(purge.origin, .done, at: groups[slot].applied)
             }
@@ -409,11 +437,11 @@ package final class Purger: TopicComponent {
     }
 
     /// Reports an unknown outcome for all purges, because this node may not finish them.
-    package func failPurges(_ slot: GroupSlot) {
+    package func failPurges(_ slot: GroupSlot, text: String = "") {
         topics[slot].endPurge()
         let waiting = states[slot].purges
         states[slot].purges = []
-        for purge in waiting { commands.answer(purge.origin, .unknown) }
+        for purge in waiting { commands.answer(purge.origin, .unknown, text: text) }
     }
 
     /// Handles the confirmation of this node's leadership, or its timeout.

@@ -109,7 +109,7 @@ package final class Relocator: TopicComponent {
             let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
         else { return nil }
         // Consumer state and message IDs keep their segments in any case.
-        var limit = group.topic.oldestIDIndex?.previous ?? group.applied
+        var limit = group.topic.ids.oldestIndex?.previous ?? group.applied
         if stateFrom > .zero { limit = min(limit, stateFrom) }
         let segments = log.groups.closedSegments(id, from: .zero, to: Sequence(.max))
             .prefix { $0.indices.upperBound < limit }

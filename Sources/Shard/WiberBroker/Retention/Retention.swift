@@ -33,7 +33,7 @@ package final class Retention: TopicComponent {
     private let consumerLog: ConsumerLog
     private let backups: Backups
     private let local: LocalRetention
-    private let markers: MarkerWriter
+    let markers: MarkerWriter
     private let closer: SegmentCloser
 
     /// The state of each group, indexed by slot.
@@ -104,7 +104,7 @@ package final class Retention: TopicComponent {
         counters.messagesExpired += UInt64(expired)
         if groups[slot].configuration.writesDeleteMarkers { markers.advance(slot) }
         guard
-            groups[slot].topic.mayTrim || groups[slot].topic.idCount > 0
+            groups[slot].topic.mayTrim || groups[slot].topic.ids.count > 0
                 || groups[slot].topic.removalQueueCount > 0
                 || isAnnouncementDue(slot)
         else { return }
@@ -124,7 +124,7 @@ package final class Retention: TopicComponent {
         if Mutant.expiryNotScheduled.isOn { return }
         let topic = groups.withTopic(slot) {
             (
-                mayTrim: $0.mayTrim, deadlineCount: $0.deadlineCount, idCount: $0.idCount,
+                mayTrim: $0.mayTrim, deadlineCount: $0.deadlineCount, idCount: $0.ids.count,
                 newestTime: $0.newestTime
             )
         }
@@ -369,7 +369,7 @@ package final class Retention: TopicComponent {
         let through = states[slot].replicatedTo
         // Keep the entries whose message IDs are in the deduplication table. A restart reloads
         // them.
-        var oldest = groups[slot].topic.oldestIDIndex
+        var oldest = groups[slot].topic.ids.oldestIndex
         if Mutant.idsTrimmed.isOn { oldest = nil }
         let limit = min(through, oldest?.previous ?? through)
         let (id, first) = (groups[slot].id, groups[slot].topic.firstSequence)

@@ -4,6 +4,7 @@ import WiberLog
 import WiberReplica
 import WiberShardContext
 import WiberStorage
+import WiberSubject
 import WiberTopic
 
 /// Builds the subject index of topics from their logs, and finishes interrupted rollups.
@@ -18,6 +19,7 @@ package final class SubjectIndexer: TopicComponent {
     private let log: LogScheduler
     private let disk: DiskHealth
     private let diskReads: DiskReads
+    private let store: SubjectStore
     private let groups: GroupTable
     private let topics: TopicWriter
     private let commits: CommitQueue
@@ -54,9 +56,13 @@ package final class SubjectIndexer: TopicComponent {
         topics = lower.topics
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
+        store = lower.replicas.subjects
         groups = lower.replicas.groups
         readiness = lower.cluster.readiness
         self.commits = commits
+        store.onSpace = { [unowned self] slot in
+            if groups.withTopic(slot, { $0.lacksMessages }) { buildIndex(slot) }
+        }
     }
 
     // MARK: - Building the index
@@ -94,27 +100,36 @@ package final class SubjectIndexer: TopicComponent {
 
     /// Adds chunks to the index until it is complete, the budget is spent or a disk read is needed.
     private func loadChunks(_ slot: GroupSlot) {
+        guard store.prepare(slot) else { return }
         var budget = Self.indexBudget
-        while states[slot].indexRead == nil, let next = topics[slot].indexNeeds() {
+        while let next = nextToRead(slot), states[slot].indexRead == nil {
             guard budget == Self.indexBudget || budget > 0 && !work.isExhausted else { return }
             budget -= Self.chunkOverhead
-            switch groups.locate(of: next, slot) {
+            switch groups.locate(of: next, slot, byteBudget: min(1 << 20, stepBytes(slot))) {
             case .chunk(let chunk):
                 budget -= chunk.bytes.count
-                addToIndex(chunk, slot)
+                addToIndex(chunk, from: next, slot)
             case .plan(let plan):
-                if let segment = plan.closedSegmentStart, segment != states[slot].unsummarized {
+                if let segment = plan.closedSegmentStart, segment != states[slot].unsummarized,
+                    usesSummaries(slot)
+                {
                     return readSummary(plan, of: segment, from: next, slot)
                 }
                 let id = groups[slot].id
                 let token = diskReads.start(plan) { [unowned self] in handle($0, of: id) }
                 states[slot].indexRead = (token, next)
-            case .gap(let first): topics[slot].skipIndex(to: max(first, next.next))
+            case .gap(let first): topics[slot].skipIndex(from: next, to: max(first, next.next))
             case .end: return
             }
         }
-        guard states[slot].indexRead == nil, groups[slot].topic.lacksMessages else { return }
-        // All committed messages are indexed. The uncommitted chunks are in memory.
+    }
+
+    /// Adds the uncommitted chunks if they are next, and returns the committed message to read.
+    private func nextToRead(_ slot: GroupSlot) -> Sequence? {
+        let next = topics[slot].indexNeeds()
+        guard groups.withTopic(slot, { $0.lacksUncommitted && !$0.awaitsIndexWrite }) else {
+            return next
+        }
         let id = groups[slot].id
         var index = groups[slot].applied.next
         while let chunk = log.groups.chunk(id, at: index) {
@@ -122,6 +137,13 @@ package final class SubjectIndexer: TopicComponent {
             index = index.next
         }
         commits.finishChunk(slot)
+        return topics[slot].indexNeeds()
+    }
+
+    /// The memory by which one read may let an index grow, in bytes.
+    private func stepBytes(_ slot: GroupSlot) -> Int {
+        let hasFiles = groups.withTopic(slot) { $0.storedRows != nil }
+        return hasFiles ? max(4_096, groups.subjectBudget.unwrittenShare / 2) : .max
     }
 
     private func handle(_ event: ReadEvent, of group: GroupID) {
@@ -136,37 +158,40 @@ package final class SubjectIndexer: TopicComponent {
 
     /// Adds the chunks from a disk read.
     func finishIndexRead(_ group: GroupID, _ token: UInt64, _ chunks: [Chunk]) {
-        guard let slot = endIndexRead(group, token) else { return }
-        for chunk in chunks { addToIndex(chunk, slot) }
+        guard let (slot, start) = endIndexRead(group, token) else { return }
+        for chunk in chunks { addToIndex(chunk, from: start, slot) }
         buildIndex(slot)
     }
 
-    /// Returns the slot of a finished read, unless it was abandoned or the index was restarted.
-    private func endIndexRead(_ group: GroupID, _ token: UInt64) -> GroupSlot? {
+    /// Returns the slot and the start of a finished read, unless it is no longer needed.
+    private func endIndexRead(_ group: GroupID, _ token: UInt64) -> (GroupSlot, Sequence)? {
         guard let slot = groups.slotOfGroup[group], let read = states[slot].indexRead,
             read.token == token
         else { return nil }
         states[slot].indexRead = nil
         // Skip the messages that expired during the read.
-        guard let next = topics[slot].indexNeeds(), next >= read.from else { return nil }
-        return slot
+        return topics[slot].indexNeeds() == nil ? nil : (slot, read.from)
     }
 
-    /// Adds the next chunk, and skips any gap in the sequences before it.
-    private func addToIndex(_ chunk: Chunk, _ slot: GroupSlot) {
+    /// Adds the next chunk of a read that began at `start`.
+    private func addToIndex(_ chunk: Chunk, from start: Sequence, _ slot: GroupSlot) {
         readiness.noteLoading()
         work.charge(bytes: chunk.bytes.count)
         work.charge(steps: 2 * Int(chunk.header.count))
-        topics[slot].skipIndex(to: chunk.header.baseSequence)
-        topics[slot].feedIndex(chunk)
+        topics[slot].feedIndex(chunk, from: start)
     }
 
     // MARK: - Summaries
 
+    /// Whether summaries have all that the index needs, which in a job queue includes the IDs.
+    private func usesSummaries(_ slot: GroupSlot) -> Bool {
+        JobReader(groups[slot].configuration) == nil
+    }
+
     /// Schedules the summary of the next closed segment, unless the disk has other work.
     private func summarize(_ slot: GroupSlot) {
         let (id, after) = (groups[slot].id, states[slot].summarized)
-        guard !log.isSummarizing,
+        guard !log.isSummarizing, usesSummaries(slot),
             let segment = log.groups.closedSegment(id, after: after), !log.isBusy,
             disk.fullDisk == nil
         else { return }
@@ -179,6 +204,19 @@ package final class SubjectIndexer: TopicComponent {
         }
     }
 
+    /// Adds the messages of a summary page that fit one step, and returns the sequence after them.
+    private func addToIndex(page: Chunk, from next: Sequence, _ slot: GroupSlot) -> Sequence? {
+        var bytesLeft = stepBytes(slot)
+        var stop: Sequence?
+        let end = try? SummaryPage.forEachMessage(in: page) { message in
+            guard stop == nil, message.sequence >= next else { return }
+            topics[slot].feedIndex(message, from: next)
+            bytesLeft -= MessageIndex.costMax + (message.body.subject?.count ?? 0)
+            if bytesLeft <= 0 { stop = message.sequence.next }
+        }
+        return stop ?? end
+    }
+
     /// Reads the summary page that lists `next`, and falls back to the bodies if there is none.
     private func readSummary(
         _ plan: ReadPlan,
@@ -189,14 +227,12 @@ package final class SubjectIndexer: TopicComponent {
         let id = groups[slot].id
         let token = diskReads.start(plan.forSummary) { [unowned self] event in
             guard case .done(let pages, let token) = event else { return handle(event, of: id) }
-            guard let slot = endIndexRead(id, token) else { return }
-            let end = pages.first.flatMap { page in
-                try? SummaryPage.forEachMessage(in: page) { topics[slot].feedIndex($0) }
-            }
+            guard let (slot, _) = endIndexRead(id, token) else { return }
+            let end = pages.first.flatMap { addToIndex(page: $0, from: next, slot) }
             readiness.noteLoading()
             work.charge(bytes: 16 * (pages.first?.bytes.count ?? 0))
             if end == nil { states[slot].unsummarized = segment }
-            topics[slot].finishFeeding(before: end ?? .zero)
+            topics[slot].finishFeeding(from: next, before: end ?? .zero)
             buildIndex(slot)
         }
         states[slot].indexRead = (token, next)

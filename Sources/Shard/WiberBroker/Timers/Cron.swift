@@ -14,7 +14,9 @@ struct Cron: Equatable {
     private static let searchedSeconds = 9 * 366 * day
 
     /// Parses lists, ranges, steps and three-letter names.
-    init?(_ text: some Collection<UInt8>) {
+    ///
+    /// With a `lastWeekday` of 7, that number means Sunday too, as in a crontab.
+    init?(_ text: some Collection<UInt8>, lastWeekday: Int = 6) {
         let parts = text.split(separator: 32).map { Array($0) }
         guard parts.count == Self.ranges.count else { return nil }
         needsOneDay = [parts[3], parts[5]].allSatisfy { field in
@@ -24,9 +26,12 @@ struct Cron: Equatable {
         }
         for (index, part) in parts.enumerated() {
             var bits: UInt64 = 0
+            let range = index == 5 ? 0...lastWeekday : Self.ranges[index]
             for item in part.split(separator: UInt8(ascii: ",")) {
-                guard let values = Self.values(of: item, field: index) else { return nil }
-                for value in values { bits |= 1 << UInt64(value) }
+                guard let values = Self.values(of: item, field: index, in: range) else {
+                    return nil
+                }
+                for value in values { bits |= 1 << UInt64(index == 5 ? value % 7 : value) }
             }
             guard bits != 0 else { return nil }
             fields.append(bits)
@@ -41,11 +46,14 @@ struct Cron: Equatable {
         text.utf8.split(separator: 32).map { Array($0) }
     }
 
-    private static func values(of item: ArraySlice<UInt8>, field: Int) -> StrideThrough<Int>? {
+    private static func values(
+        of item: ArraySlice<UInt8>,
+        field: Int,
+        in range: ClosedRange<Int>
+    ) -> StrideThrough<Int>? {
         func split(_ text: ArraySlice<UInt8>, at mark: Unicode.Scalar) -> [ArraySlice<UInt8>] {
             text.split(separator: UInt8(ascii: mark), omittingEmptySubsequences: false)
         }
-        let range = ranges[field]
         func number(_ text: ArraySlice<UInt8>) -> Int? {
             let names = field == 4 ? months : field == 5 ? weekdays : []
             return Int(String(decoding: text, as: UTF8.self))

@@ -94,11 +94,15 @@ struct DelayRules {
         guard target.deleteAfterIdle == nil else {
             throw Self.refusal("the topic has delete_after_idle, so it could be gone by then")
         }
-        guard Self.replaced(by: body) == nil else { return }
+        if Self.replaced(by: body) == nil { try checkQuota(length: body.encodedLength) }
+    }
+
+    /// Refuses another message of `length` bytes, unless it fits the target's quota.
+    func checkQuota(length: Int) throws(PublishRefusal) {
         if usage.messages >= target.quota.messages ?? .max {
             throw PublishRefusal(.quotaOfMessages)
         }
-        let size = target.stream.size(messages: 1, bodies: UInt64(body.encodedLength))
+        let size = target.stream.size(messages: 1, bodies: UInt64(length))
         if usage.bytes &+ size > target.quota.bytes ?? .max { throw PublishRefusal(.quotaOfBytes) }
     }
 
@@ -111,7 +115,7 @@ struct DelayRules {
             ?? (text.utf8.count <= 64 ? DurationText.parse(text.utf8)?.nanoseconds : nil)
         guard let delay, delay <= delayMax else {
             throw refusal(
-                "Wiber-Delay must be a duration such as 90s or 1h30m, or an RFC 3339 time, at most"
+                "Wiber-Delay must be a duration such as 90s, 1h30m or 3d, or an RFC 3339 time, at most"
                     + " 100 years ahead"
             )
         }

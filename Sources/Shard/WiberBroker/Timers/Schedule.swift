@@ -14,7 +14,7 @@ struct Schedule {
     }
 
     private static let second: UInt64 = 1_000_000_000
-    private static let shorthands = [
+    static let shorthands = [
         ("@yearly", "0 0 0 1 1 *"), ("@annually", "0 0 0 1 1 *"), ("@monthly", "0 0 0 1 * *"),
         ("@weekly", "0 0 0 * * 0"), ("@daily", "0 0 0 * * *"), ("@midnight", "0 0 0 * * *"),
         ("@hourly", "0 0 * * * *"),
@@ -59,7 +59,7 @@ struct Schedule {
             return Timestamp(clampingRFC3339: time).map { .once($0) }
         }
         if text.starts(with: "@every ".utf8), zone == nil {
-            guard let span = DurationText.parse(text.dropFirst(7))?.nanoseconds,
+            guard let span = DurationText.parseGo(text.dropFirst(7))?.nanoseconds,
                 (second...UInt64(Int64.max)).contains(span)
             else { return nil }
             return .every(nanoseconds: span)

@@ -16,6 +16,7 @@ package final class TimerWriter: TopicComponent {
     private let commits: CommitQueue
     private let admission: PublishAdmission
     private let purger: Purger
+    let schedules: NamedSchedules
 
     /// The number of due timers whose messages are loaded together.
     private static let readAhead = 256
@@ -45,7 +46,8 @@ package final class TimerWriter: TopicComponent {
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
         _ admission: PublishAdmission,
-        _ purger: Purger
+        _ purger: Purger,
+        _ schedules: NamedSchedules
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
@@ -54,6 +56,7 @@ package final class TimerWriter: TopicComponent {
         self.commits = commits
         self.admission = admission
         self.purger = purger
+        self.schedules = schedules
     }
 
     // MARK: Waking
@@ -75,6 +78,12 @@ package final class TimerWriter: TopicComponent {
         }
     }
 
+    /// Makes a delayed message due now, as the leader of its delay queue.
+    package func fireNow(_ sequence: Sequence, _ slot: GroupSlot) {
+        topics[slot].rearm(MessageTimer(sequence, at: shard.clock.estimate))
+        groups.markDirty(slot)
+    }
+
     private func scheduleWake(_ slot: GroupSlot) {
         guard let next = groups.withTopic(slot, { $0.nextTimer?.time }) else { return }
         let left = Instant.Span(nanoseconds: next.rawValue - min(next, now).rawValue)
@@ -93,7 +102,7 @@ package final class TimerWriter: TopicComponent {
         guard groups[slot].configuration.firesTimers, groups[slot].isLeader, mayFire(slot) else {
             return
         }
-        let epoch = groups[slot].topic.timerEpoch.number
+        let epoch = groups[slot].topic.deadlines.epoch.number
         var timers =
             due.removeValue(forKey: slot).flatMap { $0.epoch == epoch ? $0.timers : nil } ?? []
         defer { if !timers.isEmpty { due[slot] = (epoch, timers) } }
@@ -103,7 +112,7 @@ package final class TimerWriter: TopicComponent {
             guard examine(timer, slot) else { return loadAhead(timers, slot) }
             timers.removeFirst()
             // A finished chunk can be applied at once, and can make the topic read its timers again.
-            guard groups[slot].topic.timerEpoch.number == epoch, mayFire(slot) else { break }
+            guard groups[slot].topic.deadlines.epoch.number == epoch, mayFire(slot) else { break }
             if shard.work.isExhausted { break }
         }
         groups.markDirty(slot)
@@ -143,6 +152,11 @@ package final class TimerWriter: TopicComponent {
         }
         guard let found = rewriter.recent.message(timer.sequence, slot) else { return false }
         shard.work.charge(bytes: 2 * found.body.length)
+        if groups[slot].configuration.stream.isDelayQueue, found.body.withBody({ $0.isSchedule }) {
+            // Only an import can put a schedule into the delay queue of an ordinary topic.
+            guard groups[slot].configuration.holdsSchedules else { return true }
+            return schedules.fire(timer.sequence, at: now, slot)
+        }
         return found.body.withBody { body in
             var replaced = Optional(
                 PublishConditions.Replaced(timer.sequence, length: found.body.length)
@@ -206,7 +220,7 @@ package final class TimerWriter: TopicComponent {
         let schedule = try? Schedule(body.headers, zones: shard.configuration.utcOffset)
         let before = Timestamp(timer.time.rawValue - min(timer.time.rawValue, 1))
         let run = schedule?.run(
-            after: max(before, groups[slot].topic.timerEpoch.start),
+            after: max(before, groups[slot].topic.deadlines.epoch.start),
             start: start
         )
         // An imported schedule has not passed the checks of a publish.
@@ -236,8 +250,11 @@ package final class TimerWriter: TopicComponent {
     ) -> Bool {
         var template = OwnedBody(own)
         if let source = schedule.source {
-            guard !admission.awaitsIndex(slot) else { return false }
-            if case let last = rewriter.newest(of: source, slot), last > .zero {
+            guard !admission.awaitsIndex(slot),
+                source.withUnsafeBytes({ admission.subjects.load($0, .newest, slot) })
+            else { return false }
+            // Without memory for the index, the schedule runs with its own body.
+            if let last = try? rewriter.newest(of: source, slot), last > .zero {
                 guard let found = rewriter.recent.message(last, slot) else { return false }
                 template = found.body
             }

@@ -1,0 +1,134 @@
+import WiberBase
+import WiberPeerProtocol
+import WiberSubject
+
+/// Checks a publish to a topic of a job queue, and gives a new job its ID (decision 125).
+///
+/// The leader applies these rules, so they hold for every protocol and for batches.
+struct JobRules {
+    /// The longest header block in bytes, which leaves space for the headers of a dead letter.
+    private static let headersMax = 48 << 10
+    /// The headers that would delete a job, or would reveal or change the job of another key.
+    private static let refusedHeaders: [PublishOptions.Header] = [
+        .lastSequence, .lastSubjectSequence, .lastSubject, .lastID, .rollup, .timeToLive,
+        .schedule, .scheduler, .scheduleNext, .replaces,
+    ]
+    /// The starts of the headers that the server writes, and that it and the workers trust.
+    private static let serverHeaders = [
+        JobQueue.idHeader, "Wiber-Dead-", "Wiber-Delay-Id", "Wiber-Due", "Wiber-Redrive-Count",
+        "Wiber-Schedule",
+    ]
+
+    private let reader: JobReader
+    private let name: ByteString
+    private let ownSubject: [UInt8]
+
+    init?(_ topic: borrowing TopicConfiguration) {
+        guard let reader = JobReader(topic) else { return nil }
+        self.reader = reader
+        name = topic.name
+        ownSubject = topic.defaultSubject.utf8
+    }
+
+    /// Returns `true` for a valid new job, and `false` for a message of the queue itself.
+    func isNewJob(_ publish: PublishRun.Publish) throws(PublishRefusal) -> Bool {
+        let body = publish.body
+        if let id = body.internalID, isOwn(id) { return false }
+        guard body.internalID == nil, reader.queue.part != .dead else {
+            throw Self.refusal("topic \(name) belongs to a job queue. Use another topic")
+        }
+        if let problem = ownSubject.withUnsafeBytes({ problem(ofSubject: body.subject ?? $0) })
+            ?? body.id.flatMap(Self.problem(ofID:)) ?? Self.problem(ofHeadersIn: publish)
+        {
+            throw Self.refusal(problem)
+        }
+        return true
+    }
+
+    /// Adds the header with the ID of a new job, which will have `sequence`.
+    func addID(
+        of body: MessageBody,
+        at sequence: Sequence,
+        to rewrite: inout Rewrite
+    ) throws(PublishRefusal) {
+        let isDelayed = reader.queue.part == .delayed
+        let id =
+            body.id.map { Array($0) } ?? JobIdentity.generatedID(sequence, isDelayed: isDelayed)
+        func stamped(_ headers: UnsafeRawBufferPointer?) -> [UInt8] {
+            NATSHeaders.rewritten(
+                headers,
+                dropping: { body.hops > 0 && Self.serverHeader(in: $0) != nil },
+                adding: [(JobQueue.idHeader, id)]
+            )
+        }
+        let headers = rewrite.headers?.withUnsafeBytes(stamped) ?? stamped(body.headers)
+        guard headers.count <= Self.headersMax else {
+            throw Self.refusal("its headers exceed 48 KiB. Move their data to the payload")
+        }
+        rewrite.headers = headers
+    }
+
+    /// Whether an internal ID is from this queue, and not that of another topic's dead letter.
+    private func isOwn(_ id: UnsafeRawBufferPointer) -> Bool {
+        switch reader.queue.part {
+        case .delayed: return !id.starts(with: "dead.".utf8)
+        case .jobs: return id.starts(with: "redrive.".utf8)
+        case .dead:
+            let queue = name.utf8.dropFirst(JobQueue.deadPrefix.utf8.count)
+            return id.starts(with: Array("dead.".utf8) + queue + [UInt8(ascii: ".")])
+        }
+    }
+
+    private func problem(ofSubject subject: UnsafeRawBufferPointer) -> String? {
+        guard Subject.isValid(subject), Subject.isLiteral(subject) else {
+            return "its subject has a wildcard or an empty token"
+        }
+        guard reader.key(in: subject).map(UTF8Check.isValid) != true else { return nil }
+        return "token \(reader.queue.keyToken) of its subject must be the job's key, with 1 to"
+            + " \(JobIdentity.keyLengthMax) bytes of text"
+    }
+
+    private static func problem(ofID id: UnsafeRawBufferPointer) -> String? {
+        guard id.first != UInt8(ascii: "@") else {
+            return "only the server gives IDs that start with @. Choose another Nats-Msg-Id"
+        }
+        // The ID must pass through a header and through JSON unchanged.
+        guard (1...JobIdentity.idLengthMax).contains(id.count), UTF8Check.isValid(id),
+            id.allSatisfy({ $0 >= 0x20 }), id.first != 0x20, id.last != 0x20
+        else {
+            return "its ID must have 1 to \(JobIdentity.idLengthMax) bytes of UTF-8 text, without"
+                + " control characters"
+        }
+        return nil
+    }
+
+    private static func problem(ofHeadersIn publish: PublishRun.Publish) -> String? {
+        guard let headers = publish.body.headers, !headers.isEmpty else { return nil }
+        // A rewrite keeps the first line, whatever it has.
+        guard headers.starts(with: "NATS/1.0".utf8) else {
+            return "its headers must start with NATS/1.0"
+        }
+        if !publish.options.isPlain, let header = refusedHeaders.first(where: publish.options.has) {
+            return "a job queue does not accept the header \(header.name). Remove it"
+        }
+        // A republished message loses the server's headers instead, because no client waits for it.
+        guard publish.body.hops == 0 else { return nil }
+        var start = 0
+        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
+            if let name = serverHeader(in: headers[start..<end]) {
+                return "only the server writes headers that start with \(name). Remove them"
+            }
+            start = end + 1
+        }
+        return nil
+    }
+
+    private static func serverHeader(in line: Slice<UnsafeRawBufferPointer>) -> String? {
+        guard NATSHeaders.line(line, spells: "Wiber-") else { return nil }
+        return serverHeaders.first { NATSHeaders.line(line, spells: $0) }
+    }
+
+    private static func refusal(_ text: String) -> PublishRefusal {
+        PublishRefusal(.headerRefused, "Invalid job: \(text).")
+    }
+}

@@ -1,0 +1,223 @@
+package import WiberBase
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberSubject
+package import WiberTopic
+
+/// Finds and ends the jobs in any of the three topics of a queue (decision 125).
+package final class JobStore {
+    /// The last event of a job that a topic's deduplication window has.
+    package struct Trace: Equatable {
+        /// The job's end, or `nil` if the last event is its publish.
+        package var outcome: JobOutcome?
+        /// The time of the event.
+        package var time: Timestamp
+    }
+
+    /// All that one topic knows about a job.
+    package struct Found: Equatable {
+        /// The stored jobs with the identity, oldest first.
+        package var sequences: [Sequence] = []
+        /// The last event, which is looked up only if no job is stored.
+        ///
+        /// The newest trace of the three topics counts, because an ID can be used again.
+        package var trace: Trace?
+    }
+
+    private final class Lookup {
+        let job: JobIdentity
+        let group: GroupID
+        let account: AccountName
+        let deadline: Instant
+        let completion: (Found?) -> Void
+        var search: MessageSearch?
+        var isReadingIDs = false
+
+        init(
+            _ job: JobIdentity,
+            in group: Group,
+            until deadline: Instant,
+            _ completion: @escaping (Found?) -> Void
+        ) {
+            self.job = job
+            self.group = group.id
+            account = group.account
+            self.deadline = deadline
+            self.completion = completion
+        }
+    }
+
+    private static let lookupsMax = 1_024
+    private static let searchSteps = 4_096
+    private static let timeout = Instant.Span.seconds(5)
+    private static let events: [JobOutcome?] = [nil, .done, .canceled]
+
+    private let shard: ShardContext
+    private let disk: DiskHealth
+    private let groups: GroupTable
+    private let topics: TopicWriter
+    private let clocks: TopicClocks
+    private let ids: IDStore
+    private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
+    private let retention: Retention
+    private let finishedJobs: FinishedJobs
+    /// The lookups in progress, by token.
+    private var lookups: [UInt64: Lookup] = [:]
+
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ retention: Retention,
+        _ finishedJobs: FinishedJobs
+    ) {
+        shard = lower.shard
+        disk = lower.storage.disk
+        groups = lower.replicas.groups
+        topics = lower.topics
+        clocks = lower.replicas.clocks
+        ids = lower.replicas.ids
+        self.commits = commits
+        self.consumerLog = consumerLog
+        self.retention = retention
+        self.finishedJobs = finishedJobs
+    }
+
+    // MARK: Ending jobs
+
+    /// Logs the removal of jobs together with their remnants, as the topic's leader.
+    ///
+    /// A job that is already deleted is skipped. The entries may be applied before this returns.
+    ///
+    /// - Returns: The number of first jobs that are handled. The others must be passed again later.
+    package func remove(_ jobs: [EndedJob], _ slot: GroupSlot) -> Int {
+        var rest = jobs[...]
+        while !rest.isEmpty, consumerLog.mayAppend(slot) {
+            guard groups.withTopic(slot, { $0.isBuilderEmpty }) else {
+                commits.finishChunk(slot)
+                continue
+            }
+            let part = rest.prefix(EndedJob.countMax)
+            guard log(part, slot) else { break }
+            rest.removeFirst(part.count)
+            groups.markDirty(slot)
+        }
+        return jobs.count - rest.count
+    }
+
+    /// Appends one entry, or returns `false` to wait for the clock or for space for IDs.
+    private func log(_ jobs: ArraySlice<EndedJob>, _ slot: GroupSlot) -> Bool {
+        let leavesRemnants = takesRemnants(slot)
+        let isReady =
+            shard.clock.isReady(electedAt: groups[slot].electedAt)
+            && groups.withTopic(slot) { $0.ids.hasSpace }
+        guard isReady || !leavesRemnants else { return false }
+        shard.work.charge(steps: 8 * jobs.count)
+        for job in jobs where job.outcome == .canceled {
+            finishedJobs.willPerform(.remove(job.sequence), slot)
+        }
+        if leavesRemnants {
+            // Log time falls behind in an idle topic, which would shorten the remnant's life.
+            let isTrusted = !shard.clock.refusesPublishes(as: shard.selfID)
+            let time = isTrusted ? clocks.messageTime(slot) : clocks.logTime(slot)
+            let digester = shard.digester
+            topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time, digester) }
+        } else {
+            for job in jobs { topics[slot].remove(job.sequence, length: job.length) }
+        }
+        retention.logRemovals(slot)
+        return true
+    }
+
+    /// Whether the log takes messages; jobs must also end while a disk is full, to free its space.
+    private func takesRemnants(_ slot: GroupSlot) -> Bool {
+        disk.fullDisk == nil && !groups.needsExhaustedReplica(slot)
+            && !groups[slot].configuration.isInert && !groups.withTopic(slot) { $0.tail.isFenced }
+    }
+
+    // MARK: Finding a job
+
+    /// Looks up a job in the state that this node has applied, without a read index.
+    ///
+    /// `completion` is called once, possibly before this function returns. It gets `nil` if the
+    /// index is still loading, the replica is gone, or too many lookups are in progress.
+    package func find(_ job: JobIdentity, _ slot: GroupSlot, completion: @escaping (Found?) -> Void)
+    {
+        let account = groups[slot].account
+        let hasPlace = shard.tenancy.admitsPlace(
+            own: lookups.values.count { $0.account == account },
+            used: lookups.count,
+            limit: Self.lookupsMax,
+            in: account
+        )
+        guard hasPlace else { return completion(nil) }
+        let token = shard.token()
+        lookups[token] = Lookup(job, in: groups[slot], until: shard.now + Self.timeout, completion)
+        advance(token)
+        if lookups[token] != nil { sweepSoon() }
+    }
+
+    /// Continues the lookups that are waiting, and ends those whose deadline has passed.
+    package func sweep() {
+        guard !lookups.isEmpty else { return }
+        for token in lookups.keys.sorted() {
+            advance(token)
+            if let lookup = lookups[token], lookup.deadline <= shard.now { finish(token, nil) }
+        }
+        if !lookups.isEmpty { sweepSoon() }
+    }
+
+    private func sweepSoon() { shard.requestSweep(by: shard.now + .milliseconds(20)) }
+
+    private func advance(_ token: UInt64) {
+        guard let lookup = lookups[token], !lookup.isReadingIDs else { return }
+        guard let slot = groups.slotOfGroup[lookup.group], groups[slot].raft != nil else {
+            return finish(token, nil)
+        }
+        let walk = SubjectWalk(literal: lookup.job.indexName)
+        var search =
+            lookup.search.take() ?? MessageSearch(.all, walks: [walk], in: .zero..<Sequence(.max))
+        let steps = groups.withTopic(slot) { search.advance(in: $0, most: Self.searchSteps) }
+        shard.work.charge(steps: steps)
+        guard search.isDone else {
+            lookup.search = search
+            let read = search.pendingRead
+            read?.onEnd = { [unowned self, weak read] in
+                if read?.answer != nil { advance(token) }
+            }
+            return
+        }
+        var found = Found()
+        while let sequence = search.popFirst() {
+            // A delayed job that has fired during the search has a new sequence.
+            guard !groups.withTopic(slot, { $0.isRemoved(sequence) }) else { return sweepSoon() }
+            found.sequences.append(sequence)
+        }
+        if found.sequences.isEmpty { findTrace(lookup, token, slot) } else { finish(token, found) }
+    }
+
+    /// Reads the window as of the moment at which the search has found no job.
+    private func findTrace(_ lookup: Lookup, _ token: UInt64, _ slot: GroupSlot) {
+        // An idle topic frees its IDs late, but the three topics must forget a job at the same age.
+        let now = shard.clock.estimate.rawValue
+        let windowStart = Timestamp(now - min(now, groups[slot].configuration.dedupWindow))
+        let start = max(windowStart, groups.withTopic(slot) { $0.ids.expiredBefore })
+        let digests = Self.events.map { lookup.job.digest($0, shard.digester) }
+        lookup.isReadingIDs = true
+        ids.find(digests, slot) { [unowned self] records in
+            lookup.isReadingIDs = false
+            guard let records else { return }  // The next sweep starts again.
+            let traces = zip(Self.events, records).compactMap { event, record in
+                record.map { Trace(outcome: event, time: $0.time) }
+            }
+            let newest = traces.filter { $0.time >= start }.max { $0.time < $1.time }
+            finish(token, Found(trace: newest))
+        }
+    }
+
+    private func finish(_ token: UInt64, _ found: Found?) {
+        lookups.removeValue(forKey: token)?.completion(found)
+    }
+}

@@ -1,0 +1,51 @@
+import WiberBase
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Does the background work that publishes leave in the subject indexes.
+package final class SubjectCacheSweeper {
+    /// The number of lookups that one sweep spends on a topic's large rollups and limits.
+    private static let stepsMax = 32_768
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let topics: TopicWriter
+    /// Rotates the start of a sweep, so that one topic cannot starve the others.
+    private var sweepCount = 0
+
+    init(_ lower: BrokerDependencies) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        topics = lower.topics
+    }
+
+    /// Continues large rollups and limits, drops abandoned loads, and frees a full budget.
+    package func sweep() {
+        if groups.subjectBudget.needsDrop { dropLargestOptionalIndex() }
+        guard groups.subjectBudget.usesFiles else { return }
+        let slots = groups.dueSlots.filter { groups.withTopic($0) { $0.hasSubjectWork } }
+        for step in slots.indices {
+            let slot = slots[(sweepCount + step) % slots.count]
+            let most = step == 0 || !shard.work.isExhausted ? Self.stepsMax : 0
+            let now = shard.now
+            topics[slot].continueSubjectWork(now: now, most: most)
+            shard.work.charge(steps: groups.subjectBudget.takeSteps())
+            groups.markActive(slot)
+            if groups.withTopic(slot, { $0.hasDeferredRemovals }) {
+                shard.requestSweep(by: now + .milliseconds(5))
+            }
+        }
+        sweepCount += 1
+    }
+
+    /// Makes space in a budget without files, at the cost of the topic that has used the most.
+    private func dropLargestOptionalIndex() {
+        func size(_ slot: GroupSlot) -> Int { groups.withTopic(slot) { $0.optionalIndexBytes } }
+        guard let slot = groups.indices.max(by: { size($0) < size($1) }), size(slot) > 0 else {
+            return
+        }
+        topics[slot].dropIndexForMemory()
+        groups.markDirty(slot)
+    }
+}

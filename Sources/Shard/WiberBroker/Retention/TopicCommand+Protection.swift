@@ -1,0 +1,39 @@
+import WiberBase
+import WiberTopic
+
+extension TopicCommand {
+    /// Turns a purge of the head into one by subject, which skips the named schedules.
+    func sparingSchedules(in topic: borrowing TopicState) -> TopicCommand {
+        guard topic.configuration.holdsSchedules else { return self }
+        let end: Sequence
+        switch self {
+        case .purge(let before): end = before
+        case .keep(let count): end = topic.start(ofNewest: count)
+        case .purgeSubject, .remove, .erase, .importBlock: return self
+        }
+        return .purgeSubject(SubjectPurge(pattern: Array(">".utf8), before: end, keep: 0))
+    }
+
+    /// Returns why `sealed`, `deny_purge` or `deny_delete` forbids the command, if one of them does.
+    func protectionText(in topic: TopicConfiguration, isLive: (Sequence) -> Bool) -> String? {
+        // Erasing a deleted message takes nothing from readers. A sealed topic's log stays as it is.
+        if case .erase(let sequence) = self, !topic.stream.isSealed, !isLive(sequence) {
+            return nil
+        }
+        let (isDenied, setting) =
+            switch self {
+            case .purge, .keep, .purgeSubject: (topic.stream.deniesPurge, "deny_purge")
+            case .remove, .erase: (topic.stream.deniesDelete, "deny_delete")
+            case .importBlock: (false, "")
+            }
+        guard isDenied else { return nil }
+        // Sealing a stream sets both flags.
+        let reason = topic.stream.isSealed ? "is sealed" : "has \(setting) set"
+        let text = "Nothing was removed: topic \(topic.name) \(reason), which cannot be undone."
+        guard !topic.stream.deniesPurge, let bucket = TopicKind.bucket(of: topic.name),
+            bucket.kind == .keyValue
+        else { return text }
+        return text + " Delete a value with `wiber kv purge \(bucket.name) KEY`, or a marker with"
+            + " `wiber kv compact`. You can then erase it."
+    }
+}

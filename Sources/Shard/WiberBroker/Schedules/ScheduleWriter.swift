@@ -1,0 +1,170 @@
+import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Checks and stores named schedules and their runs, as the leader of a delay queue (decision 128).
+struct ScheduleWriter {
+    /// A schedule, and the message that has it.
+    struct Stored {
+        let info: ScheduleInfo
+        let sequence: Sequence
+        let length: Int
+    }
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let clocks: TopicClocks
+    private let consumerLog: ConsumerLog
+    private let admission: PublishAdmission
+
+    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ admission: PublishAdmission) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        clocks = lower.replicas.clocks
+        self.consumerLog = consumerLog
+        self.admission = admission
+    }
+
+    /// Returns the schedule in a message, or `nil` if it must be loaded first.
+    func load(_ sequence: Sequence, _ slot: GroupSlot) -> Stored? {
+        guard let body = admission.rewriter.recent.message(sequence, slot)?.body else { return nil }
+        shard.work.charge(formatted: body.length)
+        let record = body.withBody { ScheduleRecord($0) } ?? ScheduleRecord()
+        let info = record.schedule(in: groups[slot].configuration.delayTarget ?? "")
+        return Stored(info: info, sequence: sequence, length: body.length)
+    }
+
+    // MARK: Checking
+
+    /// Checks settings against their queue, and returns their times.
+    func check(_ settings: ScheduleRequest, _ slot: GroupSlot) throws(APIError) -> Timetable {
+        try rules(slot).times(of: settings)
+    }
+
+    private func rules(_ slot: GroupSlot) throws(APIError) -> ScheduleRules {
+        guard let target = groups.delayTarget(of: slot) else { throw .streamNotFound }
+        return ScheduleRules(groups[target].configuration.intended, shard)
+    }
+
+    /// Returns whether the queue's quota and its account have space for a run or a new schedule.
+    func hasSpace(for settings: ScheduleRequest, _ slot: GroupSlot) -> Bool {
+        let length = settings.subject.utf8.count + settings.payload.utf8.count
+        guard let rules = admission.rewriter.delayRules(slot),
+            (try? rules.checkQuota(length: length)) != nil
+        else { return false }
+        if admission.hasSpace(length: length, within: admission.quotas.allowance(slot), slot) {
+            return true
+        }
+        shard.tenancy.noteRefusal(by: .storage, in: groups[slot].account)
+        return false
+    }
+
+    // MARK: Writing
+
+    /// Returns whether a schedule can be written now.
+    ///
+    /// A restore creates the queue after its delay queue, and the runs must wait for it.
+    func mayWrite(_ slot: GroupSlot) -> Bool {
+        admission.mayAdmit(slot, isUrgent: true) && consumerLog.mayAppend(slot)
+            && groups[slot].topic.mayReplace && groups.delayTarget(of: slot) != nil
+            && !shard.clock.refusesPublishes(as: shard.selfID)
+    }
+
+    /// Stores the due run of a schedule, and returns the schedule's new message.
+    ///
+    /// - Precondition: ``mayWrite(_:)``.
+    func fire(_ old: Stored, at now: Timestamp, _ slot: GroupSlot) -> Stored? {
+        var info = old.info
+        guard ScheduleRequest.isValid(name: info.name),
+            let times = try? Timetable(info.settings, zones: shard.configuration.utcOffset)
+        else {
+            // An imported schedule has passed no checks. An attempt to resume it gives the reason.
+            info.isPaused = true
+            info.nextRun = nil
+            info.missedRuns &+= 1
+            info.lastMissed = now
+            return store(info, replacing: old, slot)
+        }
+        let settings = info.settings
+        let covered = ScheduleMark.time(in: consumerLog.appendedPositions(slot))
+        let run = info.takeRun(times, at: now) { time in
+            time > covered && (try? rules(slot).checkMessage(settings)) != nil
+                && hasSpace(for: settings, slot)
+        }
+        let missed = min(info.missedRuns &- old.info.missedRuns, UInt64(Timetable.countedMax))
+        shard.work.charge(steps: 256 * (1 + Int(missed)))
+        return store(info, replacing: old, run: run, slot)
+    }
+
+    /// Puts a schedule, its run and the removal of its old message into one log entry.
+    ///
+    /// - Precondition: ``mayWrite(_:)``.
+    /// - Returns: `nil` if the topic cannot take messages now.
+    func store(
+        _ info: ScheduleInfo,
+        replacing old: Stored?,
+        run: Timestamp? = nil,
+        _ slot: GroupSlot
+    ) -> Stored? {
+        admission.commits.finishChunk(slot)  // An empty chunk has space for both messages.
+        let time = clocks.messageTime(slot)
+        if let run, append(message(of: info, run: run, slot), at: time, slot) == nil { return nil }
+        var record = ScheduleRecord()
+        record.queue = groups[slot].configuration.delayTarget ?? ""
+        record.schedule = info
+        let message = Rewrite(
+            subject: Array((DelayQueue.schedulePrefix + info.name).utf8),
+            payload: ScheduleRecord.table.encode(record),
+            timer: info.nextRun,
+            replaced: old.map { PublishConditions.Replaced($0.sequence, length: $0.length) }
+        )
+        guard let (sequence, length) = append(message, at: time, slot) else { return nil }
+        shard.work.charge(formatted: length)
+        if let old { admission.rewriter.recent.forget(old.sequence, slot) }
+        groups.markDirty(slot)
+        return Stored(info: info, sequence: sequence, length: length)
+    }
+
+    private func message(of info: ScheduleInfo, run: Timestamp, _ slot: GroupSlot) -> Rewrite {
+        // By `Wiber-Delay-Id`, a promotion finds the runs that the queue already has.
+        let fields = [
+            (JobQueue.idHeader, "@\(info.name)-\(run.wholeSeconds)"), ("Wiber-Schedule", info.name),
+            ("Wiber-Due", run.rfc3339),
+            ("Wiber-Delay-Id", "\(groups.withTopic(slot) { $0.admittedNextSequence })"),
+        ]
+        return Rewrite(
+            subject: Array(DelayQueue.duePrefix.utf8) + info.settings.subject.utf8,
+            headers: NATSHeaders.rewritten(
+                nil,
+                dropping: { _ in false },
+                adding: fields.map { ($0, Array($1.utf8)) }
+            ),
+            payload: Array(info.settings.payload.utf8)
+        )
+    }
+
+    private func append(
+        _ message: Rewrite,
+        at time: Timestamp,
+        _ slot: GroupSlot
+    ) -> (sequence: Sequence, length: Int)? {
+        var blank = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
+        blank.timer = message.timer
+        var conditions = PublishConditions()
+        conditions.isExempt = true
+        conditions.replaced = message.replaced
+        return message.apply(to: blank) { body -> (sequence: Sequence, length: Int)? in
+            guard
+                case .accepted(let sequence, _) = admission.append(body, conditions, at: time, slot)
+            else { return nil }
+            if body.isSchedule {
+                admission.rewriter.recent.remember(body, sequence, at: time, slot)
+            }
+            return (sequence, body.encodedLength)
+        }
+    }
+}

@@ -298,6 +298,16 @@ package final class ConsumerService: InterestOracle, TopicComponent {
                 "Bytes of the log that were read to build the indexes for filtered consumers.",
                 context.counters.scannedBytes
             ),
+            .counter(
+                "wiber_consumer_backlog_shrinks_total",
+                "Times that a filtered consumer's list of unread messages was cut to save memory.",
+                context.backlogs.shrinkCount
+            ),
+            .counter(
+                "wiber_consumer_backlog_searches_total",
+                "Searches that refilled or recounted a list of unread messages after it was cut.",
+                context.counters.reviews
+            ),
         ]
     }
 
@@ -345,7 +355,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
                 let open = Metric.gauge(
                     "wiber_consumer_ack_pending",
                     "Messages that the consumer has delivered and that are not acknowledged.",
-                    consumer.progress.ackPendingCount
+                    consumer.progress.unackedCount
                 )
                 pending.append(unread.labelled(labels))
                 ackPending.append(open.labelled(labels))

@@ -25,6 +25,7 @@ final class DeliveryContext {
     let retries = RetryPacer()
     let cache: ChunkCache
     let rangeIndexes: RangeIndexCache
+    let backlogs: BacklogCache
     let pushTargets: PushTargets
     /// An estimate of the memory that all consumers use, in bytes.
     var memory: SharedBudget
@@ -42,6 +43,7 @@ final class DeliveryContext {
         var deadLetterFailures: UInt64 = 0
         var deadLettersLost: UInt64 = 0
         var checkpoints: UInt64 = 0
+        var reviews: UInt64 = 0
         var scannedBytes: UInt64 = 0
     }
 
@@ -55,9 +57,7 @@ final class DeliveryContext {
         scheduler = Scheduler(lower.shard)
         cache = ChunkCache(lower, scheduler)
         rangeIndexes = RangeIndexCache(limit: lower.shard.configuration.memory.consumers / 2)
+        backlogs = BacklogCache(limit: lower.shard.configuration.memory.consumers, scheduler)
         pushTargets = PushTargets(lower.shard, scheduler)
     }
-
-    /// Whether the consumers are below `consumer_memory`, and those of an account below its share.
-    func hasMemory(in account: AccountName) -> Bool { memory.hasSpace(for: 1, in: account) }
 }

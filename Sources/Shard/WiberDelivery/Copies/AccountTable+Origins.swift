@@ -28,7 +28,7 @@ extension AccountTable {
         guard !links.isEmpty else { return nil }
         work.charge(steps: 8 * links.count)
         let filters = origin.rules.map(\.source)
-        let create = "\(origin.apiPrefix).CONSUMER.CREATE.\(origin.name)"
+        let create = "\(origin.apiPrefix).\(Endpoint.consumerCreate.path(origin.name))"
         var requests = [create, "\(create).copy"]
         if filters.count == 1, !filters[0].isEmpty {
             requests.append("\(create).copy.\(filters[0])")

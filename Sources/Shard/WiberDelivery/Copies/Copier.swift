@@ -157,12 +157,28 @@ final class Copier: Job, OriginCopier {
             origin.mode != .passive
                 || groups[originSlot].configuration.stream.retentionPolicy == .limits
         else { return pause(.consumerRefused) }
+        guard followPromotion(of: originSlot, created: created) else { return pause(.unavailable) }
         var request = prepareRequest(to: id, created: created)
         let status = target.status
         request.committed = committed(from: created)
         request.mayWait = status.lastContact > .zero && status.lag == 0 && status.problem == nil
         enter(.requesting(request, created: created))
         client.send(request, to: groups[originSlot].leader) { self.receive($0) }
+    }
+
+    /// Keeps the position in another account's topic, which is promoted at another time than this one.
+    ///
+    /// - Returns: `false` if the source must wait for that promotion.
+    private func followPromotion(of originSlot: GroupSlot, created: Timestamp) -> Bool {
+        let position = target.position
+        guard created != position.origin, origin.isRemote, !target.isMirror else { return true }
+        let topic = groups[originSlot].configuration
+        guard topic.history?.high != position.origin.rawValue else { return false }
+        if let fork = topic.fork, fork.history.high == position.origin.rawValue {
+            target.position.origin = created
+            target.position.next = min(position.next, max(fork.end, origin.firstSequence))
+        }
+        return true
     }
 
     /// Returns the request for the next messages, or for a start by time.
@@ -174,7 +190,7 @@ final class Copier: Job, OriginCopier {
             key: target.status.key
         )
         if isUnbound { (target.position.origin, isUnbound) = (created, false) }
-        if created != target.position.origin, !hasHistory {
+        if created != target.position.origin, !hasHistory || isPromotedQueue(created) {
             target.position = CopyPosition(origin: created, next: origin.firstSequence)
         }
         request.since = origin.startSequence == 0 ? origin.startTime : .zero
@@ -194,6 +210,13 @@ final class Copier: Job, OriginCopier {
     /// Whether an earlier topic of the origin's name has left anything that could be repeated.
     private var hasHistory: Bool {
         target.isMirror ? target.hasMirrored : target.position.lastTime > .zero
+    }
+
+    /// Returns whether the origin is a delay queue that has its time of creation from a failover.
+    ///
+    /// The failover has unbound a position in this queue. Any other one says nothing about its messages.
+    private func isPromotedQueue(_ created: Timestamp) -> Bool {
+        target.isDelayQueue && context.lower.cluster.meta.state.roles[owner]?.promotedAt == created
     }
 
     /// Confirms the metadata, because a stale origin or setting could cause duplicates.

@@ -50,7 +50,7 @@ final class CopyConsumers {
         }
         // A consumer from a snapshot of nats-server can have unacknowledged deliveries.
         let progress = consumer.progress
-        let start = progress.ackPendingCount > 0 ? progress.ackFloor.stream.next : progress.cursor
+        let start = progress.unackedCount > 0 ? progress.ackFloor.stream.next : progress.cursor
         request.from = max(request.from, start)
         request.filters = settings.filters.isEmpty ? [">"] : settings.filters
         return nil

@@ -61,10 +61,11 @@ package final class CopyService: TopicComponent {
     /// Starts copying into a topic, if this node has become ready to.
     package func endTurn(of slot: GroupSlot) {
         if slot == .meta { return roles.update() }
-        guard groups[slot].copiesMessages, copiers[slot] == nil else {
-            return
-        }
-        didUpdate(slot)
+        guard groups[slot].copiesMessages else { return }
+        guard let running = copiers[slot] else { return didUpdate(slot) }
+        // The subject that a copy waits for may have been read.
+        guard context.lower.broker.copies.takeWaitForSubject(slot) else { return }
+        for copier in running { copier.didCommit() }
     }
 
     /// Continues the background work of a topic.

@@ -39,7 +39,7 @@ final class CopyTarget {
     private let shard: ShardContext
     private let groups: GroupTable
     private let writer: CopyWriter
-    private let isDelayQueue: Bool
+    let isDelayQueue: Bool
     /// Whether the origin is in another cluster, and so has another clock.
     private let isExternal: Bool
     let slot: GroupSlot
@@ -168,6 +168,7 @@ final class CopyTarget {
             (reader, count) = (after, count + 1)
             (position.next, position.lastTime) = (message.sequence.next, message.time)
         }
+        if case .later = outcome, writer.beginWaitForSubject(slot) { prefetch(reader) }
         // A promoted standby must not reuse the sequences of messages that the origin has deleted.
         if case .done = outcome, isMirror, isExternal {
             if isRetimed { logPosition() }
@@ -184,6 +185,21 @@ final class CopyTarget {
         if case .chunkFull = outcome { context.lower.broker.commits.finishChunk(slot) }
         if count > 0 { groups.markDirty(slot) }
         return outcome
+    }
+
+    /// Starts to load the subjects of the next messages, so that they do not wait one by one.
+    private func prefetch(_ start: ByteReader) {
+        var reader = start
+        for _ in 0..<ChunkHeader.countMax {
+            guard context.scheduler.hasBudget, let message = try? OriginReply.message(&reader)
+            else {
+                return
+            }
+            context.scheduler.charge(bytes: rules.cost(of: message))
+            rules.withCopy(of: message, origin: position.origin) { copy in
+                writer.prefetch(copy.body, slot)
+            }
+        }
     }
 
     private var newestTime: Timestamp { groups.withTopic(slot) { $0.newestTime } }

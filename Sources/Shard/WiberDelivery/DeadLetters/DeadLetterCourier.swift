@@ -151,8 +151,7 @@ final class DeadLetterCourier: Job {
             declaration = (false, nil)
             guard !isCancelled else { return }
             guard outcome != .done else { return context.scheduler.wake(self) }
-            var reason = "Check `wiber cluster status`."
-            if case .refused(let text) = outcome { reason = text }
+            let reason = outcome.refusal ?? "Check `wiber cluster status`."
             declaration.problem = "Topic \(old.name) is not ready for dead letters. \(reason)"
         }
         context.lower.cluster.commands.begin(
@@ -172,6 +171,10 @@ final class DeadLetterCourier: Job {
             if slot == topic.slot {
                 // A restore under another name can cause this.
                 text = "Topic \(name) cannot be its own dead-letter topic. Choose another one."
+            } else if let queue = groups[slot].configuration.queueName,
+                queue != groups[topic.slot].configuration.name
+            {
+                text = "Topic \(name) belongs to queue \(queue). Choose another one."
             } else if groups[slot].configuration.isInert {
                 text = groups[slot].configuration.inertText
             } else if groups[slot].configuration.stream.retentionPolicy == .interest {
@@ -181,6 +184,8 @@ final class DeadLetterCourier: Job {
             } else {
                 return .success(slot)
             }
+        } else if groups[topic.slot].configuration.isJobQueue {
+            text = "Topic '\(name)' does not exist. Complete the queue with `wiber queue add`."
         } else {
             text = "Topic '\(name)' does not exist. Create it with `wiber topic add \(name)`."
         }

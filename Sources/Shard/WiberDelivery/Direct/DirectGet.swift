@@ -46,10 +46,16 @@ final class DirectGet: Job {
     /// The read index, which the replica must still have applied whenever the request runs.
     private var index = LogIndex.zero
     private var deadline = Instant.distantFuture
+    /// The time until which reads of the index files count as progress.
+    private var searchEnd = Instant.zero
     /// The search for a request by subject.
     private var search: MessageSearch?
     /// A search for `multi_last` that starts again if the first, short run does not finish it.
     private var unstarted: MessageSearch?
+    /// The pattern of a batch, and the sequence before which `search` has all its matches.
+    ///
+    /// The search `isInherited` if an earlier request has made it.
+    private var listing: (pattern: SubjectPattern, end: Sequence, isInherited: Bool)?
     /// The sequences that the search covers, or without one those that are left to send.
     private var range = Sequence.zero..<Sequence.zero
     /// The next message, and whether the request has already waited for it to be read.
@@ -89,6 +95,7 @@ final class DirectGet: Job {
         }
         service.answeredCount += 1
         (index, deadline) = (confirmed, context.shard.now + Self.timeout)
+        searchEnd = context.shard.now + IndexDeadline.readTimeMax
         context.scheduler.charge(bytes: 256)
         run()
     }
@@ -168,8 +175,8 @@ final class DirectGet: Job {
             let start = min(from.sequence ?? located, end)
             range = start..<end
             guard let pattern else { break }
-            let goal: MessageSearch.Goal = request.batch == nil ? .oldest : .all
-            return beginSearch(goal, [pattern], in: start..<everything.upperBound)
+            guard request.batch == nil else { return beginListing(pattern, from: start, slot) }
+            return beginSearch(.oldest, [pattern], in: start..<everything.upperBound)
         case .lastOfEach(let patterns, _, let upTo):
             guard let upTo else { return beginSearch(.newestOfEach, patterns, in: everything) }
             guard upTo.sequence ?? .zero < end else { return finish(.noResults) }
@@ -189,6 +196,18 @@ final class DirectGet: Job {
         stage = .sending
     }
 
+    /// Continues with the results of the batch that has ended before `start`, or else searches.
+    private func beginListing(_ pattern: SubjectPattern, from start: Sequence, _ slot: GroupSlot) {
+        let key = BatchRemainders.Key(group: group, pattern: pattern.bytes, start: start)
+        guard let remainder = service.remainders.take(key) else {
+            listing = (pattern, groups.withTopic(slot) { $0.appliedNextSequence }, false)
+            return beginSearch(.all, [pattern], in: start..<Sequence(.max))
+        }
+        listing = (pattern, remainder.end, true)
+        search = remainder.search
+        stage = .searching
+    }
+
     private func beginSearch(
         _ goal: MessageSearch.Goal,
         _ patterns: [SubjectPattern],
@@ -196,7 +215,10 @@ final class DirectGet: Job {
     ) {
         let walks = SubjectWalk.covering(patterns.map(\.bytes), seed: groups.subjectBudget.seed)
         context.scheduler.charge(bytes: patternBytes)
-        search = MessageSearch(goal, walks: walks, in: range)
+        search =
+            request.isLastOfEach
+            ? MessageSearch(snapshotOf: walks, in: range)
+            : MessageSearch(goal, walks: walks, in: range)
         if request.isLastOfEach { unstarted = search }
         (self.range, stage) = (range, .searching)
     }
@@ -204,7 +226,10 @@ final class DirectGet: Job {
     private func advanceSearch(_ slot: GroupSlot) {
         let most = request.isLastOfEach && unstarted == nil ? Self.snapshotSteps : Self.searchSteps
         let cost = groups.withTopic(slot) { search?.advance(in: $0, most: most) } ?? 0
-        if cost > 0, let fresh = unstarted.take(), search?.isDone == false { search = fresh }
+        let read = search?.pendingRead
+        if cost > 0, let fresh = unstarted.take(), search?.isDone == false, read == nil {
+            search = fresh
+        }
         context.scheduler.charge(steps: cost)
         let count = search?.count ?? 0
         guard charge() else { return finish(.tooManyRequests) }
@@ -212,12 +237,23 @@ final class DirectGet: Job {
             return finish(.tooManyResults)
         }
         guard search?.isDone == true else {
+            if let read { return wait(for: read) }
             return cost > 0 ? context.scheduler.requeue(self) : awaitIndex(slot)
         }
-        guard count > 0 else { return finish(request.isLastOfEach ? .noResults : .messageNotFound) }
+        guard count > 0 || sent.messages > 0 else {
+            return finish(request.isLastOfEach ? .noResults : .messageNotFound)
+        }
         position.pending = UInt64(count)
         range = range.clamped(to: .zero..<groups.withTopic(slot) { $0.appliedNextSequence })
         stage = .sending
+    }
+
+    private func wait(for read: IndexRead) {
+        read.onEnd = { [weak self] in
+            guard let self else { return }
+            if context.shard.now < searchEnd { deadline = context.shard.now + Self.timeout }
+            context.scheduler.wake(self)
+        }
     }
 
     private func awaitIndex(_ slot: GroupSlot) {
@@ -261,8 +297,19 @@ final class DirectGet: Job {
                 let isEmpty = sent.messages == 0 && !request.isLastOfEach
                 return isEmpty ? finish(.messageNotFound) : finishReplies()
             }
-            current = (sequence, wasAwaited)
             budget -= 64
+            if current == nil, let listing, listing.isInherited {
+                // Only a new search can tell which message is the last, or follows the old end.
+                guard sequence < listing.end, search?.count != 0 else {
+                    beginListing(listing.pattern, from: min(sequence, listing.end), slot)
+                    return context.scheduler.yield(self)
+                }
+                guard !groups.withTopic(slot, { $0.isRemoved(sequence) }) else {
+                    position.pending -= min(1, position.pending)
+                    continue
+                }
+            }
+            current = (sequence, wasAwaited)
             if cursor?.contains(sequence) != true {
                 let isDense = search == nil && min(request.batch ?? 1, position.pending) > 64
                 cursor = context.cache.cursor(at: sequence, slot, readsAhead: isDense, for: self)
@@ -306,6 +353,15 @@ final class DirectGet: Job {
 
     private func finishReplies() {
         guard request.batch != nil else { return finish(nil) }
+        if let listing, let search, sent.messages > 0 {
+            let start = position.previous.next
+            let key = BatchRemainders.Key(
+                group: group,
+                pattern: listing.pattern.bytes,
+                start: start
+            )
+            service.remainders.keep(.init(key: key, search: search, end: listing.end))
+        }
         finish(.endOfBatch(position, upTo: request.isLastOfEach ? range.upperBound.previous : nil))
     }
 

@@ -11,6 +11,7 @@ package import WiberShardContext
 /// before it was sent (docs/invariants.md, "Linearizable reads").
 package final class DirectGets {
     let context: DeliveryContext
+    let remainders: BatchRemainders
     private let groups: GroupTable
     private let publisher: Publisher
     private let topicSync: TopicSync
@@ -28,6 +29,7 @@ package final class DirectGets {
 
     init(_ context: DeliveryContext) {
         self.context = context
+        remainders = BatchRemainders(context)
         budget = SharedBudget(limit: Self.bytesMax, context.shard.tenancy)
         groups = context.lower.replicas.groups
         publisher = context.lower.broker.publisher

@@ -79,8 +79,10 @@ final class ConsumerFeed {
             receive(message, delivery)
             return true
         }
-        guard let status = message.status, let headers = message.headers else { return false }
-        if status != 100 {
+        guard let status = JetStreamReply.Status(message), let headers = message.headers else {
+            return false
+        }
+        if status.kind != .control {
             ending = .interrupted(.unreachable)
         } else if let reply = message.reply {
             noteRequest(reply, at: now)
@@ -168,7 +170,8 @@ final class ConsumerFeed {
     ///
     /// The origin must not choose what this node publishes. An import may have renamed the stream.
     private func flowSubject(_ given: UnsafeRawBufferPointer) -> String? {
-        guard given.count <= 1_024, given.starts(with: "$JS.FC.".utf8), Subject.isLiteral(given)
+        guard given.count <= 1_024, given.starts(with: Endpoint.flowControl.subjectStart),
+            Subject.isLiteral(given)
         else { return nil }
         var tokens = Array(given).split(separator: UInt8(ascii: "."))
         guard tokens.count == 5 || tokens.count == 7,

@@ -122,7 +122,7 @@ final class GetFeed {
         stage = .resting(until: shard.now + span)
     }
 
-    private func describe() { send("STREAM.INFO", [], awaiting: .describing) }
+    private func describe() { send(.streamInfo, [], awaiting: .describing) }
 
     private func continueRead() {
         if let search {
@@ -134,10 +134,10 @@ final class GetFeed {
             // nats-server 2.10 cannot get a message by time.
             let middle = search.low + (search.high - search.low) / 2
             let query = StreamScan.query(from: middle)
-            return send("STREAM.MSG.GET", query, awaiting: .searching(middle: middle))
+            return send(.messageGet, query, awaiting: .searching(middle: middle))
         }
         guard !mayBatch || needsLeader else {
-            return send("DIRECT.GET", batchQuery, awaiting: .batching(previous: 0))
+            return send(.directGet, batchQuery, awaiting: .batching(previous: 0))
         }
         needsLeader = false
         let (queries, first) = (scan.beginRound(before: origin.end), channel.nextRequest)
@@ -145,7 +145,7 @@ final class GetFeed {
         (stage, request.at) = (
             .scanning(first: first, unanswered: numbers, hasDropped: false), shard.now
         )
-        for query in queries { _ = channel.request("STREAM.MSG.GET.\(stream)", query) }
+        for query in queries { _ = channel.request(Endpoint.messageGet.path(stream), query) }
     }
 
     private var batchQuery: [UInt8] {
@@ -159,9 +159,9 @@ final class GetFeed {
         return json.bytes
     }
 
-    private func send(_ endpoint: String, _ payload: [UInt8], awaiting next: Stage) {
+    private func send(_ endpoint: Endpoint, _ payload: [UInt8], awaiting next: Stage) {
         (stage, request) = (next, (channel.nextRequest, shard.now))
-        _ = channel.request("\(endpoint).\(stream)", payload)
+        _ = channel.request(endpoint.path(stream), payload)
     }
 
     // MARK: Responses
@@ -219,11 +219,12 @@ final class GetFeed {
     }
 
     private func receive(inBatch response: NATSPublish, after previous: UInt64) {
-        if let status = response.status {
+        if let status = JetStreamReply.Status(response) {
             let isSlow = shard.now.since(request.at) > Self.readTime
             let wanted = isSlow ? batchSize / 2 : 2 * batchSize
             batchSize = min(max(wanted, Self.batchBytes.lowerBound), Self.batchBytes.upperBound)
-            (stage, needsLeader) = (.between, status != 204 || previous == 0)
+            stage = .between
+            needsLeader = status.kind != .endOfBatch || previous == 0
             return
         }
         // nats-server 2.10 ignores the batch, and a mirror can answer under its own name.

@@ -188,7 +188,7 @@ final class OriginAttempt {
             if intake?.remaining ?? 0 <= 1 { context.links.endTurn(of: channel) }
             if nextReview <= shard.now {
                 stage = .streaming(feed, nextReview: shard.now + Self.reviewInterval)
-                ask("STREAM.INFO.\(stream)")
+                ask(Endpoint.streamInfo.path(stream))
             }
             if feed.ending == .behind {
                 return ending(for: context.lineage.fallBehind(origin, at: shard.now))
@@ -312,7 +312,7 @@ final class OriginAttempt {
 
     private func describe() {
         watch = SilenceWatch(at: shard.now)
-        ask("STREAM.INFO.\(stream)")
+        ask(Endpoint.streamInfo.path(stream))
     }
 
     private func ask(
@@ -346,7 +346,7 @@ final class OriginAttempt {
             if origin == nil, awaited.numbers.count < 64 {
                 awaited.numbers.insert(channel.nextRequest)
             }
-            _ = channel.request("STREAM.INFO.\(stream)")
+            _ = channel.request(Endpoint.streamInfo.path(stream))
             return nil
         }
     }

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberConsumer
+import WiberJetStream
 import WiberPeerProtocol
 import WiberShardContext
 
@@ -142,7 +143,9 @@ final class OriginChannel {
     func receive(reply message: NATSPublish) {
         let token = message.subject.dropFirst(replyPrefix.utf8.count).prefix(24)
         guard let number = UInt64(String(decoding: token, as: UTF8.self)) else { return }
-        guard message.status != 503 else { return fail(route.absence) }
+        guard JetStreamReply.Status(message)?.kind != .unavailable else {
+            return fail(route.absence)
+        }
         onResponse(number, message)
         wake()
     }
@@ -150,15 +153,5 @@ final class OriginChannel {
     func fail(_ problem: OriginStatus.Problem) {
         failure = failure ?? problem
         wake()
-    }
-}
-
-extension NATSPublish {
-    /// The code of a status message, such as 503; `nil` for any other message.
-    var status: Int? {
-        guard let headers, payload.isEmpty, headers.starts(with: "NATS/1.0 ".utf8) else {
-            return nil
-        }
-        return Int(String(decoding: headers.dropFirst(9).prefix(3), as: UTF8.self))
     }
 }

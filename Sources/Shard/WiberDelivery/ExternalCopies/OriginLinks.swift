@@ -36,7 +36,10 @@ final class OriginLinks {
     init(_ context: DeliveryContext) {
         (shard, output) = (context.shard, context.output)
         standbyMemory = StandbyMemory(shard)
-        budget = SharedBudget(limit: Self.heldBytesMax, shard.tenancy)
+        budget = SharedBudget(
+            limit: shard.configuration.memory.buffer(Self.heldBytesMax),
+            shard.tenancy
+        )
     }
 
     // MARK: Channels
@@ -73,7 +76,7 @@ final class OriginLinks {
 
     /// Asks an origin once to delete a consumer, as soon as no other component is running.
     func deleteConsumer(_ name: String, of stream: ByteString, on route: OriginRoute) {
-        deletions.append((route, "CONSUMER.DELETE.\(stream).\(name)"))
+        deletions.append((route, Endpoint.consumerDelete.path(stream, name)))
     }
 
     func sweep() {

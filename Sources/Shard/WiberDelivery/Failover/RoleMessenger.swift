@@ -44,28 +44,21 @@ final class RoleMessenger: RoleTask {
         var query = StreamListRequest()
         query.listsHidden = true
         query.offset = Int64(Int32.max)
-        client(remote).ask("STREAM.NAMES", StreamListRequest.table.encode(query)) {
+        client(remote).ask(Endpoint.streamNames.path(), StreamListRequest.table.encode(query)) {
             [unowned self] response in
             guard isCurrent else { return }
             guard let page = try? StreamNames.table.decode(response.get().bytes),
                 let other = page.primary,
-                !role.remote.isEmpty || isPartner(other)
+                !role.remote.isEmpty || role.isPartner(other)
             else { return find(among: remotes.dropFirst()) }
             if role.state == .closed { return follow(remote) }
             tell(other, on: remote, mayClose: page.mayClose)
         }
     }
 
-    /// Returns whether a remote is the other primary, or has given way to this one.
-    private func isPartner(_ other: AccountRole) -> Bool {
-        guard other.family == role.family, other.site != role.site else { return false }
-        let hasGivenWay = other.state == .closed || other.followed == role.identity
-        return other.state == .primary || role.state == .primary && hasGivenWay
-    }
-
     private func follow(_ remote: ByteString) {
         let settings = RoleRequest.supervisorSettings(following: remote)
-        local.ask("STREAM.CREATE.\(TopicConfiguration.supervisorName)", settings) {
+        local.ask(Endpoint.streamCreate.path(TopicConfiguration.supervisorName), settings) {
             [unowned self] response in
             guard case .failure(let failure) = response else { return retry(because: "") }
             retry(because: "The standby cannot be started: \(failure.text)")
@@ -77,7 +70,7 @@ final class RoleMessenger: RoleTask {
         expected.learn(of: role)
         guard expected != other else { return conclude(from: other) }
         guard mayClose else { return giveUp(on: other, because: Self.noPermission) }
-        client(remote).ask("STANDBY.CLOSE", AccountRole.table.encode(role)) {
+        client(remote).ask(Endpoint.standbyClose.path(), AccountRole.table.encode(role)) {
             [unowned self] response in
             guard case .failure(let failure) = response else {
                 return retry(because: role.note.text)

@@ -1,14 +1,17 @@
 import WiberBase
 import WiberConsumer
+import WiberLog
 import WiberReplica
 import WiberShardContext
+import WiberStorage
 import WiberSubject
 import WiberTopic
 
 /// Finds the stored messages of one filtered consumer, in short runs that take turns with other jobs.
 ///
-/// It uses the topic's subject index if that is complete. Range indexes serve all other topics, and
-/// the messages that arrive during the search.
+/// It serves the consumer's scan, and the reviews of a backlog that has shrunk (decision 121), one
+/// range at a time. It uses the topic's subject index if that is complete. Range indexes serve all
+/// other topics, and the messages that arrive during the search.
 final class BacklogSearch: Job {
     let consumer: ConsumerRunner
     private let context: DeliveryContext
@@ -18,23 +21,25 @@ final class BacklogSearch: Job {
 
     /// The number of steps in one run.
     private static let runSteps = 2_048
-    /// The memory that a new consumer may take although `consumer_memory` is used up, in bytes.
+    /// The memory that any search may take although `consumer_memory` is used up, in bytes.
     private static let smallBytes = 64 << 10
-    private static let indexWait = Instant.Span.seconds(10)
+    /// The time for which a search for the last message of each subject waits for the index.
+    private static let latestWait = Instant.Span.seconds(10)
+    /// The same for other new consumers, well below the timeout of most clients.
+    private static let indexWait = Instant.Span.seconds(2)
+    private static let retryPause = Instant.Span.milliseconds(20)
 
-    private enum Stage {
-        /// The search has not begun, and may wait for the subject index until this time.
-        case new(until: Instant)
-        /// The subject index is searched up to `end`.
-        ///
-        /// A consumer that starts with the latest messages needs one search for those, and a second
-        /// one for the messages after them.
-        case subjectIndex(end: Sequence, isLast: Bool)
-        case rangeIndexes
-    }
-
-    private var stage: Stage
-    // The searches are not part of the stage, so that they can change without a copy.
+    /// The sequences that are being searched.
+    private var range: Range<Sequence>
+    /// Whether the results belong to a review, and not to the scan.
+    private var isReview = false
+    /// The sequence from which the messages are so recent that reading them costs the least.
+    private var recentFrom: Sequence
+    /// The maximum number of sequences in one search of the subject index.
+    private var spanMax = UInt64.max
+    /// Whether range indexes have begun to choose the latest messages, and so must finish that.
+    private var hasReadLatest = false
+    private let startTime: Instant
     private var indexSearch: MessageSearch?
     private var rangeSearch: RangeSearch?
     /// The walks for the consumer's filters, which are made on first use and never advanced.
@@ -49,16 +54,16 @@ final class BacklogSearch: Job {
         context = filters.context
         groups = context.lower.replicas.groups
         slot = filters.slot
-        stage = isRecent ? .rangeIndexes : .new(until: context.shard.now + Self.indexWait)
+        let start = consumer.scanPosition ?? .zero
+        range = start..<start
+        recentFrom = isRecent ? start : Sequence(.max)
+        startTime = context.shard.now
         super.init()
         owner = filters.owner
     }
 
     /// The next message that the search needs.
-    var position: Sequence {
-        let start = consumer.scanPosition ?? .zero
-        return groups.withTopic(slot) { $0.firstKept(from: start) }
-    }
+    var position: Sequence { groups.withTopic(slot) { $0.firstKept(from: range.lowerBound) } }
 
     /// Orders searches by their position.
     var order: (Sequence, UInt64) { (position, consumer.number) }
@@ -71,16 +76,23 @@ final class BacklogSearch: Job {
     }
 
     override func run() {
+        if chargedBytes <= Self.smallBytes {
+            filters.endOverdraft(of: consumer)
+        } else if !filters.memory.hasSpare, !filters.allowsOverdraft(of: consumer) {
+            return retryLater()
+        }
         var (steps, isWaiting) = (0, false)
-        while steps < Self.runSteps, !isWaiting, consumer.scanPosition != nil {
+        while steps < Self.runSteps, !isWaiting, consumer.needsSearch {
             let taken = advance(most: Self.runSteps - steps)
             (steps, isWaiting) = (steps + 4 + (taken ?? 0), taken == nil)
         }
         context.scheduler.charge(steps: steps)
-        guard consumer.scanPosition != nil else { return filters.finish(self) }
+        guard consumer.needsSearch else { return filters.finish(self) }
+        filters.didAdvance(consumer)
         charge(indexSearch?.byteCount ?? 0)
         consumer.charge()
-        if consumer.isNew, !context.hasMemory(in: owner),
+        // Only a list of the latest messages cannot shrink.
+        if consumer.isNew, wantsLatest, isPerSubject, !filters.memory.hasSpace,
             chargedBytes + consumer.memoryBytes > Self.smallBytes
         {
             return filters.refuse(consumer)
@@ -90,102 +102,136 @@ final class BacklogSearch: Job {
 
     /// Returns the number of steps taken, or `nil` if the search waits until it is woken.
     private func advance(most: Int) -> Int? {
-        switch stage {
-        case .new(let deadline): begin(waitingUntil: deadline)
-        case .subjectIndex(let end, let isLast):
-            searchIndex(before: end, isLast: isLast, most: most)
-        case .rangeIndexes: searchRange(most: most)
-        }
+        if indexSearch != nil { return searchIndex(most: most) }
+        return rangeSearch == nil ? begin() : searchRange(most: most)
     }
 
-    private func begin(waitingUntil deadline: Instant) -> Int? {
-        let start = consumer.scanPosition ?? .zero
-        let (isComplete, isWanted) = groups.withTopic(slot) { ($0.isIndexComplete, $0.wantsIndex) }
-        stage = .rangeIndexes
-        if isComplete {
-            beginIndexSearch(from: start)
-        } else if isWanted, isPerSubject, start < consumer.definition.latestBefore,
-            context.shard.now < deadline
-        {
-            // Without the index, each watcher of a bucket would keep its own copy of all keys.
-            stage = .new(until: deadline)
-            context.scheduler.wake(self, by: context.shard.now + .milliseconds(20))
-            return nil
+    /// Chooses the next range, and the way to search it.
+    private func begin() -> Int? {
+        let review = consumer.nextReview()
+        guard let first = review?.lowerBound ?? consumer.scanPosition else { return 0 }
+        let start = groups.withTopic(slot) { $0.firstKept(from: first) }
+        let next = groups.withTopic(slot) { $0.appliedNextSequence }
+        isReview = review != nil
+        range = start..<max(start, review?.upperBound ?? next)
+        guard !range.isEmpty else {
+            advance(to: start)
+            return 0
         }
-        return 0
+        let isLong = exceedsSegment(start..<max(start, next))
+        let needsFiles = isLong && groups.subjectBudget.usesFiles && justifiesIndex
+        if needsFiles { groups.askForIndex(slot) }
+        guard start < recentFrom || isLong, !(wantsLatest && hasReadLatest) else {
+            return beginRangeSearch()
+        }
+        if groups.withTopic(slot, { $0.isIndexComplete }) {
+            filters.indexer.remove(self)
+            recentFrom = min(recentFrom, next)
+            beginIndexSearch()
+            return 0
+        }
+        guard waitsForIndex(needsFiles: needsFiles) else { return beginRangeSearch() }
+        filters.indexer.remove(self)
+        retryLater()
+        return nil
+    }
+
+    /// Estimates whether the messages in a range take more than one segment.
+    private func exceedsSegment(_ range: Range<Sequence>) -> Bool {
+        let span = range.upperBound.rawValue - range.lowerBound.rawValue
+        let bytes = groups.withTopic(slot) {
+            $0.liveBytes / max(1, $0.liveMessages) * min(span, $0.liveMessages)
+        }
+        return bytes > context.lower.storage.log.groups.segmentSize
     }
 
     // MARK: The subject index
 
-    private func beginIndexSearch(from start: Sequence) {
-        let latestBefore = consumer.definition.latestBefore
-        let next = max(start, groups.withTopic(slot) { $0.appliedNextSequence })
-        let (goal, end): (MessageSearch.Goal, Sequence) =
-            start < latestBefore
-            ? (isPerSubject ? .newestOfEach : .newest, min(latestBefore, next)) : (.all, next)
-        indexSearch = MessageSearch(goal, walks: walks(), in: start..<end)
-        stage = .subjectIndex(end: end, isLast: end == next)
+    /// Whether a long search is a reason for all replicas to keep the index from now on.
+    ///
+    /// Inherited consumers are no reason, because they share a single pass over the log.
+    private var justifiesIndex: Bool {
+        if wantsLatest, isPerSubject { return true }
+        return filters.indexer.isCacheFull && (consumer.isNew || isReview)
     }
 
-    private func searchIndex(before end: Sequence, isLast: Bool, most: Int) -> Int {
-        // The index is dropped if it outgrows its budget.
+    private func waitsForIndex(needsFiles: Bool) -> Bool {
+        guard groups.withTopic(slot, { $0.wantsIndex }) else { return false }
+        let waited = context.shard.now.since(startTime)
+        // Without the index, each watcher of a bucket would keep its own copy of all keys.
+        if wantsLatest, isPerSubject { return waited < Self.latestWait || needsFiles }
+        // A new consumer delivers nothing during its scan, so reading the log twice would not help.
+        return consumer.isNew && needsFiles && waited < Self.indexWait
+    }
+
+    private func beginIndexSearch() {
+        let start = range.lowerBound
+        var goal = MessageSearch.Goal.all
+        if wantsLatest {
+            goal = isPerSubject ? .newestOfEach : .newest
+            range = start..<min(range.upperBound, consumer.definition.latestBefore)
+        } else {
+            range = start..<Sequence(start.rawValue + min(span, spanMax))
+        }
+        indexSearch = MessageSearch(goal, walks: walks(), in: range)
+    }
+
+    private func searchIndex(most: Int) -> Int? {
+        // If the topic has dropped its index, the range is begun again.
         guard var search = indexSearch.take(),
             search.isDone || groups.withTopic(slot, { $0.isIndexComplete })
-        else {
-            stage = .rangeIndexes
-            return 0
-        }
+        else { return 0 }
         var steps = groups.withTopic(slot) { search.advance(in: $0, most: most) }
-        if search.isDone { steps += addResults(of: &search, end: end, most: most) }
-        if !search.isDone || search.count > 0 {
-            indexSearch = search
-        } else if !isLast {
-            beginIndexSearch(from: end)
+        if search.isDone {
+            steps += addResults(of: &search, most: most)
+            if search.count > 0 { indexSearch = search }
+            return steps
         }
-        return steps
+        // The results of four sequences take less than a byte, so shorter ranges are not needed.
+        let bytesMax = max(Self.smallBytes, context.memory.limit / 32)
+        if !wantsLatest, search.byteCount > bytesMax, span > 4 * bytesMax {
+            spanMax = max(span / 8, UInt64(4 * bytesMax))
+            return steps
+        }
+        indexSearch = search
+        guard let read = search.pendingRead else { return steps }
+        read.onEnd = { [weak self] in
+            if let self { context.scheduler.wake(self) }
+        }
+        context.scheduler.charge(steps: steps)
+        return nil
     }
 
     /// Gives the next results to the consumer, and returns the number of steps that this took.
-    private func addResults(of search: inout MessageSearch, end: Sequence, most: Int) -> Int {
-        var (steps, position) = (0, end)
+    private func addResults(of search: inout MessageSearch, most: Int) -> Int {
+        var (steps, position) = (0, range.upperBound)
         while steps < most, let (word, bits) = search.popWord() {
-            consumer.addMatches(bits & ~removed(inWord: word), inWord: word)
+            add(bits, inWord: word)
             (steps, position) = (steps + 4, Sequence(word: word + 1))
         }
-        consumer.advanceScan(to: search.count == 0 ? end : position)
+        advance(to: search.count == 0 ? range.upperBound : position)
         return steps
     }
 
     // MARK: Range indexes
 
-    private func searchRange(most: Int) -> Int? {
-        let isNew = rangeSearch == nil
-        if isNew {
-            let start = position
-            guard start < groups.withTopic(slot, { $0.appliedNextSequence }) else {
-                consumer.advanceScan(to: start)
-                return 0
-            }
-            guard let index = filters.indexer.index(containing: start, for: self) else {
-                return nil
-            }
-            let latestBefore = consumer.definition.latestBefore
-            rangeSearch = RangeSearch(
-                index,
-                from: start,
-                latestBefore: latestBefore,
-                walks: walks()
-            )
+    private func beginRangeSearch() -> Int? {
+        guard let index = filters.indexer.index(containing: range.lowerBound, for: self) else {
+            return nil
         }
+        let latestBefore = consumer.definition.latestBefore
+        if wantsLatest { hasReadLatest = true }
+        rangeSearch = RangeSearch(index, in: range, latestBefore: latestBefore, walks: walks())
         // The search of a new index starts at once, or a busy topic could always stay ahead of it.
+        return searchRange(most: Self.runSteps)
+    }
+
+    private func searchRange(most: Int) -> Int {
         guard var search = rangeSearch.take() else { return 0 }
-        let steps = search.advance(
-            most: isNew ? Self.runSteps : most,
-            for: consumer,
-            removed: removed
-        )
+        let steps = search.advance(most: most, for: consumer, removed: removed, add: add)
         if search.isDone {
-            consumer.advanceScan(to: search.range.upperBound)
+            advance(to: search.range.upperBound)
+            range = search.range.upperBound..<range.upperBound
         } else {
             rangeSearch = search
         }
@@ -194,6 +240,28 @@ final class BacklogSearch: Job {
     }
 
     // MARK: Helpers
+
+    private var span: UInt64 { range.upperBound.rawValue - range.lowerBound.rawValue }
+    private var wantsLatest: Bool { range.lowerBound < consumer.definition.latestBefore }
+
+    private func add(_ bits: UInt64, inWord word: UInt64) {
+        let kept = bits & ~removed(inWord: word)
+        guard isReview else { return consumer.addMatches(kept, inWord: word) }
+        consumer.confirmMatches(kept, inWord: word)
+    }
+
+    private func advance(to position: Sequence) {
+        guard isReview else { return consumer.advanceScan(to: position) }
+        consumer.advanceReview(to: position)
+        guard position == range.upperBound else { return }
+        context.counters.reviews += 1
+        // A series of reviews must not keep the lead from the searches that wait for it.
+        filters.indexer.remove(self)
+    }
+
+    private func retryLater() {
+        context.scheduler.wake(self, by: context.shard.now + Self.retryPause)
+    }
 
     private var isPerSubject: Bool {
         consumer.definition.configuration.deliverPolicy == .lastPerSubject
@@ -213,7 +281,7 @@ final class BacklogSearch: Job {
     }
 
     private func charge(_ bytes: Int) {
-        context.memory.charge(bytes - chargedBytes, to: owner)
+        filters.memory.charge(bytes - chargedBytes)
         chargedBytes = bytes
     }
 }

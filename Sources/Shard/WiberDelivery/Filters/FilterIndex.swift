@@ -14,6 +14,7 @@ final class FilterIndex: Job {
     let context: DeliveryContext
     let slot: GroupSlot
     let indexer: RangeIndexer
+    let memory: TopicMemory
     private let groups: GroupTable
     private unowned let topic: TopicConsumers
 
@@ -33,16 +34,21 @@ final class FilterIndex: Job {
     private var consumers: [UInt64: ConsumerRunner] = [:]
     /// The unfinished searches, by the number of their consumer.
     private var searches: [UInt64: BacklogSearch] = [:]
-    /// The requests that wait for each consumer, by its number.
-    private var waiters: [UInt64: [Waiter]] = [:]
+    /// The numbers of the consumers that leave new messages to their search.
+    private var scanning: Set<UInt64> = []
+    /// The number of the consumer whose search may grow although memory is short.
+    private var overdrawing: UInt64?
+    /// The requests that wait for each consumer, by its number, with their tickets for a recount.
+    private var waiters: [UInt64: [(waiter: Waiter, ticket: UInt64)]] = [:]
     private var waiterCount = 0
-    /// The numbers of the consumers whose search has ended since the last run.
+    /// The numbers of the consumers whose first waiting request may be ready.
     private var ended = RingBuffer<UInt64>()
 
     init(_ topic: TopicConsumers) {
         self.topic = topic
         context = topic.context
         slot = topic.slot
+        memory = topic.memory
         groups = context.lower.replicas.groups
         indexer = RangeIndexer(context, slot)
         table = SubjectTable(seed: groups.subjectBudget.seed)
@@ -73,14 +79,25 @@ final class FilterIndex: Job {
     }
 
     /// Calls `completion` once the consumers know their backlogs, or with `false` if they will not.
-    func whenScanned(_ consumers: [ConsumerRunner], completion: @escaping (Bool) -> Void) {
-        let numbers = consumers.map(\.number).filter { searches[$0] != nil }
-        guard !numbers.isEmpty else { return completion(true) }
+    func whenScanned(
+        _ consumers: [ConsumerRunner],
+        recounts: Bool,
+        completion: @escaping (Bool) -> Void
+    ) {
+        var awaited: [(consumer: ConsumerRunner, ticket: UInt64)] = []
+        for consumer in consumers where self.consumers[consumer.number] != nil {
+            let ticket = recounts ? consumer.requestRecount() : 0
+            if !consumer.isCounted(for: ticket) { awaited.append((consumer, ticket)) }
+        }
+        guard !awaited.isEmpty else { return completion(true) }
         guard waiterCount < Self.waitersMax else { return completion(false) }
         let waiter = Waiter()
-        (waiter.remaining, waiter.completion) = (numbers.count, completion)
+        (waiter.remaining, waiter.completion) = (awaited.count, completion)
         waiterCount += 1
-        for number in numbers { waiters[number, default: []].append(waiter) }
+        for (consumer, ticket) in awaited {
+            waiters[consumer.number, default: []].append((waiter, ticket))
+            startSearch(for: consumer, isRecent: false)
+        }
     }
 
     /// Fails the waiting requests, because this node no longer leads the topic.
@@ -95,9 +112,9 @@ final class FilterIndex: Job {
 
     // MARK: New messages
 
-    /// Gives the messages of an applied chunk to the consumers that have no search.
+    /// Gives the messages of an applied chunk to the consumers that are not scanning.
     func didApply(_ chunk: Chunk) {
-        guard chunk.header.count > 0, consumers.count > searches.count else { return }
+        guard chunk.header.count > 0, consumers.count > scanning.count else { return }
         let scheduler = context.scheduler
         var unmatched: Sequence?
         groups[slot].ownSubject.withUnsafeBytes { ownSubject in
@@ -134,6 +151,15 @@ final class FilterIndex: Job {
         return matches.count > Self.admissionQuestions ? nil : false
     }
 
+    /// Returns whether a message is in the part of any backlog that is only counted.
+    func isCounted(_ message: Message) -> Bool {
+        let matches = groups[slot].ownSubject.withUnsafeBytes { match(message.body.subject ?? $0) }
+        return matches.contains { id in
+            context.scheduler.chargeInline(steps: 1)
+            return consumers[id.rawValue]?.countedEnd(from: message.sequence) != nil
+        }
+    }
+
     private func match(_ subject: UnsafeRawBufferPointer) -> [SubscriptionID] {
         let matches = table.match(subject).plain
         context.scheduler.chargeInline(steps: table.takeSteps())
@@ -148,9 +174,27 @@ final class FilterIndex: Job {
         search.close()
         indexer.remove(search)
         if searches.isEmpty { indexer.releaseUncached() }
-        guard waiters[search.consumer.number] != nil else { return }
-        ended.append(search.consumer.number)
+        scanning.remove(search.consumer.number)
+        endOverdraft(of: search.consumer)
+        didAdvance(search.consumer)
+    }
+
+    /// Notes that a search has run, which may have completed a scan or a recount.
+    func didAdvance(_ consumer: ConsumerRunner) {
+        if consumer.scanPosition == nil { scanning.remove(consumer.number) }
+        guard hasReadyWaiter(consumer.number) else { return }
+        ended.append(consumer.number)
         context.scheduler.wake(self)
+    }
+
+    /// Returns whether a large search may continue while memory is short, which one at a time does.
+    func allowsOverdraft(of consumer: ConsumerRunner) -> Bool {
+        overdrawing = overdrawing ?? consumer.number
+        return overdrawing == consumer.number
+    }
+
+    func endOverdraft(of consumer: ConsumerRunner) {
+        if overdrawing == consumer.number { overdrawing = nil }
     }
 
     /// Deletes a consumer that is being created, because its backlog does not fit into memory.
@@ -164,19 +208,27 @@ final class FilterIndex: Job {
         while let number = ended.first {
             guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
             // An update of the filters replaces the search.
-            guard searches[number] == nil, var list = waiters.removeValue(forKey: number) else {
+            guard hasReadyWaiter(number), var list = waiters.removeValue(forKey: number) else {
                 ended.popFirst()
                 continue
             }
-            let waiter = list.removeFirst()
+            let waiter = list.removeFirst().waiter
             if !list.isEmpty { waiters[number] = list }
             waiter.remaining -= 1
             if waiter.remaining == 0 { answer(waiter, isScanned: true) }
         }
     }
 
-    private func startSearch(for consumer: ConsumerRunner, isRecent: Bool) {
-        guard consumer.scanPosition != nil else { return }
+    private func hasReadyWaiter(_ number: UInt64) -> Bool {
+        guard let ticket = waiters[number]?.first?.ticket else { return false }
+        return consumers[number]?.isCounted(for: ticket) ?? true
+    }
+
+    /// Starts a search if the consumer needs one, unless one is under way.
+    func startSearch(for consumer: ConsumerRunner, isRecent: Bool) {
+        guard consumer.needsSearch, !consumer.isCancelled else { return }
+        if consumer.scanPosition != nil { scanning.insert(consumer.number) }
+        guard searches[consumer.number] == nil else { return }
         let search = BacklogSearch(consumer, isRecent: isRecent, in: self)
         searches[consumer.number] = search
         context.scheduler.wake(search)
@@ -184,7 +236,7 @@ final class FilterIndex: Job {
 
     /// Leaves the messages from `start` on to a search of each consumer.
     private func resumeSearches(from start: Sequence) {
-        let idle = consumers.keys.filter { searches[$0] == nil }
+        let idle = consumers.keys.filter { !scanning.contains($0) }
         context.shard.work.charge(steps: consumers.count + 8 * idle.count)
         for number in idle.sorted() {
             guard let consumer = consumers[number] else { continue }
@@ -194,7 +246,9 @@ final class FilterIndex: Job {
     }
 
     private func failWaiters(of number: UInt64) {
-        for waiter in waiters.removeValue(forKey: number) ?? [] { answer(waiter, isScanned: false) }
+        for (waiter, _) in waiters.removeValue(forKey: number) ?? [] {
+            answer(waiter, isScanned: false)
+        }
     }
 
     private func answer(_ waiter: Waiter, isScanned: Bool) {

@@ -24,7 +24,7 @@ final class RangeIndexer {
     /// The last index that the cache has not taken, unless the leading search has built it.
     private var recent: RangeIndex?
     /// Whether the cache has refused the last index.
-    private var isCacheFull = false
+    private(set) var isCacheFull = false
     private var lead: BacklogSearch?
     /// The searches that wait for ``lead``, by the number of their consumer.
     private var waiting: [UInt64: BacklogSearch] = [:]

@@ -14,12 +14,18 @@ struct RangeSearch {
     /// The matches so far, for each word from the start of the index on; empty before the first.
     private var words: [UInt64] = []
 
-    /// Starts a search at `start`, which ends early where the consumer stops wanting the latest.
-    init(_ index: RangeIndex, from start: Sequence, latestBefore: Sequence, walks: [SubjectWalk]) {
+    /// Starts a search of `wanted`, which ends early where the consumer stops wanting the latest.
+    init(
+        _ index: RangeIndex,
+        in wanted: Range<Sequence>,
+        latestBefore: Sequence,
+        walks: [SubjectWalk]
+    ) {
         self.index = index
         self.walks = walks
+        let start = wanted.lowerBound
         wantsLatest = start < latestBefore
-        let end = index.range.upperBound
+        let end = min(wanted.upperBound, index.range.upperBound)
         range = start..<(wantsLatest ? min(latestBefore, end) : end)
     }
 
@@ -28,11 +34,13 @@ struct RangeSearch {
 
     /// Continues for about `most` steps, and returns how many it has taken.
     ///
-    /// `removed` returns the bits of the deleted messages in a word.
+    /// `removed` returns the bits of the deleted messages in a word. `add` takes the matches that
+    /// are not the latest of a subject, including deleted ones.
     mutating func advance(
         most: Int,
         for consumer: ConsumerRunner,
-        removed: (UInt64) -> UInt64
+        removed: (UInt64) -> UInt64,
+        add: (_ bits: UInt64, _ word: UInt64) -> Void
     ) -> Int {
         var steps = 0
         let index = index
@@ -49,7 +57,7 @@ struct RangeSearch {
         for (position, marked) in words.enumerated() where marked != 0 {
             let word = index.range.lowerBound.word + UInt64(position)
             let bits = marked & range.lowerBound.bitsOnward(inWord: word)
-            consumer.addMatches(bits & ~removed(word), inWord: word)
+            add(bits & ~range.upperBound.bitsOnward(inWord: word), word)
             steps += 2
         }
         return steps + words.count / 32

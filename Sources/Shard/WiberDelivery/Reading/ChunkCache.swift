@@ -43,7 +43,7 @@ final class ChunkCache: Job {
         }
     }
 
-    private var extents = ExtentTable()
+    private var extents: ExtentTable
     private var nextExpiry = Instant.zero
     private var reads: [Read] = []
     /// The jobs that wait until fewer reads are in progress.
@@ -55,6 +55,7 @@ final class ChunkCache: Job {
 
     init(_ lower: DeliveryDependencies, _ scheduler: Scheduler) {
         shard = lower.shard
+        extents = ExtentTable(bytesMax: lower.shard.configuration.memory.buffer(64 << 20))
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         self.scheduler = scheduler

@@ -53,7 +53,6 @@ final class Extent {
 
 /// A limited set of extents, which finds the one with a sequence in logarithmic time.
 struct ExtentTable {
-    private static let bytesMax = 64 << 20
     private static let countMax = 4_096
 
     private struct Entry {
@@ -62,11 +61,14 @@ struct ExtentTable {
         let extent: Extent
     }
 
+    private let bytesMax: Int
     /// Sorted by group and start, and also by end because no extent lies within another.
     private var entries: [Entry] = []
     /// The position at which the search for an extent to evict continues.
     private var hand = 0
     private(set) var byteCount = 0
+
+    init(bytesMax: Int) { self.bytesMax = bytesMax }
 
     var isEmpty: Bool { entries.isEmpty }
 
@@ -98,7 +100,7 @@ struct ExtentTable {
             remove(at: position)
         }
         while !isEmpty,
-            byteCount + extent.byteCount > Self.bytesMax || entries.count >= Self.countMax
+            byteCount + extent.byteCount > bytesMax || entries.count >= Self.countMax
         {
             evict()
         }

@@ -17,6 +17,8 @@ final class Reaper: Job {
     private unowned let topic: TopicConsumers
     /// The consumers of an interest topic; `nil` for a work queue.
     let interest: InterestTable?
+    /// `nil` unless the topic has the jobs of a queue.
+    private let jobs: JobReaper?
 
     /// The steps that one run of a sweep may take, or one question while the turn has time for it.
     private static let runSteps = 4_096
@@ -24,7 +26,7 @@ final class Reaper: Job {
     private static let questionSteps = 32
     private static let retryPause = Instant.Span.milliseconds(50)
 
-    /// The finished messages whose size must be read before they can be removed.
+    /// The finished messages whose size or subject must be read before they can be removed.
     private var unsized = Heap<Sequence>()
     private var plan = SweepPlan()
     /// The removals that are not applied yet, and whose messages no consumer holds.
@@ -48,6 +50,7 @@ final class Reaper: Job {
         slot = topic.slot
         self.topic = topic
         interest = isWorkQueue ? nil : InterestTable()
+        jobs = JobReaper(topic.context, topic.slot)
         checkedEnd = topic.horizon
         super.init()
         owner = topic.account
@@ -57,9 +60,14 @@ final class Reaper: Job {
     var isCongested: Bool { queueCount >= 2 * TopicState.removalQueueMax }
 
     /// Whether the topic is a work queue in which every finished message has its removal queued.
-    var isIdleWorkQueue: Bool { interest == nil && unsized.isEmpty }
+    var isIdleWorkQueue: Bool { interest == nil && !hasUnqueued }
+
+    private var hasUnqueued: Bool { !unsized.isEmpty || jobs?.isIdle == false }
 
     private var queueCount: Int { groups.withTopic(slot) { $0.removalQueueCount } }
+
+    /// Whether a consumer may need messages that it only counts, which ``interest`` does not know.
+    private var checksSubjects: Bool { interest != nil && topic.memory.shrunkCount > 0 }
 
     // MARK: Events
 
@@ -69,7 +77,10 @@ final class Reaper: Job {
         swap(&messages, &spare)
         consumer.takeFinished(into: &messages)
         for message in messages where mayRemove(message.sequence) {
-            if message.length > 0 {
+            if let jobs, let outcome = message.outcome {
+                jobs.add(message.sequence, outcome)
+                context.scheduler.wake(self)
+            } else if message.length > 0, !checksSubjects {
                 remove(message.sequence, length: message.length)
             } else {
                 unsized.insert(message.sequence)
@@ -144,7 +155,7 @@ final class Reaper: Job {
             }
             unsized.popFirst()
         }
-        return true
+        return jobs?.removeAll(for: self) ?? true
     }
 
     /// Appends the queued removals to the log, if it takes entries now.
@@ -160,7 +171,7 @@ final class Reaper: Job {
     // MARK: Sweeping
 
     override func run() {
-        if !unsized.isEmpty, queueRemovals() { topic.resumeWriting() }
+        if hasUnqueued, queueRemovals() { topic.resumeWriting() }
         guard awaitsLogFrom == nil, let range = plan.current else { return }
         plan.advance(to: step(through: range))
         cursor = nil
@@ -232,7 +243,7 @@ final class Reaper: Job {
         }
     }
 
-    /// Queues a removal, or returns `false` if the message must first be read for its size.
+    /// Queues a removal unless a consumer counts the message, or returns `false` to read it first.
     private func remove(_ sequence: Sequence, readsAhead: Bool) -> Bool {
         guard groups.withTopic(slot, { $0.isLive(sequence) }) else { return true }
         if cursor?.contains(sequence) != true {
@@ -247,11 +258,16 @@ final class Reaper: Job {
         }
         cursor?.move(to: sequence)
         var length = 0
-        guard cursor?.withMessage(of: slot, in: groups, { length = $0.length }) == true else {
+        var isCounted = false
+        let isRead = cursor?.withMessage(of: slot, in: groups) { message in
+            length = message.length
+            isCounted = checksSubjects && topic.filters?.isCounted(message) == true
+        }
+        guard isRead == true else {
             context.cache.retryLater(self)
             return false
         }
-        remove(sequence, length: UInt32(clamping: length))
+        if !isCounted { remove(sequence, length: UInt32(clamping: length)) }
         return true
     }
 

@@ -28,7 +28,7 @@ enum UnmatchedJobs {
         }
         let consumers = topic.all
         let wanted = consumers.reduce(UInt64(0)) {
-            $0 + $1.pendingCount + $1.progress.exhaustedCount + UInt64($1.progress.ackPendingCount)
+            $0 + $1.pendingCount + $1.progress.exhaustedCount + UInt64($1.progress.unackedCount)
         }
         var (next, steps) = (Sequence.zero, consumers.count)
         defer { context.shard.work.charge(steps: steps) }
@@ -36,7 +36,9 @@ enum UnmatchedJobs {
             let sequence = groups.withTopic(slot) { $0.firstKept(from: next) }
             guard sequence < end else { break }
             steps += 1 + consumers.count
-            next = consumers.lazy.map { $0.neededEnd(from: sequence) }.max() ?? sequence
+            next =
+                consumers.lazy.map { $0.countedEnd(from: sequence) ?? $0.neededEnd(from: sequence) }
+                .max() ?? sequence
             guard next == sequence else { continue }
             // An acknowledged message is not live, although its removal may not be committed.
             if groups.withTopic(slot, { $0.isLive(sequence) }) { return (count - wanted, sequence) }

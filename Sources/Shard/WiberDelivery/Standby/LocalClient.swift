@@ -97,7 +97,7 @@ final class LocalClient: ExportClient {
     }
 
     private static func failure(_ outcome: AdminOutcome) -> PrimaryFailure {
-        if case .refused(let text) = outcome { return PrimaryFailure(.denied, text) }
+        if let text = outcome.refusal { return PrimaryFailure(.denied, text) }
         return PrimaryFailure(
             .unavailable,
             "A leader in this cluster does not answer. Check `wiber cluster status`."

@@ -172,7 +172,7 @@ final class PrimaryClient: ExportClient {
             probes = probes.suffix(Self.probesMax - 1) + [(channel.nextRequest, shard.now)]
             // Every release refuses this at once, and it needs no further permission.
             _ = channel.request(
-                "STREAM.EXPORT.\(TopicConfiguration.supervisorName)",
+                Endpoint.streamExport.path(TopicConfiguration.supervisorName),
                 Array("{}".utf8)
             )
         }

@@ -53,6 +53,9 @@ final class StandbyCopier: Job, OriginCopier {
     private var hasNews = false
     /// Whether the last read of the saved topic has failed, so that the primary is asked next.
     private var skipsSeed = false
+    private var continuity = LogContinuity()
+    /// The ends of the uncommitted parts that have caught up with an origin that has schedules.
+    private var caughtUpEnds: [Sequence] = []
 
     init(
         _ origin: TopicConfiguration.Origin,
@@ -65,6 +68,7 @@ final class StandbyCopier: Job, OriginCopier {
         target = CopyTarget(origin, isExternal: true, slot, context)
         super.init()
         owner = target.account
+        if holdsSchedules { target.status.sequence = .zero }
     }
 
     override func run() {
@@ -76,6 +80,7 @@ final class StandbyCopier: Job, OriginCopier {
     }
 
     func sweep() {
+        reportCaughtUp()
         switch phase {
         case .pausing(let until): if until <= shard.now { context.scheduler.wake(self) }
         case .storing: context.scheduler.wake(self)
@@ -104,6 +109,21 @@ final class StandbyCopier: Job, OriginCopier {
 
     private var next: Sequence { groups.withTopic(target.slot) { $0.importNext } }
 
+    private var holdsSchedules: Bool { groups[target.slot].configuration.holdsSchedules }
+
+    /// Reports the last committed position at which the standby had every schedule (decision 128).
+    ///
+    /// Each run moves a schedule to the end of the log, so a part that ends earlier can lack it.
+    private func reportCaughtUp() {
+        while let end = caughtUpEnds.first,
+            end <= groups.withTopic(target.slot, { $0.appliedNextSequence })
+        {
+            caughtUpEnds.removeFirst()
+            if target.status.sequence != end.previous { groups.markActive(target.slot) }
+            target.status.sequence = end.previous
+        }
+    }
+
     /// Whether the account has a supervisor, and that can wake this copier from any node.
     private var maySleep: Bool {
         context.lower.cluster.meta.level >= .third
@@ -127,11 +147,16 @@ final class StandbyCopier: Job, OriginCopier {
         guard isCaughtUp || client.takeTurn() else { return }
         hasNews = false
         var query = ExportRequest()
-        (query.from, query.waits, phase) = (next.rawValue, isCaughtUp, .waiting)
+        query.from = continuity.start(before: next).rawValue
+        query.waits = isCaughtUp
+        phase = .waiting
         if !skipsSeed, let seed { return read(seed.name, before: seed.end) }
         skipsSeed = false
         query.size = UInt64(client.link.partSize)
-        client.ask("STREAM.EXPORT.\(target.origin.name)", ExportRequest.table.encode(query)) {
+        client.ask(
+            Endpoint.streamExport.path(target.origin.name),
+            ExportRequest.table.encode(query)
+        ) {
             [unowned self, sent = shard.now, wasHeld = query.waits] response in
             do throws(PrimaryFailure) {
                 let payload = try response.get()
@@ -146,6 +171,7 @@ final class StandbyCopier: Job, OriginCopier {
                 }
                 target.status.lastContact = shard.clock.estimate
             } catch {
+                continuity.interrupt()
                 pause(error.problem == .unavailable ? .unreachable : error.problem)
             }
         }
@@ -166,7 +192,7 @@ final class StandbyCopier: Job, OriginCopier {
     private func read(_ name: ByteString, before end: Sequence) {
         var query = ExportRequest()
         query.from = next.rawValue
-        local.ask("STREAM.EXPORT.\(name)", ExportRequest.table.encode(query)) {
+        local.ask(Endpoint.streamExport.path(name), ExportRequest.table.encode(query)) {
             [unowned self] response in
             let part = try? part(in: response.get(), ofSeedBefore: end)
             skipsSeed = part == nil
@@ -187,7 +213,9 @@ final class StandbyCopier: Job, OriginCopier {
             ? read.topic.backup == groups[target.slot].configuration.restoredFrom
             : read.topic.firstSequence <= next && seed != nil
         guard isSameLog else { throw PrimaryFailure(.recreated) }
-        guard read.topic.nextSequence >= next, read.end >= next else {
+        let tail = groups.withTopic(target.slot) { $0.tail }
+        let isContinued = limit != nil || continuity.accept(read, after: tail)
+        guard isContinued, read.topic.nextSequence >= next, read.end >= next else {
             throw PrimaryFailure(.behind)
         }
         let end = min(read.end, limit ?? read.end)
@@ -198,7 +226,7 @@ final class StandbyCopier: Job, OriginCopier {
         let remaining = min(unread, max(1, read.topic.totals.messages))
         do {
             let messages = try context.lower.broker.validator.validate(
-                read.messages.prefix { $0.sequence < end },
+                read.messages.drop { $0.sequence < tail.nextSequence }.prefix { $0.sequence < end },
                 target.slot
             )
             response.lease.add(read.messages.count * MemoryLayout<ImportedMessage>.stride)
@@ -230,7 +258,7 @@ final class StandbyCopier: Job, OriginCopier {
         }
         if !hasStorable { outcome = writer.skip(to: min(part.end, limit), slot) }
         target.status.lag = part.remaining + UInt64(part.messages.value.count)
-        target.status.sequence = next.previous
+        if !holdsSchedules { target.status.sequence = next.previous }
         phase = .storing(part)
         switch outcome {
         case .refused(let problem): pause(problem)
@@ -238,6 +266,10 @@ final class StandbyCopier: Job, OriginCopier {
         case .done where hasStorable: context.scheduler.requeue(self)
         case .done where order.waitingTime != nil: awaitOrigin(with: part)
         case .done:
+            if holdsSchedules, isCaughtUp, caughtUpEnds.last != part.end {
+                caughtUpEnds.append(part.end)
+                reportCaughtUp()
+            }
             client.endTurn()
             target.report(nil)
             phase = .pausing(until: .zero)

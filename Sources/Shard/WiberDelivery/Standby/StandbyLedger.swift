@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 
 /// Tracks how far each topic of a standby is current, and when its outline may be applied.
 ///
@@ -55,6 +56,8 @@ struct StandbyLedger {
         fileprivate var completeRound: UInt64 = 0
         /// Whether the local log cannot take the primary's next message.
         var hasDiverged = false
+        /// Whether the primary has lost messages that the standby has.
+        var isAhead = false
 
         /// Whether the primary has deleted the topic.
         var isDeleted: Bool { (ready + [pending]).contains { $0?.isDeletion == true } }
@@ -86,7 +89,8 @@ struct StandbyLedger {
     func laggards(before time: Timestamp) -> [(name: ByteString, problem: String?)] {
         var found: [(name: ByteString, problem: String?)] = []
         for (name, topic) in topics {
-            let problem = topic.conflict ?? topic.refusal ?? topic.problem ?? topic.omission
+            var problem = topic.conflict ?? topic.refusal ?? topic.problem ?? topic.omission
+            if topic.isAhead { problem = StandbyStatus.Topic.ahead }
             if problem != nil || topic.completeUntil < time { found.append((name, problem)) }
         }
         found.sort { $0.name < $1.name }
@@ -123,6 +127,7 @@ struct StandbyLedger {
         guard var topic = topics[name], var outline = topic.pending.take() else { return }
         (outline.reached, topic.reachedRound) = (round, outline.round.number)
         topic.reachedEnd = outline.end
+        topic.isAhead = false
         if topic.ready.count == 2, let replaced = topic.ready.popLast(), outline.pages.isEmpty {
             outline.pages = replaced.pages
         }
@@ -164,20 +169,28 @@ struct StandbyLedger {
 
     /// Returns the outlines that may be applied now.
     ///
-    /// A delay queue always waits for its topic, because its messages exist nowhere else.
+    /// A topic always waits for those to which its messages move, because they exist nowhere else.
     func due(at now: Timestamp) -> [(name: ByteString, outline: Outline)] {
+        // A primary that has lost messages may have lost whole topics, which looks like a deletion.
+        guard !topics.values.contains(where: \.isAhead) else { return [] }
         let horizon = topics.values.reduce(listed.number) { min($0, $1.reachedRound) }
         return names.compactMap { name in
             guard let outline = topics[name]?.ready.first else { return nil }
             var reached = horizon
             if now.rawValue > outline.reached.start.rawValue &+ Self.patience {
-                let isQueue = name.starts(with: DelayQueue.namePrefix)
-                let owner = ByteString(bytes: name.utf8.dropFirst(DelayQueue.namePrefix.utf8.count))
-                reached = (isQueue ? topics[owner]?.reachedRound : nil) ?? listed.number
+                let rounds = Self.destinations(of: name).compactMap { topics[$0]?.reachedRound }
+                reached = rounds.min() ?? listed.number
             }
             if Mutant.standbyAppliesAtOnce.isOn { reached = .max }
             return outline.reached.number <= reached ? (name, outline) : nil
         }
+    }
+
+    /// The topics that may get the messages of this one: its owner, and the owner's dead jobs.
+    private static func destinations(of name: ByteString) -> [ByteString] {
+        let prefix = [DelayQueue.name(for: ""), JobQueue.deadPrefix].first { name.starts(with: $0) }
+        let owner = ByteString(bytes: name.utf8.dropFirst(prefix?.utf8.count ?? 0))
+        return [owner, JobQueue.Part.dead.topic(of: owner)].filter { $0 != name }
     }
 
     /// Notes that a topic's oldest waiting outline is committed.

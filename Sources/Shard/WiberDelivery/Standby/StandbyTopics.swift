@@ -23,9 +23,15 @@ final class StandbyTopics {
     /// The time by which a topic may trail the newest round before it counts as behind.
     private static let slack: UInt64 = 5_000_000_000
 
+    private static let fullText =
+        "The account is full in this cluster, and a standby deletes old messages only once it has the"
+        + " new ones. Raise its max_disk or max_memory here."
     private static let partialText =
         "A consumer has too many finished messages among those that wait for their turns. After a"
         + " promotion, the newer ones would be delivered again. Let the backlog shrink, or purge it."
+    private static let levelText =
+        "Below feature level 3, this cluster cannot copy a consumer's paused or limited keys, or all of"
+        + " its retries and turns. A promotion would lose them. Finish the upgrade of both clusters."
 
     private let context: DeliveryContext
     private let shard: ShardContext
@@ -201,10 +207,13 @@ final class StandbyTopics {
     ) {
         var query = ExportRequest()
         query.wantsFork = true
+        query.takesSlices = meta.level >= .third
         query.frozenSince = frozenSince
         if hasSettled {
             query.known = ledger[name]?.version ?? 0
         }
+        let history = standby(name)?.configuration.history
+        let copied = standby(name).map(end(of:)) ?? .zero
         client.fetchOutline(of: name, query, shard.work) { [unowned self] result in
             switch result {
             case .failure(let failure):
@@ -216,6 +225,12 @@ final class StandbyTopics {
             case .success(let outline):
                 guard outline.head.identity.low == identity else {
                     return completion(PrimaryFailure(.missing))
+                }
+                if outline.head.identity == history, outline.end < copied {
+                    ledger[name]?.isAhead = true
+                    ledger[name]?.version = 0
+                    if let group = ledger[name]?.group { wakeCopier(group) }
+                    return completion(nil)
                 }
                 take(outline, of: name, in: round) { completion(nil) }
             }
@@ -247,11 +262,13 @@ final class StandbyTopics {
         }
         outline.pages = fetched.payloads
         let isPartial = fetched.pages.contains { $0.consumers?.isPartial == true }
-        ledger[name]?.omission = isPartial ? Self.partialText : nil
+        let omission = meta.level < .third ? Self.levelText : Self.partialText
+        ledger[name]?.omission = isPartial ? omission : nil
         noteActivity(fetched.pages, of: name, in: round)
         guard let command = command(for: settings, head.identity, of: name) else {
             ledger[name]?.pending = outline
-            ledger[name]?.version = head.version
+            // After an upgrade, the same version has a complete outline.
+            ledger[name]?.version = isPartial ? 0 : head.version
             return completion()
         }
         // The next round fetches the outline again, and finds out whether the topic fits now.
@@ -357,15 +374,28 @@ final class StandbyTopics {
         }
     }
 
+    /// Returns the sequence before which a standby topic is known to have committed all messages.
+    private func end(of group: Group) -> Sequence {
+        let report = groups.slotOfGroup[group.id].flatMap {
+            context.lower.cluster.reports.current($0)
+        }
+        let local = group.raft == nil ? Sequence(1) : group.topic.appliedNextSequence
+        return max(local, report?.next ?? .zero)
+    }
+
     private func hasReached(_ end: Sequence, _ name: ByteString) -> Bool {
         guard let group = standby(name), group.id == ledger[name]?.group,
             let slot = groups.slotOfGroup[group.id]
         else { return false }
         if Mutant.standbyLagTooLow.isOn { return true }
-        let report = context.lower.cluster.reports.current(slot)
-        let local = group.raft == nil ? Sequence(1) : group.topic.appliedNextSequence
-        let problem = report?.origins.first?.problem
-        if max(local, report?.next ?? .zero) >= end, problem != .behind { return true }
+        let status = context.lower.cluster.reports.current(slot)?.origins.first
+        let problem = status?.problem
+        // Only the copier knows whether the replacement of each deleted schedule has arrived.
+        let reached =
+            group.configuration.holdsSchedules
+            ? (status?.sequence ?? .zero).next : self.end(of: group)
+        if reached >= end, problem != .behind { return true }
+        if problem == .behind { ledger[name]?.isAhead = true }
         wakeCopier(group.id)
         // The origin may have been deleted or replaced, which only a new outline shows.
         ledger[name]?.hasDiverged = problem == .diverged
@@ -373,7 +403,9 @@ final class StandbyTopics {
             ledger[name]?.pending = nil
             ledger[name]?.version = 0
         }
-        if let problem, problem != .unreachable { ledger[name]?.problem = problem.text }
+        if let problem, problem != .unreachable {
+            ledger[name]?.problem = problem == .full ? Self.fullText : problem.text
+        }
         return false
     }
 

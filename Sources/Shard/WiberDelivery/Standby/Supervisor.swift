@@ -124,7 +124,7 @@ final class Supervisor: Job, OriginCopier {
     }
 
     private func list() {
-        client.ask("STREAM.NAMES", StreamListRequest.table.encode(primaryList.query)) {
+        client.ask(Endpoint.streamNames.path(), StreamListRequest.table.encode(primaryList.query)) {
             [unowned self] response in
             do throws(PrimaryFailure) {
                 let payload = try response.get()
@@ -139,7 +139,7 @@ final class Supervisor: Job, OriginCopier {
                     throw PrimaryFailure(.unavailable)
                 }
                 remote = (primary.identity, page.mayClose)
-                guard try settleRole(with: primary) else { return }
+                guard try settleRole(with: primary, isEmpty: page.names.isEmpty) else { return }
                 try check(page.names, after: primaryList.isPartial ? primaryList.names : [])
                 payload.lease.add(page.names.count * Self.bytesPerTopic)
                 try primaryList.add(page, payload.lease)
@@ -151,7 +151,8 @@ final class Supervisor: Job, OriginCopier {
     }
 
     /// Returns whether the round goes on, or else commits the account's next role and ends the round.
-    private func settleRole(with primary: AccountRole) throws(PrimaryFailure) -> Bool {
+    private func settleRole(with primary: AccountRole, isEmpty: Bool) throws(PrimaryFailure) -> Bool
+    {
         let old = meta.state.role(of: owner)
         var new = old
         do {
@@ -163,6 +164,7 @@ final class Supervisor: Job, OriginCopier {
         } catch {
             throw PrimaryFailure(refusal: error)
         }
+        if isEmpty { try checkDirection(from: old, to: primary) }
         let isNew = old.isFollowing && old.followed != new.followed
         // Below level 3, only the topics remember their primary.
         if isNew, meta.level < .third { throw PrimaryFailure(.replaced) }
@@ -172,6 +174,24 @@ final class Supervisor: Job, OriginCopier {
             endRound(failure.map { PrimaryFailure(.resources, $0.text) })
         }
         return false
+    }
+
+    /// Keeps an account that is in use from following an empty one, which is probably its future standby.
+    private func checkDirection(
+        from role: AccountRole,
+        to empty: AccountRole
+    ) throws(PrimaryFailure) {
+        guard meta.level >= .third, role.state == .primary, role.family != empty.family,
+            role.replacer != empty.identity,
+            meta.state.topics(of: owner).contains(where: { !$0.configuration.isInert })
+        else { return }
+        var failure = PrimaryFailure(
+            .denied,
+            "This account has topics, and remote \(target.origin.remote) has none. Run the command"
+                + " against the standby. If this is the standby, add --replace."
+        )
+        failure.isUnfit = true
+        throw failure
     }
 
     /// Returns whether the primary is closed for a switchover, and the standby has all its data.

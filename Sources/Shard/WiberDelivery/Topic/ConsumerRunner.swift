@@ -10,9 +10,9 @@ import WiberTopic
 
 /// One consumer on its topic's leader: runs its dispatcher against the log and the clients.
 package final class ConsumerRunner: Job {
-    private let context: DeliveryContext
-    private let host: RunnerHost
-    private unowned let topic: TopicConsumers
+    let context: DeliveryContext
+    let host: RunnerHost
+    unowned let topic: TopicConsumers
     /// The maximum of ``lookupCount``, beyond which a listing has no subjects.
     private static let lookupsMax = 4
     /// A number that is unique on this node, and orders the consumers by their arrival here.
@@ -24,7 +24,7 @@ package final class ConsumerRunner: Job {
     /// Whether the consumer is copied to the replicas' memory instead of being logged.
     package private(set) var isVolatile: Bool
 
-    private var dispatcher: Dispatcher
+    var dispatcher: Dispatcher
     private var meter: ActivityMeter
     /// The number of listings that are looking up subjects.
     private var lookupCount = 0
@@ -32,8 +32,12 @@ package final class ConsumerRunner: Job {
     private var courier: DeadLetterCourier?
     /// The memory for the settings, which changes only with an update.
     private var fixedBytes = 0
-    /// The bytes that are charged to the node's budget.
-    private var chargedBytes = 0
+    /// The memory that is charged to the node's budget.
+    private var charged = TopicMemory.Use()
+    /// The sequence before which a mirror or a source has committed all messages.
+    private(set) var copiedBefore = Sequence.zero
+    /// The highest sequence that this leader has moved to the dead-letter topic.
+    package private(set) var newestDeadLetter = Sequence.zero
     /// The pause before a full connection is tried again, which doubles while it stays full.
     private var congestionPause = Instant.Span.milliseconds(1)
     /// Whether the consumer waits for a commit that grants reservations.
@@ -121,7 +125,7 @@ package final class ConsumerRunner: Job {
     package func listUnacked(_ query: UnackedQuery, completion: @escaping (UnackedPage) -> Void) {
         forgetMissedDeletions()
         var page = UnackedPage()
-        page.total = UInt64(progress.ackPendingCount)
+        page.total = UInt64(progress.unackedCount)
         let limit = Int(query.limit)
         page.messages = dispatcher.unacked(
             from: Sequence(query.from),
@@ -131,6 +135,7 @@ package final class ConsumerRunner: Job {
         )
         if page.messages.count > limit { page.next = page.messages.removeLast().sequence }
         context.shard.work.charge(steps: page.messages.count)
+        if query.wantsSubjects { addErrors(to: &page.messages) }
         guard query.wantsSubjects, !page.messages.isEmpty, lookupCount < Self.lookupsMax else {
             return completion(page)
         }
@@ -148,9 +153,26 @@ package final class ConsumerRunner: Job {
     package func keyReport() -> KeyReport {
         forgetMissedDeletions()
         let report = dispatcher.keyReport(host)
-        context.scheduler.charge(steps: Int(report.count))
+        context.scheduler.charge(steps: Int(report.count + 16 * report.overrideCount))
         context.scheduler.wake(self)  // The report may have found deleted messages.
         return report
+    }
+
+    /// Pauses, resumes or limits a key.
+    package func setLimits(_ limits: KeyLimits, of key: ByteString) {
+        forgetMissedDeletions()
+        dispatcher.setLimits(limits, of: key, at: context.shard.now)
+        context.scheduler.wake(self)
+    }
+
+    /// Counts the unfinished messages of a key, as far as the leader has read them.
+    package func counts(ofKey key: ByteString) -> JobCounts {
+        let backlog = dispatcher.keyBacklog(of: key, host)
+        var counts = JobCounts()
+        counts.waiting = backlog.waiting
+        counts.running = backlog.inFlight
+        counts.retrying = UInt64(dispatcher.retryingCount(ofKey: key))
+        return counts
     }
 
     /// Retries or terminates an unacknowledged message.
@@ -192,7 +214,10 @@ package final class ConsumerRunner: Job {
         }
         context.counters.acknowledgements += 1
         meter.note(verdict, at: context.shard.now)
-        let isKnown = dispatcher.acknowledge(verdict, of: delivery, host)
+        let isForeign = host.failoverTime(reusing: delivery.sequence).map {
+            progress.isOfOtherMessage(delivery, reusedSince: $0)
+        }
+        let isKnown = isForeign != true && dispatcher.acknowledge(verdict, of: delivery, host)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
         guard let reply else { return }
@@ -209,6 +234,7 @@ package final class ConsumerRunner: Job {
     func acknowledgeUnread(before end: Sequence) {
         guard topic.mayDeliver else { return }
         forgetMissedDeletions()
+        copiedBefore = end
         dispatcher.acknowledgeUnread(before: end, most: 1 << 15, host)
         meter.notePull(at: context.shard.now)
         dispatcher.keepActive(until: context.shard.now + OriginRequest.waitMax)
@@ -252,6 +278,7 @@ package final class ConsumerRunner: Job {
         dispatcher.run(host)
         if dispatcher.hasBacklogToLimit { limitBacklog() }
         host.endRun()
+        if countedFrom != nil { topic.filters?.startSearch(for: self, isRecent: false) }
         if host.mustAnnounceAcks { serveLeaves() }
         if !isListedAsHolder, holdsMessages { topic.noteHolder(self) }
         meter.observe(dispatcher.reading, at: context.shard.now)
@@ -289,7 +316,9 @@ package final class ConsumerRunner: Job {
     }
 
     private func limitBacklog() {
-        guard let limit = topic.backlogLimit.current(context, topic.slot) else { return }
+        guard let limit = topic.backlogLimit.current(context, topic.slot) else {
+            return dispatcher.endBacklogLimit()
+        }
         let (steps, dropped, hasMore) = dispatcher.limitBacklog(to: limit, host)
         context.scheduler.charge(steps: 4 * steps)
         if dropped > 0 {
@@ -307,37 +336,12 @@ package final class ConsumerRunner: Job {
             guard isCommitted else {
                 return context.scheduler.wake(self, by: context.shard.now + .milliseconds(50))
             }
-            dispatcher.grantReservations(before: end)
+            dispatcher.grantReservations(before: end, at: context.shard.now)
             context.scheduler.wake(self)
         }
     }
 
     // MARK: The topic
-
-    func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
-        dispatcher.addMatch(sequence, subject: subject)
-        topic.noteHolder(self)
-        topic.reaper?.interest?.didGain(self, from: sequence)
-        context.scheduler.wake(self)
-    }
-
-    /// Adds matches that a search has found, which then calls ``advanceScan(to:)``.
-    func addMatches(_ bits: UInt64, inWord word: UInt64) {
-        dispatcher.addMatches(bits, inWord: word)
-        topic.noteHolder(self)
-    }
-
-    func advanceScan(to position: Sequence) {
-        dispatcher.advanceScan(to: position, host)
-        if scanPosition == nil { topic.reaper?.didEndScan() }
-        charge()
-        context.scheduler.wake(self)
-    }
-
-    func resumeScan(from start: Sequence) {
-        dispatcher.resumeScan(from: start, host)
-        topic.reaper?.interest?.didGain(self, from: start)
-    }
 
     func didDelete(from start: Sequence, to end: Sequence) {
         if dispatcher.didDelete(from: start, to: end) { context.scheduler.wake(self) }
@@ -371,7 +375,7 @@ package final class ConsumerRunner: Job {
         dispatcher.skipPurged(ofAllFilters: isCovered, host)
     }
 
-    private func forgetMissedDeletions() {
+    func forgetMissedDeletions() {
         defer { skipPurged() }
         guard let range = missedDeletions.take() else { return }
         let (groups, slot) = (context.lower.replicas.groups, topic.slot)
@@ -441,6 +445,8 @@ package final class ConsumerRunner: Job {
     /// An upper estimate of the size of ``writeCheckpoint(to:)``, in bytes.
     var checkpointBytes: Int {
         fixedBytes / 8 + 32 * progress.ackPendingCount + progress.deathBytes + progress.waitingBytes
+            + progress.keyRecords.byteCount
+            + progress.retryBytes
     }
 
     /// Ends the consumer on this node.
@@ -451,13 +457,14 @@ package final class ConsumerRunner: Job {
         context.scheduler.cancel(self)
         host.close()
         if let courier { context.scheduler.cancel(courier) }
-        context.memory.charge(-chargedBytes, to: owner)
-        chargedBytes = 0
+        topic.memory.update(self, from: charged, to: TopicMemory.Use())
+        charged = TopicMemory.Use()
     }
 
     // MARK: Dead letters
 
     func didCopyDeadLetter(_ sequence: Sequence) {
+        newestDeadLetter = max(newestDeadLetter, sequence)
         dispatcher.didCopyDeadLetter(sequence)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
@@ -479,8 +486,13 @@ package final class ConsumerRunner: Job {
 
     /// Updates the memory that is charged to the node's budget.
     func charge() {
-        let bytes = memoryBytes
-        context.memory.charge(bytes - chargedBytes, to: owner)
-        chargedBytes = bytes
+        guard !isCancelled else { return }
+        let use = TopicMemory.Use(
+            bytes: memoryBytes,
+            spareWords: dispatcher.spareWords,
+            isShrunk: countedFrom != nil
+        )
+        topic.memory.update(self, from: charged, to: use)
+        charged = use
     }
 }

@@ -1,7 +1,9 @@
 import WiberBase
 import WiberClientProtocols
+import WiberCluster
 import WiberConsumer
 import WiberJetStream
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -36,6 +38,8 @@ final class RunnerHost: DispatchHost {
     /// The subscription that announces the ack subjects to leaf nodes.
     private var announcement: UInt64?
     private let takesAcks: Bool
+    /// The topic's time of creation; `nil` until an acknowledgement needs it.
+    private var topicCreated: Timestamp?
     /// The last subject that was checked in this run.
     private var checkedSubject: [UInt8] = []
     private var sent = (messages: UInt64(0), again: UInt64(0), bytes: 0)
@@ -104,10 +108,11 @@ final class RunnerHost: DispatchHost {
 
     var now: Instant { shard.now }
     var time: Timestamp { shard.clock.estimate }
-    var hasMemory: Bool { context.hasMemory(in: account) }
+    var hasMemory: Bool { topic.hasMemory }
     var memoryLimit: Int { context.memory.limit }
-    var hasSpareMemory: Bool { context.memory.hasSpace(for: memoryLimit / 4, in: account) }
+    var hasSpareMemory: Bool { topic.memory.hasSpare }
     var hasSecondLevel: Bool { topic.hasSecondLevel }
+    var hasThirdLevel: Bool { context.lower.cluster.meta.level >= .third }
     var deletions: DeletionHistory { topic.flow.deletions }
     var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
 
@@ -117,6 +122,17 @@ final class RunnerHost: DispatchHost {
         }
         return groups.withTopic(slot) { $0.appliedNextSequence }
     }
+
+    /// Returns the time of the failover before which a sequence may have meant another message.
+    func failoverTime(reusing sequence: Sequence) -> Timestamp? {
+        guard let fork = groups[slot].configuration.fork, sequence >= fork.end else { return nil }
+        // A promotion restarts all consumers, so the time cannot change.
+        let time = topicCreated ?? context.lower.cluster.meta.state.topic(groups[slot].id)?.created
+        topicCreated = time
+        return time?.rawValue == fork.history.high ? nil : time
+    }
+
+    func random() -> UInt64 { shard.random.next() }
 
     func firstKept(from start: Sequence) -> Sequence {
         groups.withTopic(slot) { $0.firstKept(from: start) }

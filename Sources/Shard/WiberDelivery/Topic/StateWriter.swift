@@ -42,6 +42,8 @@ final class StateWriter: Job {
     /// The number of entries that are applied once the last checkpoint is.
     private var checkpointEnd: UInt64 = 0
     private var isCheckpointDue = false
+    /// The waiting retries that the current checkpoint has yet to state, one piece at a time.
+    private var unstated: [(consumer: ConsumerRunner, from: Sequence)] = []
 
     init(_ context: DeliveryContext, _ slot: GroupSlot) {
         self.context = context
@@ -103,6 +105,9 @@ final class StateWriter: Job {
             counts.applied += 1
         }
         answerWaiters()
+        guard unstated.isEmpty else {
+            return counts.applied < checkpointEnd ? () : context.scheduler.wake(self)
+        }
         guard !consumers.isEmpty, counts.applied >= checkpointEnd, !isCheckpointDue,
             consumerLog.growth(slot) >= nextCheck
         else { return }
@@ -130,6 +135,7 @@ final class StateWriter: Job {
         context.scheduler.cancel(self)
         while let waiter = waiters.popFirst() { unwritten.append(waiter.completion) }
         let failed = unwritten
+        unstated = []
         (unwritten, changed, consumers, reaper) = ([], [], [:], nil)
         for completion in failed { completion(false) }
     }
@@ -141,10 +147,14 @@ final class StateWriter: Job {
         if pieces.isEmpty, consumerLog.mayAppend(slot), areRemovalsQueued {
             makePieces(isHandover: false, evenIfEmpty: false)
             if isCheckpointDue { makeCheckpoint() }
+            if counts.applied >= checkpointEnd { continueCheckpoint() }
         }
         appendPieces()
         answerWaiters()
         guard !pieces.isEmpty || !changed.isEmpty || !deleted.isEmpty || isCheckpointDue else {
+            if !unstated.isEmpty {
+                context.scheduler.wake(self, by: context.shard.now + Self.delay)
+            }
             return reaper?.didLogChanges() ?? ()
         }
         context.scheduler.wake(self, by: context.shard.now + Self.delay)
@@ -178,9 +188,11 @@ final class StateWriter: Job {
         // Deletions come last, so that the log never lacks a consumer that was only reset.
         for id in deleted { writer.delete(id: id) }
         (deleted, changed) = ([], [])
+        if consumers.isEmpty { unstated = [] }
         let records = writer.pieces.isEmpty && evenIfEmpty ? [[]] : writer.pieces
         enqueue(records) { last in
             (last.isHandover, last.leavesNone) = (isHandover, consumers.isEmpty)
+            last.sharedRetries = writer.sharedRetries
         }
         for completion in unwritten { waiters.append((counts.made, completion)) }
         unwritten = []
@@ -193,12 +205,35 @@ final class StateWriter: Job {
         for consumer in sortedConsumers where consumer.urgency > .none { noteChanges(of: consumer) }
         makePieces(isHandover: false, evenIfEmpty: false)
         var writer = recordWriter
+        writer.defersRetries = true
+        unstated = sortedConsumers.filter { $0.progress.retryingCount > 0 }.map { ($0, .zero) }
         for consumer in sortedConsumers { consumer.writeCheckpoint(to: &writer) }
         let first = pieces.count
-        enqueue(writer.pieces) { $0.endsCheckpoint = true }
+        enqueue(writer.pieces) { $0.endsCheckpoint = unstated.isEmpty }
         pieces[first].startsCheckpoint = true
         checkpointEnd = counts.made
         context.counters.checkpoints += 1
+    }
+
+    /// States the next waiting retries, between the entries with changes.
+    ///
+    /// A replay gets each entry of a table either from its piece, or from a later change.
+    private func continueCheckpoint() {
+        guard let (consumer, start) = unstated.popLast() else { return }
+        var writer = recordWriter
+        if !consumer.isCancelled {
+            consumer.writeChanges(to: &writer)
+            let next = writer.restateRetries(
+                of: consumer.progress,
+                id: consumer.definition.id,
+                from: start
+            )
+            if let next { unstated.append((consumer, next)) }
+        }
+        enqueue(writer.pieces.isEmpty ? [[]] : writer.pieces) {
+            $0.endsCheckpoint = unstated.isEmpty
+        }
+        checkpointEnd = counts.made
     }
 
     private func enqueue(_ records: [[UInt8]], markLast: (inout StatePiece) -> Void) {

@@ -14,6 +14,7 @@ package final class TopicConsumers {
     private let groups: GroupTable
     let slot: GroupSlot
     let account: AccountName
+    let memory: TopicMemory
     /// Whether the logged consumers are those of an origin, which wait for a promotion.
     package let isStandby: Bool
 
@@ -40,7 +41,7 @@ package final class TopicConsumers {
     // Most topics have no consumers, so these parts are made on first use.
     private var writer: StateWriter?
     private var copies: CopySender?
-    private var filters: FilterIndex?
+    private(set) var filters: FilterIndex?
     private(set) var reaper: Reaper?
 
     /// Takes over the consumers in the log, and the copies of volatile ones.
@@ -53,6 +54,7 @@ package final class TopicConsumers {
         self.context = context
         self.slot = slot
         account = context.lower.replicas.groups[slot].account
+        memory = TopicMemory(context, account)
         groups = context.lower.replicas.groups
         isStandby = groups[slot].configuration.standby != nil
         flow = TopicFlow(groups, slot)
@@ -119,8 +121,8 @@ package final class TopicConsumers {
             && writer?.hasUnwrittenDefinitions == true
     }
 
-    /// Whether the node has memory for another consumer.
-    package var hasMemory: Bool { context.hasMemory(in: account) }
+    /// Whether the topic may take memory for another consumer.
+    package var hasMemory: Bool { memory.hasSpace }
     /// Whether the cluster has feature level 2.
     package var hasSecondLevel: Bool { context.lower.cluster.meta.level >= .second }
 
@@ -178,7 +180,8 @@ package final class TopicConsumers {
         if let settings { definition.configuration = settings }
         (definition.id, definition.start) = (nextID, start)
         discard(old, isDeleted: false)
-        let consumer = insert(StoredConsumer(definition), origin: .created)
+        let stored = StoredConsumer(definition, keeping: old.progress.keyRecords)
+        let consumer = insert(stored, origin: .created)
         consumer.takePulls(from: old)
         noteDefinition(of: consumer)
         return consumer
@@ -217,9 +220,14 @@ package final class TopicConsumers {
     /// Calls `completion` once these consumers know their pending messages, or have ended.
     ///
     /// It gets `false` if this node stops leading first, or if too many requests wait.
-    package func whenScanned(_ consumers: [ConsumerRunner], completion: @escaping (Bool) -> Void) {
+    /// With `recounts`, the numbers also reflect all deletions so far, which may take a search.
+    package func whenScanned(
+        _ consumers: [ConsumerRunner],
+        recounts: Bool,
+        completion: @escaping (Bool) -> Void
+    ) {
         guard let filters else { return completion(true) }
-        filters.whenScanned(consumers, completion: completion)
+        filters.whenScanned(consumers, recounts: recounts, completion: completion)
     }
 
     // MARK: Requests of consumers
@@ -423,7 +431,9 @@ package final class TopicConsumers {
 
     private func discard(_ consumer: ConsumerRunner, isDeleted: Bool) {
         reaper?.collect(from: consumer)
-        let unread = consumer.needsAllFrom ?? groups.withTopic(slot) { $0.appliedNextSequence }
+        let unread =
+            consumer.countedFrom ?? consumer.needsAllFrom
+            ?? groups.withTopic(slot) { $0.appliedNextSequence }
         reaper?.awaitLog(from: min(consumer.firstHeld(from: .zero) ?? unread, unread))
         unindex(consumer)
         context.pushTargets.remove(

@@ -21,7 +21,9 @@ struct TopicFlow {
             ($0.firstSequence, $0.appliedNextSequence, $0.liveMessages)
         }
         let settings = groups[slot].configuration
-        deletions.explainsGaps = settings.stream.retentionPolicy == .limits && !settings.isMirror
+        deletions.explainsGaps =
+            settings.stream.retentionPolicy == .limits && !settings.isMirror
+            && settings.stream.queue == nil
     }
 
     /// Takes an applied chunk, and returns the number of messages that it deletes.
@@ -31,7 +33,10 @@ struct TopicFlow {
         _ context: DeliveryContext
     ) -> UInt64 {
         let header = chunk.header
-        let (groups, count) = (context.lower.replicas.groups, UInt64(header.count))
+        let groups = context.lower.replicas.groups
+        let remnants = groups[slot].configuration.stream.queue == nil ? 0 : chunk.remnantCount
+        let count = UInt64(header.count) - remnants
+        deletions.skippedCount &+= remnants
         let goneCount = liveCount &+ count &- header.liveMessages
         if goneCount > 0, !context.lower.broker.purger.hasPurges(slot),
             let end = Self.expiredEnd(of: chunk, goneCount: goneCount, groups[slot].configuration)

@@ -70,7 +70,8 @@ struct FrozenAccess {
         var query = ExportRequest()
         query.from = start.rawValue
         query.omitsDeleted = true
-        local.ask("STREAM.EXPORT.\(topic.name)", ExportRequest.table.encode(query)) { response in
+        local.ask(Endpoint.streamExport.path(topic.name), ExportRequest.table.encode(query)) {
+            response in
             let bytes: [UInt8]
             do throws(PrimaryFailure) { bytes = try response.get().bytes } catch {
                 return fail(topic, error)
@@ -144,7 +145,7 @@ struct FrozenAccess {
         in topic: FrozenTopic,
         then next: @escaping (Sequence?) -> Void
     ) {
-        local.ask("STREAM.MSG.GET.\(topic.name)", MessageGetRequest.table.encode(query)) {
+        local.ask(Endpoint.messageGet.path(topic.name), MessageGetRequest.table.encode(query)) {
             response in
             switch response {
             case .failure(let failure):
@@ -185,13 +186,28 @@ struct FrozenAccess {
     }
 
     /// Stores the positions in `state`, and its consumer if it has one.
-    func store(_ state: ConsumerState, in topic: FrozenTopic, then next: @escaping Completion) {
-        let records = state.page(from: "").records
+    func store(
+        _ state: ConsumerState,
+        in topic: FrozenTopic,
+        from start: ByteString = "",
+        then next: @escaping Completion
+    ) {
+        let (records, end, _) = state.page(
+            from: start,
+            takesSlices: context.lower.cluster.meta.level >= .third
+        )
         guard !records.isEmpty else { return next() }
         var page = OutlineBlock(sequences: topic.sequences)
         // An empty range of names deletes no consumer.
-        page.consumers = OutlineBlock.Consumers(start: "-", end: "-", records: records)
-        apply(page, to: topic, then: next)
+        let name = state.all.first?.definition.configuration.name ?? "-"
+        page.consumers = OutlineBlock.Consumers(
+            start: start.isEmpty ? name : start,
+            end: end.isEmpty ? name : end,
+            records: records
+        )
+        apply(page, to: topic) {
+            if end.isEmpty { next() } else { store(state, in: topic, from: end, then: next) }
+        }
     }
 
     /// Records that the old primary's messages from `end` on exist only there.

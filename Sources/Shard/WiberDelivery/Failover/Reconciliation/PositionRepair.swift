@@ -1,5 +1,7 @@
 import WiberBase
+import WiberCluster
 import WiberConsumer
+import WiberMeta
 import WiberShardContext
 
 /// Moves the positions of a frozen topic after its last copies, and within the ends of its origins.
@@ -52,9 +54,27 @@ final class PositionRepair {
             if matches.count == 1 { lastCopies[matches[0]] = header }
         } then: { [self] in
             access.each(of: topic.settings.allOrigins[...], repair) { [self] in
+                restartUnrelatedQueue()
                 access.store(changes, in: topic, then: next)
             }
         }
+    }
+
+    /// Goes back to the start of the delay queue, unless the position comes from its primary.
+    ///
+    /// The queue deletes the messages before the position, and no other topic may have them.
+    private func restartUnrelatedQueue() {
+        let origin = DelayQueue.origin(for: topic.name)
+        guard topic.positions[origin.key] != nil else { return }
+        // The metadata also has a queue that has not answered in this attempt.
+        let state = access.context.lower.cluster.meta.state
+        let queue = state.group(named: TopicName(origin.name, in: topic.settings.account)).flatMap(
+            state.topic
+        )
+        guard topic.mark == nil || queue?.configuration.history?.low != topic.history.low else {
+            return
+        }
+        changes.positions[origin.key] = CopyPosition(next: Sequence(1))
     }
 
     private func repair(_ origin: Origin, then next: @escaping FrozenAccess.Completion) {

@@ -59,7 +59,13 @@ final class Reconciliation {
             else {
                 return positions.run(then: finish)
             }
-            DelayRepair(queue, of: topic, access).run { positions.run(then: finish) }
+            let letters =
+                topic.settings.isJobQueue ? topics[JobQueue.Part.dead.topic(of: topic.name)] : nil
+            ScheduleRepair(queue, of: topic, access).run(isPlanned: isPlanned) {
+                DelayRepair(queue, of: topic, letters: letters, access).run {
+                    positions.run(then: finish)
+                }
+            }
         }
     }
 

@@ -1,0 +1,96 @@
+import WiberBase
+import WiberBroker
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Replaces the jobs that a queue's consumer has finished with their remnants (decision 125).
+///
+/// The consumer knows only sequences, so each job is read again for its identity.
+final class JobReaper {
+    private struct Entry: Comparable {
+        let sequence: Sequence
+        let outcome: JobOutcome
+
+        static func < (left: Self, right: Self) -> Bool { left.sequence < right.sequence }
+    }
+
+    private static let retryPause = Instant.Span.milliseconds(20)
+
+    private let context: DeliveryContext
+    private let groups: GroupTable
+    private let slot: GroupSlot
+    private let reader: JobReader
+    private var unread = Heap<Entry>()
+    private var unlogged: [EndedJob] = []
+
+    /// Returns `nil` unless workers consume the topic, because a move does not end a job.
+    init?(_ context: DeliveryContext, _ slot: GroupSlot) {
+        let groups = context.lower.replicas.groups
+        guard let reader = JobReader(groups[slot].configuration), reader.queue.part == .jobs else {
+            return nil
+        }
+        self.context = context
+        self.groups = groups
+        self.slot = slot
+        self.reader = reader
+    }
+
+    var isIdle: Bool { unread.isEmpty && unlogged.isEmpty }
+
+    func add(_ sequence: Sequence, _ outcome: JobOutcome) {
+        unread.insert(Entry(sequence: sequence, outcome: outcome))
+    }
+
+    /// Logs the ends of all jobs, or returns `false` and wakes `owner` later.
+    func removeAll(for owner: Job) -> Bool {
+        while !isIdle {
+            guard read(for: owner) else { return false }
+            let jobs = unlogged
+            unlogged = []
+            let count = context.lower.broker.jobStore.remove(jobs, slot)
+            guard count < jobs.count else { continue }
+            unlogged += jobs[count...]
+            context.scheduler.wake(owner, by: context.shard.now + Self.retryPause)
+            return false
+        }
+        return true
+    }
+
+    /// Reads the jobs for one entry, or returns `false` if that must wait for the disk.
+    private func read(for owner: Job) -> Bool {
+        var cursor: MessageCursor?
+        while unlogged.count < EndedJob.countMax, let entry = unread.first {
+            if groups.withTopic(slot, { $0.isLive(entry.sequence) }) {
+                if cursor?.contains(entry.sequence) != true {
+                    cursor = context.cache.cursor(
+                        at: entry.sequence,
+                        slot,
+                        readsAhead: false,
+                        for: owner
+                    )
+                    guard cursor != nil else { return false }
+                }
+                cursor?.move(to: entry.sequence)
+                guard cursor?.withMessage(of: slot, in: groups, { note($0, entry.outcome) }) == true
+                else {
+                    context.cache.retryLater(owner)
+                    return false
+                }
+            }
+            unread.popFirst()
+        }
+        return true
+    }
+
+    private func note(_ message: Message, _ outcome: JobOutcome) {
+        guard let job = reader.identity(of: message.body) else {
+            // An imported message has not passed the checks of a publish.
+            let length = UInt32(clamping: message.length)
+            return context.lower.broker.purger.remove(message.sequence, length: length, slot)
+        }
+        unlogged.append(
+            EndedJob(job, sequence: message.sequence, length: message.length, outcome: outcome)
+        )
+    }
+}

@@ -31,7 +31,9 @@ package final class AppService: RoutedAdapter {
         do {
             guard let head = try RequestHead(bytes) else { return nil }
             guard context.writer.publicResponse(to: head) == nil else { return .open }
-            return Greeting(login: Login(head, policy))
+            var greeting = Greeting(login: Login(head, policy))
+            greeting.forwardedFor = head.list("x-forwarded-for")
+            return greeting
         } catch {
             return .open
         }

@@ -128,7 +128,7 @@ package final class Frontend {
         closeSession(connection, .clientClosed)
         shard.emit(.setReading(connection, true))
         gate.open(
-            sessions.open(connection, address: session.address, port: session.port),
+            sessions.open(connection, address: session.peerAddress, port: session.port),
             nonce: nil
         )
         if let identity = session.identity, let version = identity.tlsVersion {

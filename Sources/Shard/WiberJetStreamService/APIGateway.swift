@@ -18,6 +18,8 @@ package final class APIGateway {
 
     /// The commands that wait for a response, by the token in their reply subject.
     private var requests: [UInt64: (command: UInt64, deadline: Instant)] = [:]
+    /// The same for this node's own requests, whose senders limit their number and their time.
+    private var completions: [UInt64: ([UInt8]) -> Void] = [:]
 
     init(_ lower: JetStreamDependencies) {
         shard = lower.shard
@@ -29,24 +31,50 @@ package final class APIGateway {
     func begin(_ command: UInt64) -> [UInt8]? {
         guard requests.count < Self.requestsMax else {
             let text = "Too many JetStream requests are in progress. Try again in a moment."
-            shard.finishCommand(command, .busy(text))
+            shard.finishCommand(command, .failed(.overloaded, text))
             return nil
         }
         let token = shard.token()
         requests[token] = (command, shard.now + Self.timeout)
-        return Self.prefix + "\(shard.selfID).\(token)".utf8
+        return reply(for: token)
+    }
+
+    /// Returns the reply subject for a request of this node, and a token for ``forget(_:)``.
+    func expect(_ completion: @escaping ([UInt8]) -> Void) -> (token: UInt64, reply: [UInt8]) {
+        let token = shard.token()
+        completions[token] = completion
+        return (token, reply(for: token))
+    }
+
+    /// Stops waiting for the response to a request of this node.
+    func forget(_ token: UInt64) { completions[token] = nil }
+
+    private func reply(for token: UInt64) -> [UInt8] {
+        Self.prefix + "\(shard.selfID).\(token)".utf8
+    }
+
+    /// Returns whether a response to `reply` would count as that to a node's own request.
+    package static func isReply(_ reply: UnsafeRawBufferPointer) -> Bool {
+        address(in: reply) != nil
+    }
+
+    private static func address(
+        in reply: some Collection<UInt8>
+    ) -> (node: UInt64, token: UInt64)? {
+        guard reply.starts(with: prefix) else { return nil }
+        let numbers = reply.dropFirst(prefix.count).split(separator: UInt8(ascii: "."))
+            .compactMap { UInt64(String(decoding: $0, as: UTF8.self)) }
+        guard numbers.count == 2 else { return nil }  // It is the reply of an imported service.
+        return (numbers[0], numbers[1])
     }
 
     /// Passes a response to the node of its admin command, if `reply` names one.
     func takeResponse(_ json: [UInt8], to reply: [UInt8]) -> Bool {
-        guard reply.starts(with: Self.prefix) else { return false }
-        let numbers = reply.dropFirst(Self.prefix.count).split(separator: UInt8(ascii: "."))
-            .compactMap { UInt64(String(decoding: $0, as: UTF8.self)) }
-        guard numbers.count == 2 else { return false }  // It is the reply of an imported service.
-        let response = GatewayResponse(token: numbers[1], json: json)
-        if NodeID(numbers[0]) == shard.selfID {
+        guard let (node, token) = Self.address(in: reply) else { return false }
+        let response = GatewayResponse(token: token, json: json)
+        if NodeID(node) == shard.selfID {
             receive(response)
-        } else if let peerIndex = peers.index(of: NodeID(numbers[0])) {
+        } else if let peerIndex = peers.index(of: NodeID(node)) {
             links.send(.gatewayResponse(response), to: peerIndex)
         }
         return true
@@ -54,6 +82,7 @@ package final class APIGateway {
 
     /// Ends the admin command that waits for this response.
     package func receive(_ response: GatewayResponse) {
+        completions.removeValue(forKey: response.token)?(response.json)
         guard let request = requests.removeValue(forKey: response.token) else { return }
         shard.finishCommand(request.command, .message(response.json))
     }
@@ -66,7 +95,7 @@ package final class APIGateway {
         for token in requests.keys.sorted() {
             guard let request = requests[token], request.deadline <= shard.now else { continue }
             requests[token] = nil
-            shard.finishCommand(request.command, .late(text))
+            shard.finishCommand(request.command, .failed(.unknown, text))
         }
     }
 }

@@ -18,6 +18,7 @@ package final class JetStreamService {
     package let leader: LeaderRequests
     package let router: RequestRouter
     package let commands: CommandGuard
+    package let plans: PlanChecker
     package var survey: LogSurvey { streams.survey }
     /// Deletes the topics of interrupted restores.
     package var restores: any TopicComponent { streams.restores }
@@ -50,9 +51,15 @@ package final class JetStreamService {
         responder = Responder(shard, lower.output, gateway)
         streams = StreamAPI(lower, responder, gateway)
         pulls = RememberedPulls(lower)
-        leader = LeaderRequests(lower, responder, streams, ConsumerAPI(lower, responder))
+        leader = LeaderRequests(
+            lower,
+            responder,
+            streams,
+            ConsumerAPI(lower, responder, streams.jobs)
+        )
         router = RequestRouter(lower, responder, gateway, streams, pulls)
         commands = CommandGuard(lower, router)
+        plans = PlanChecker(lower)
         broker.publisher.requestHandler = leader
         copies.connect { [unowned router] token, endpoint, payload, account in
             router.submit(token, subject: endpoint, payload: payload, in: account)
@@ -75,12 +82,13 @@ package final class JetStreamService {
         leader.resumeYielded()
         streams.snapshots.resume()
         streams.restores.resume()
+        streams.jobs.tasks.resume()
     }
 
     /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
     package var hasLeftovers: Bool {
         responder.scheduler.hasWork || leader.hasYielded || streams.snapshots.hasWork
-            || streams.restores.hasWork
+            || streams.restores.hasWork || streams.jobs.tasks.hasWork
     }
 
     /// Whether a request waits for the next sweep.

@@ -8,7 +8,9 @@ struct LeafRules {
     /// The start of the subjects with which a server detects that its interest has come back.
     static let loopPrefix = Array("$LDS.".utf8)
     /// The subjects that each JetStream domain has for itself.
-    private static let domainPrefixes = ["$JS.API.", "$KV.", "$OBJ."].map { Array($0.utf8) }
+    private static let domainPrefixes = [Endpoint.apiRoot, TopicKind.keySubjectRoot, "$OBJ."].map {
+        Array($0.utf8)
+    }
     /// The subjects on which the servers of one cluster keep their own state.
     private static let clusterPrefixes = [NATSReserved.privatePrefix, "$NRG.", "$MQTT."]
         .map { Array($0.utf8) }
@@ -38,10 +40,10 @@ struct LeafRules {
         if !isLent || !isSpoke { blocked.outgoing += Self.domainPrefixes }
         // Two sides with the same domain would both answer its requests.
         if own.hasJetStream, !own.domain.isEmpty {
-            blocked.outgoing.append(Array("$JS.\(own.domain).API.".utf8))
+            blocked.outgoing.append(Array(Endpoint.apiRoot(ofDomain: own.domain).utf8))
         }
         if other.hasJetStream, !other.domain.isEmpty {
-            blocked.incoming.append(Array("$JS.\(other.domain).API.".utf8))
+            blocked.incoming.append(Array(Endpoint.apiRoot(ofDomain: other.domain).utf8))
         }
     }
 

@@ -2,6 +2,7 @@ package import WiberAuth
 import WiberBase
 import WiberClientProtocols
 package import WiberFrontend
+import WiberJetStream
 package import WiberShardContext
 import WiberSubject
 import WiberTransport
@@ -251,8 +252,10 @@ package final class LeafService {
         var patterns = routing.mappedPatterns(in: name)
         if hasJetStream(name) {
             let domain = shard.configuration.jetStream.domain
-            patterns.append(Array("$JS.API.>".utf8))
-            if !domain.isEmpty { patterns.append(Array("$JS.\(domain).API.>".utf8)) }
+            patterns.append(Array("\(Endpoint.apiRoot)>".utf8))
+            if !domain.isEmpty {
+                patterns.append(Array("\(Endpoint.apiRoot(ofDomain: domain))>".utf8))
+            }
         }
         if name == shard.accounts.system { patterns.append(Array("$SYS.REQ.>".utf8)) }
         let (account, old) = (accounts[name], accounts[name].served)

@@ -10,7 +10,7 @@ package final class Monitoring {
     /// Builds the components, and adds the system account to the frontend.
     package init(_ lower: FrontendDependencies, _ frontend: Frontend, _ leaves: LeafService?) {
         jetStream = JetStreamMonitor(lower)
-        pages = NATSMonitor(lower, frontend, leaves, jetStream)
+        pages = NATSMonitor(lower, frontend, leaves)
         system = SystemService(lower, frontend, pages)
         frontend.install(system: system)
     }

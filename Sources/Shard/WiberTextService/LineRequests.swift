@@ -3,6 +3,7 @@ import WiberBase
 import WiberClientProtocols
 import WiberCluster
 import WiberFrontend
+import WiberJetStream
 import WiberJetStreamService
 import WiberMeta
 import WiberReplica
@@ -309,7 +310,7 @@ final class LineRequests {
         let name = groups[slot].configuration.name
         let isVisible = admit(connection, at: ticket) { access throws(Forbidden) in
             if !access.maySee(groups[slot].configuration) {
-                throw Forbidden(publishTo: "$JS.API.STREAM.INFO.\(name)")
+                throw Forbidden(publishTo: ByteString(Endpoint.streamInfo.subject(name)))
             }
         }
         guard isVisible else { return }
@@ -332,10 +333,10 @@ final class LineRequests {
             search: "",
             offset: 0,
             limit: .max
-        ) {
+        ) { [groups] in
             access?.maySee(groups[$0].configuration) != false
         }
-        replyJSON(connection, page.json)
+        replyJSON(connection, page.complete().json)
     }
 
     // MARK: Permissions

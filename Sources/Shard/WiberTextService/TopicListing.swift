@@ -8,7 +8,7 @@ import WiberPeerProtocol
 import WiberRaft
 import WiberRepair
 import WiberReplica
-import WiberShardContext
+package import WiberShardContext
 import WiberTopic
 import WiberTransport
 
@@ -34,7 +34,7 @@ package final class TopicListing {
 
     /// The JSON of `/api/topics`: an array of an account's topics, sorted by name.
     package func topicsJSON(in account: AccountName) -> [UInt8] {
-        topicsPage(in: account, search: "", offset: 0, limit: .max).json
+        topicsPage(in: account, search: "", offset: 0, limit: .max).complete().json
     }
 
     /// One page of the topics whose names contain `search`, as a JSON array sorted by name.
@@ -46,29 +46,40 @@ package final class TopicListing {
         search: String,
         offset: Int,
         limit: Int,
-        isVisible: (_ slot: GroupSlot) -> Bool = { _ in true }
-    ) -> (json: [UInt8], total: Int) {
+        isVisible: @escaping (_ slot: GroupSlot) -> Bool = { _ in true }
+    ) -> Scan<(json: [UInt8], total: Int)> {
         let wanted = Array(search.utf8)
-        var matches: [(name: TopicName, slot: GroupSlot)] = []
-        for (slot, group) in zip(groups.indices, groups) where group.id != .meta && !group.isVacant
-        {
+        shard.work.charge(steps: 8 * groups.count)
+        let matches = groups.scanTopics(into: [TopicName]()) { matches, slot, group in
             let name = group.nameBytes
             guard account == nil || group.account == account,
                 name.indices.contains(where: { name[$0...].starts(with: wanted) }),
                 isVisible(slot)
-            else {
-                continue
-            }
-            matches.append((group.qualifiedName, slot))
+            else { return }
+            matches.append(group.qualifiedName)
         }
-        matches.sort { $0.name < $1.name }
-        var json = JSONWriter()
-        json.array(matches.dropFirst(max(0, offset)).prefix(max(0, limit))) { json, match in
-            status(match.slot).write(into: &json)
+        return matches.page(offset: offset, limit: limit, by: <).then { [self] page in
+            json(of: page.elements).map { (json: $0, total: page.total) }
         }
-        shard.work.charge(steps: 8 * groups.count)
-        shard.work.charge(formatted: json.bytes.count)
-        return (json.bytes, matches.count)
+    }
+
+    /// The names of an account's job queues, in no particular order.
+    package func queueNames(in account: AccountName) -> Scan<[ByteString]> {
+        groups.scanTopics(into: []) { names, _, group in
+            guard group.account == account, group.configuration.isJobQueue else { return }
+            names.append(group.configuration.name)
+        }
+    }
+
+    /// A JSON array of these topics, without those that are deleted before their step.
+    private func json(of names: [TopicName]) -> Scan<[UInt8]> {
+        Scan(names, into: Array("[]".utf8)) { [self] json, name in
+            guard let topic = topicJSON(name) else { return }
+            let end = json.removeLast()
+            if json.count > 1 { json.append(UInt8(ascii: ",")) }
+            json += topic
+            json.append(end)
+        }
     }
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.

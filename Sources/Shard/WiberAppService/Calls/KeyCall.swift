@@ -45,8 +45,9 @@ final class KeyCall {
     init(_ call: Call, _ body: UnsafeRawBufferPointer, _ exchange: Exchange) throws(Problem) {
         (self.exchange, route, value) = (exchange, call.route, Array(body))
         (bucket, key) = (call.arguments[0], call.arguments[1])
-        topic = "KV_".utf8 + bucket
-        subject = "$KV.".utf8 + bucket + ".".utf8 + key
+        let name = TopicKind.keyValue.topic(ByteString(bytes: bucket))
+        topic = name.utf8
+        subject = TopicKind.subject(ofKey: ByteString(bytes: key), in: name).utf8
         condition = try Precondition(exchange.head)
         guard bucket.count <= 252,
             bucket.allSatisfy({ $0.isAlphanumeric || "-_".utf8.contains($0) })
@@ -109,7 +110,7 @@ final class KeyCall {
         }
         // A mirror has the subjects of its origin.
         if origin.transforms.isEmpty {
-            subject = "$KV.".utf8 + origin.name.utf8.dropFirst(3) + ".".utf8 + key
+            subject = TopicKind.subject(ofKey: ByteString(bytes: key), in: origin.name).utf8
         }
     }
 
@@ -122,8 +123,8 @@ final class KeyCall {
 
     private func readSubject(isDirect: Bool) -> [UInt8] {
         isDirect
-            ? "$JS.API.DIRECT.GET.".utf8 + topic + ".".utf8 + subject
-            : "$JS.API.STREAM.MSG.GET.".utf8 + topic
+            ? Endpoint.directGet.subject(bytes: [topic, subject])
+            : Endpoint.messageGet.subject(bytes: [topic])
     }
 
     private func read(then body: @escaping (Entry?) throws(Problem) -> Void) throws(Problem) {
@@ -138,10 +139,10 @@ final class KeyCall {
         }
     }
 
-    private func entry(in reply: Reply) throws(Problem) -> Entry? {
-        if let (code, text) = reply.status {
-            guard code != 404 else { return nil }
-            throw problem(code, text)
+    private func entry(in reply: JetStreamReply) throws(Problem) -> Entry? {
+        if let status = reply.status {
+            guard status.kind != .notFound else { return nil }
+            throw problem(status.code, status.text)
         }
         guard !isDirect else {
             // The node appends its description of the message to the stored headers.

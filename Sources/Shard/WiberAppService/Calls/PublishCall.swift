@@ -19,7 +19,9 @@ enum PublishCall {
         }
         let headers = MessageFields.block(try MessageFields.lines(of: exchange.head, isKey: false))
         func store(_ payload: UnsafeRawBufferPointer) throws(Problem) -> Bool {
-            try exchange.store(subject, headers: headers, payload: payload) { answer($0, exchange) }
+            try exchange.store(subject, headers: headers, payload: payload) {
+                answer($0, headers, exchange)
+            }
         }
         guard try !store(body) else { return }
         // The topic may just have been created through another node.
@@ -37,7 +39,11 @@ enum PublishCall {
         }
     }
 
-    private static func answer(_ result: Exchange.StoreResult, _ exchange: Exchange) {
+    private static func answer(
+        _ result: Exchange.StoreResult,
+        _ headers: [UInt8],
+        _ exchange: Exchange
+    ) {
         exchange.attempt { () throws(Problem) in
             let stored = try result.get()
             let response = Response(200) { json in
@@ -45,6 +51,12 @@ enum PublishCall {
                 json.field("sequence", stored.sequence.rawValue)
                 json.field("duplicate", stored.isDuplicate)
                 if stored.isDelayed { json.field("delayed", true) }
+                if stored.isJob {
+                    let id =
+                        headers.withUnsafeBytes { NATSHeaders.bytes(of: "Nats-Msg-Id", in: $0) }
+                        ?? JobIdentity.generatedID(stored.sequence, isDelayed: stored.isDelayed)
+                    json.field("job_id", ByteString(bytes: id))
+                }
                 if let value = stored.value { json.field("value", value) }
                 guard let stamp = stored.stamp else { return }
                 // JSON numbers would lose precision.

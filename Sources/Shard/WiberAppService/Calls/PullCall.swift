@@ -33,7 +33,7 @@ final class PullCall {
         (self.exchange, topic, consumer) = (exchange, call.arguments[0], call.arguments[1])
         try Problem.check(name: topic, of: "topic")
         try Problem.check(name: consumer, of: "consumer")
-        subject = "$JS.API.CONSUMER.MSG.NEXT.".utf8 + topic + ".".utf8 + consumer
+        subject = Endpoint.pull.subject(bytes: [topic, consumer])
         isSingle = call.route == .next
         let wait = try call.duration(.wait, atMost: Self.waitMax) ?? Self.standardWait
         end = exchange.context.shard.now + wait
@@ -93,8 +93,8 @@ final class PullCall {
         exchange.later(after: .milliseconds(100)) { [self] in exchange.attempt(send) }
     }
 
-    private func receive(_ reply: Reply) {
-        guard let (code, text) = reply.status else {
+    private func receive(_ reply: JetStreamReply) {
+        guard let status = reply.status else {
             guard let receipt = reply.ackSubject.flatMap({ Receipt(subject: $0) }) else { return }
             exchange.client.didWriteMessage(bytes: reply.payload.count)
             exchange.context.shard.work.charge(formatted: reply.headers.count)
@@ -106,29 +106,30 @@ final class PullCall {
             let isFull = request.bytesMax > 0 && byteCount >= request.bytesMax
             return deliveries.count >= request.batch || isFull ? finish(or: nil) : awaitLeader()
         }
-        func says(_ start: String) -> Bool { text.utf8.starts(with: start.utf8) }
-        switch code {
-        case 100: awaitLeader()
-        case 404, 408: finish(or: nil)
-        case 409 where says("Leadership Change"):
+        let text = status.text
+        switch status.kind {
+        case .control: awaitLeader()
+        case .notFound, .timeout: finish(or: nil)
+        case .leadershipChange:
             // The node may only suspect that the leader is gone.
             exchange.abandonRequest()
             sendAgain()
-        case 409 where says("Message Size") || says("Exceeded MaxRequestMaxBytes"):
+        case .messageTooLarge, .bytesTooMany:
             guard deliveries.isEmpty, request.bytesMax > 0 else { return finish(or: nil) }
             (request.batch, request.bytesMax) = (1, 0)
             exchange.attempt(send)
-        case 409 where says("Exceeded MaxWaiting"):
+        case .tooManyWaiting:
             finish(or: Problem(.overloaded, "The consumer has max_waiting pulls. Try again later."))
-        case 409 where says("Server Shutdown"):
+        case .serverShutdown:
             exchange.abandonRequest()
             finish(or: .unavailable("The node is shutting down. Use another node."))
-        case 409 where says("Exceeded"):
+        case .pullOverLimit:
             finish(or: .malformed("The consumer refuses the pull: \(text). Lower `wait` or `max`."))
-        case 409 where says("Consumer Deleted"), 503: finish(or: noConsumer)
-        case 400: finish(or: .malformed("The consumer refuses the pull: \(text)."))
-        case 403: finish(or: Problem(.forbidden, "\(text)."))
-        case _: finish(or: Problem(409, "conflict", "The consumer refuses the pull: \(text)."))
+        case .consumerDeleted, .unavailable: finish(or: noConsumer)
+        case .badRequest: finish(or: .malformed("The consumer refuses the pull: \(text)."))
+        case .forbidden: finish(or: Problem(.forbidden, "\(text)."))
+        case .endOfBatch, .fenced, .staleDelivery, .other:
+            finish(or: Problem(409, "conflict", "The consumer refuses the pull: \(text)."))
         }
     }
 
@@ -144,7 +145,7 @@ final class PullCall {
         exchange.respond(Response(200) { $0.array("messages", deliveries) { $0.rawValue($1) } })
     }
 
-    private func respond(with message: Reply, _ receipt: Receipt) {
+    private func respond(with message: JetStreamReply, _ receipt: Receipt) {
         var response = MessageFields.response(headers: message.headers, payload: message.payload)
         response.add("Wiber-Receipt", receipt.text.utf8)
         response.add(
@@ -159,13 +160,16 @@ final class PullCall {
         exchange.respond(response)
     }
 
-    private func add(_ message: Reply, _ receipt: Receipt) {
+    private func add(_ message: JetStreamReply, _ receipt: Receipt) {
         var json = JSONWriter()
         json.object { json in
             json.field("receipt", receipt.text)
             json.field("sequence", receipt.delivery.sequence.rawValue)
             json.field("time", receipt.delivery.time)
             json.field("deliveries", receipt.delivery.count)
+            if let id = message.value(of: "Wiber-Job-Id") {
+                json.field("job_id", ByteString(bytes: id))
+            }
             Self.write(message, into: &json)
         }
         deliveries.append(json.bytes)
@@ -173,7 +177,7 @@ final class PullCall {
         exchange.context.shard.work.charge(bytes: 4 * json.bytes.count + 2_048)
     }
 
-    private static func write(_ message: Reply, into json: inout JSONWriter) {
+    private static func write(_ message: JetStreamReply, into json: inout JSONWriter) {
         (message.subject + message.headers).withUnsafeBytes { parts in
             message.payload.withUnsafeBytes { payload in
                 var body = MessageBody(payload: payload)

@@ -9,8 +9,6 @@ import WiberSubject
 /// It is the delivery's ack subject without `$JS.ACK.`, and needs no escapes in a URL. It grants
 /// nothing: the user must have the permission for that subject, in the same account.
 struct Receipt {
-    private static let prefix = Array("$JS.ACK.".utf8)
-
     let subject: [UInt8]
     let topic: [UInt8]
     let delivery: Delivery
@@ -30,11 +28,11 @@ struct Receipt {
 
     init?(text: [UInt8]) {
         guard let rest = Escaping.tilde.decode(text[...]) else { return nil }
-        self.init(subject: Self.prefix + rest)
+        self.init(subject: AckSubject.start + rest)
     }
 
     var text: ByteString {
-        let rest = subject.dropFirst(Self.prefix.count)
+        let rest = subject.dropFirst(AckSubject.start.count)
         return ByteString(
             bytes: Escaping.tilde.encode(rest) { $0.isAlphanumeric || "._-".utf8.contains($0) }
         )
@@ -69,7 +67,7 @@ enum ReceiptCall {
     private static func verdict(of call: Call) throws(Problem) -> [UInt8] {
         if call.route == .retry {
             let delay = try call.duration(.delay, atMost: delayMax)?.nanoseconds ?? 0
-            return Array(#"-NAK {"delay":\#(delay)}"#.utf8)
+            return Acknowledgement.nakPayload(delay: delay, reason: Array(call[.reason] ?? []))
         }
         guard call.route == .terminate else {
             return Array((call.route == .extend ? "+WPI" : "+ACK").utf8)
@@ -77,17 +75,17 @@ enum ReceiptCall {
         return Array("+TERM ".utf8) + (call[.reason] ?? []).prefix(Acknowledgement.reasonLengthMax)
     }
 
-    private static func answer(_ reply: Reply, _ exchange: Exchange) {
-        switch reply.status?.code {
+    private static func answer(_ reply: JetStreamReply, _ exchange: Exchange) {
+        switch reply.status?.kind {
         case nil: exchange.respond(Response(204))
-        case 410:
+        case .staleDelivery:
             let text =
-                "The receipt no longer counts: the message is finished, or is delivered again."
-                + " Stop working on it."
+                "The receipt no longer counts: the message is finished, canceled or delivered"
+                + " again. Stop working on it."
             exchange.fail(Problem(410, "stale_receipt", text))
-        case 503:
+        case .unavailable:
             exchange.fail(Problem(404, "no_consumer", "The receipt's consumer does not exist."))
-        case 403: exchange.fail(Problem(.forbidden, "\(reply.status?.text ?? "")."))
+        case .forbidden: exchange.fail(Problem(.forbidden, "\(reply.status?.text ?? "")."))
         case _: exchange.fail(Exchange.silence)
         }
     }

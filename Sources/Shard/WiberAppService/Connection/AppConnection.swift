@@ -2,6 +2,7 @@ import WiberAppProtocol
 import WiberAuth
 import WiberBase
 import WiberFrontend
+import WiberJetStream
 import WiberShardContext
 import WiberTransport
 
@@ -94,7 +95,11 @@ final class AppConnection: ClientCodec {
         context.shard.work.charge(steps: 8)
         guard let next = try RequestHead(bytes) else { return nil }
         context.shard.work.charge(bytes: 16 * next.length)
-        guard hasLogin(of: next) || context.writer.publicResponse(to: next) != nil else {
+        let forwardedIP = context.settings.trustedProxies
+            .client(behind: client.session.peerAddress, forwardedFor: next.list("x-forwarded-for"))
+        if hasLogin(of: next, from: forwardedIP) {
+            client.session.forwardedIP = forwardedIP
+        } else if context.writer.publicResponse(to: next) == nil {
             isLoggingInAgain = true
             client.hold()
             context.steps.add(for: client.account) { [self] in
@@ -118,9 +123,13 @@ final class AppConnection: ClientCodec {
     }
 
     /// Whether a request has the credentials with which the session has logged in.
-    private func hasLogin(of head: RequestHead) -> Bool {
+    private func hasLogin(of head: RequestHead, from forwardedIP: String?) -> Bool {
         guard let identity = client.session.identity, let user = identity.user else { return true }
         if Mutant.requestKeepsLogin.isOn { return true }
+        // A JWT or an auth callout may admit the same credentials only from some addresses.
+        if forwardedIP != client.session.forwardedIP, context.sessions.policy.tokens.isUsed {
+            return false
+        }
         let seconds = Int64(context.shard.time.wall.rawValue / 1_000_000_000)
         guard user.token?.isExpired(at: seconds) != true,
             let login = Login(head, context.sessions.policy)
@@ -160,6 +169,9 @@ final class AppConnection: ClientCodec {
         case .publish: try PublishCall.start(call, body, exchange)
         case .next, .pull: try PullCall(call, exchange).start()
         case .ack, .extend, .retry, .terminate: try ReceiptCall.start(call, exchange)
+        case .getJob: try JobCall(.jobInfo, call, exchange).start()
+        case .cancelJob: try JobCall(.jobCancel, call, exchange).start()
+        case .retryJob: try JobCall(.jobRetry, call, exchange).start()
         case .events: try EventStream(call, exchange).start()
         case .getKey, .putKey, .deleteKey: try KeyCall(call, body, exchange).start()
         case .describe: invariant(false, "the description is a public response")
@@ -226,12 +238,12 @@ final class AppConnection: ClientCodec {
         cache: inout AnyObject?,
         into output: inout [UInt8]
     ) -> Bool {
-        if inbox.isCurrent(target) { exchange?.receive(Reply(message)) }
+        if inbox.isCurrent(target) { exchange?.receive(JetStreamReply(message)) }
         return false
     }
 
-    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool) {
-        exchange?.didStore(outcome, in: topic, isDelayed: isDelayed)
+    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool, isJob: Bool) {
+        exchange?.didStore(outcome, in: topic, isDelayed: isDelayed, isJob: isJob)
     }
 
     func end(_ notice: CloseNotice, into output: inout [UInt8]) {

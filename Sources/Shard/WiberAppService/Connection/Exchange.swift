@@ -3,6 +3,7 @@ import WiberAuth
 import WiberBase
 import WiberCluster
 import WiberFrontend
+import WiberJetStream
 import WiberMeta
 import WiberReplica
 import WiberShardContext
@@ -18,6 +19,7 @@ final class Exchange {
         var sequence = Sequence.zero
         var isDuplicate = false
         var isDelayed = false
+        var isJob = false
         /// The new value, if the message is an increment.
         var value: String?
         var stamp: LogicalTime?
@@ -40,11 +42,13 @@ final class Exchange {
     var stream: EventStream?
     /// The memory for messages that the request holds, in bytes.
     var heldBytes = 0
+    /// Whether the request has sent a change that may take effect without a response.
+    var hasSentChange = false
     /// Applies a change of the user's permissions.
     var permissionsChanged: (() -> Void)?
 
     private var onDeadline: (() -> Void)?
-    private var onReply: ((Reply) -> Void)?
+    private var onReply: ((JetStreamReply) -> Void)?
     /// Grows with each request that is sent or withdrawn, so that earlier replies are ignored.
     private var requestNumber = 0
     private var onStored: ((StoreResult) -> Void)?
@@ -85,7 +89,8 @@ final class Exchange {
         if let stream {
             stream.writeEnd(cause, into: &output)
         } else {
-            let problem = storing.count > 0 ? Self.unknownOutcome : cause
+            var problem = storing.count > 0 ? Self.unknownOutcome : cause
+            if hasSentChange { problem = Problem(.unknown, cause.detail) }
             let response = context.writer.response(for: problem, to: head)
             context.writer.write(response, to: head, closes: true, into: &output)
         }
@@ -182,7 +187,7 @@ final class Exchange {
     func ask(
         _ subject: [UInt8],
         _ payload: [UInt8],
-        each: @escaping (Reply) -> Void
+        each: @escaping (JetStreamReply) -> Void
     ) throws(Problem) {
         let reply = connection.inbox.nextSubject(context.shard)
         (onReply, requestNumber) = (each, requestNumber + 1)
@@ -207,7 +212,7 @@ final class Exchange {
     }
 
     /// Takes a reply in the middle of routing.
-    func receive(_ reply: Reply) {
+    func receive(_ reply: JetStreamReply) {
         guard let handler = onReply else { return }
         heldBytes += reply.byteCount
         context.shard.work.charge(bytes: reply.byteCount)
@@ -251,9 +256,10 @@ final class Exchange {
         return true
     }
 
-    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool) {
+    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool, isJob: Bool) {
         storing.count -= Int(outcome.count)
-        var result = Self.result(of: outcome, Stored(topic: topic, isDelayed: isDelayed))
+        let start = Stored(topic: topic, isDelayed: isDelayed, isJob: isJob)
+        var result = Self.result(of: outcome, start)
         switch (storing.result, result) {
         case (nil, _), (.failure?, .failure): break
         case (.success(let first)?, .success): result = .success(first)

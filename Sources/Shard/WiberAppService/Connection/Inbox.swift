@@ -38,28 +38,3 @@ final class Inbox {
         (prefix, current) = ([], [])
     }
 }
-
-/// A copy of a message from the JetStream API.
-struct Reply {
-    let subject: [UInt8]
-    /// The subject for the acknowledgement; `nil` unless the message is a consumer's delivery.
-    let ackSubject: [UInt8]?
-    let headers: [UInt8]
-    let payload: [UInt8]
-
-    init(_ message: NATSPublish) {
-        (subject, payload) = (Array(message.subject), Array(message.payload))
-        ackSubject = message.reply.map { Array($0) }
-        headers = message.headers.map { Array($0) } ?? []
-    }
-
-    /// The memory that the copy uses, in bytes.
-    var byteCount: Int { subject.count + headers.count + payload.count + 256 }
-
-    /// The code and the description of a status; `nil` for any other message.
-    var status: (code: UInt64, text: String)? {
-        guard ackSubject == nil, headers.withUnsafeBytes(NATSHeaders.hasStatus) else { return nil }
-        let line = headers.dropFirst("NATS/1.0 ".utf8.count).prefix { $0 >= 0x20 }
-        return (line.prefix(3).decimal ?? 0, String(decoding: line.dropFirst(4), as: UTF8.self))
-    }
-}

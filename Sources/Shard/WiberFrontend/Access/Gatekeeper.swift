@@ -194,6 +194,8 @@ final class Gatekeeper {
         }
         guard !greeting.isPublic else { return close(candidate, CloseNotice(.clientClosed)) }
         candidate.greeting = greeting
+        candidate.session.forwardedIP = shard.configuration.app?.trustedProxies
+            .client(behind: candidate.session.peerAddress, forwardedFor: greeting.forwardedFor)
         // Reads that are under way still arrive, and count as pipelined.
         shard.emit(.setReading(connection, false))
         guard let login = candidate.login else { return reject(candidate, .wrong) }
@@ -215,6 +217,7 @@ final class Gatekeeper {
         login.client?.tlsVersion = candidate.session.identity?.tlsVersion
         (login.nonce, login.certificateNames) = (candidate.nonce, candidate.certificateNames)
         login.port = candidate.session.port
+        login.forwardedIP = candidate.session.forwardedIP
         shard.emit(.authenticate(connection, login))
     }
 

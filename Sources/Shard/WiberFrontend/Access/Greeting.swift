@@ -9,6 +9,8 @@ package struct Greeting {
     private(set) var facts = ClientFacts()
     /// The whole client ID of an MQTT client.
     private(set) var clientID: [UInt8]?
+    /// The unverified entries of an HTTP request's `X-Forwarded-For`.
+    package var forwardedFor: [ArraySlice<UInt8>] = []
 
     /// The length of the `AUTH` or `AUTHKEY` line, or 0 if the client began with something else.
     private(set) var commandLength = 0

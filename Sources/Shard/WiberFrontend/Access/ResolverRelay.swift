@@ -79,7 +79,7 @@ final class ResolverRelay: MessageHandler {
         guard commands.taskCount < CommandRouter.tasksMax else {
             return shard.finishCommand(
                 token,
-                .busy("Too many commands are in progress. Try again.")
+                .failed(.overloaded, "Too many commands are in progress. Try again.")
             )
         }
         commands.begin(token, .storeAccount(record))

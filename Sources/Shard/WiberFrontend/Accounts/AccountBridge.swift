@@ -2,6 +2,7 @@ import WiberAuth
 import WiberBase
 import WiberClientProtocols
 import WiberConsumer
+import WiberJetStream
 import WiberShardContext
 import WiberSubject
 
@@ -212,7 +213,7 @@ final class AccountBridge: MessageHandler {
         _ sender: NATSClient?
     ) -> UInt64? {
         // Clients read a delivery's numbers from its ack subject, which needs an import of its own.
-        guard !reply.starts(with: "$JS.ACK.".utf8) else { return nil }
+        guard !reply.starts(with: AckSubject.start) else { return nil }
         return replies.add(
             ReplyTable.Entry(
                 responder: responder,

@@ -27,7 +27,7 @@ package protocol ClientCodec: AnyObject {
     /// Takes the outcome of messages from ``RoutedClient/store(_:)``, and calls no other component.
     ///
     /// `topic` is the name of the topic that has captured them.
-    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool)
+    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool, isJob: Bool)
 
     /// Writes the last bytes of a connection that is ending, and is called once.
     ///
@@ -43,5 +43,10 @@ package protocol ClientCodec: AnyObject {
 
 extension ClientCodec {
     package var server: (any ServerCodec)? { nil }
-    package func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool) {}
+    package func didStore(
+        _ outcome: PublishReply,
+        in topic: ByteString,
+        isDelayed: Bool,
+        isJob: Bool
+    ) {}
 }

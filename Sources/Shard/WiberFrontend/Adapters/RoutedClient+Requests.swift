@@ -6,7 +6,8 @@ import WiberShardContext
 extension RoutedClient {
     /// Publishes a message, unless neither a topic nor an imported service would take it.
     ///
-    /// - Returns: The number of topics that report to ``ClientCodec/didStore(_:in:isDelayed:)``, or
+    /// - Returns: The number of topics that report to
+    ///   ``ClientCodec/didStore(_:in:isDelayed:isJob:)``, or
     ///   `nil` if the message was not published.
     package func store(_ message: NATSPublish) throws(Refusal) -> Int? {
         shard.work.charge(bytes: 4 * (message.headers?.count ?? 0))

@@ -48,7 +48,7 @@ final class APIDispatcher {
         guard space.hasJetStream else {
             return !importsJetStream(space) && jetStream.refuseDisabled(message, in: space.name)
         }
-        if let link, !["$JS.API.>", "$JS.>", ">"].contains(link.export.subject),
+        if let link, !["\(Endpoint.apiRoot)>", "$JS.>", ">"].contains(link.export.subject),
             jetStream.refuseBeyondExport(message, in: space.name)
         {
             return true
@@ -74,7 +74,9 @@ final class APIDispatcher {
     /// As on nats-server, the subjects that it does not import then have no responders. Clients go
     /// on after that answer, but give up after "JetStream not enabled for account".
     private func importsJetStream(_ space: AccountSpace) -> Bool {
-        Array("$JS.API.INFO".utf8).withUnsafeBytes { router.isImported($0, in: space) }
+        Array(Endpoint.accountInfo.subject().utf8).withUnsafeBytes {
+            router.isImported($0, in: space)
+        }
     }
 
     private func route(

@@ -2,6 +2,7 @@ import WiberAuth
 import WiberBase
 import WiberClientProtocols
 import WiberJetStream
+import WiberJetStreamService
 import WiberShardContext
 import WiberSubject
 
@@ -82,7 +83,10 @@ extension MessageGate {
             isReserved =
                 isReserved || !Subject.isValid(subject) || NATSReserved.isPrivate(subject)
                 || shown.map { !Subject.isValid($0) || NATSReserved.isPrivate($0) } == true
-            isReplyReserved = draft.message.reply.map(NATSReserved.isPrivate) == true
+            // Another server needs the other subjects below `_R_.` for its imports.
+            if let reply = draft.message.reply {
+                isReplyReserved = NATSReserved.isPrivate(reply) || APIGateway.isReply(reply)
+            }
         case .imported:
             // Only the node's own subscriptions receive on these subjects.
             isReserved =

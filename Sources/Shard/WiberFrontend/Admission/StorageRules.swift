@@ -1,6 +1,7 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberJetStream
 import WiberSubject
 
 /// The rules for the headers of a message that a topic captures, which are the same for all origins.
@@ -157,9 +158,9 @@ enum StorageRules {
         ) -> Bool {
             // A copy keeps the header, which then deletes messages of the other topic too.
             if topic.stream.copying.republish != nil || isCopied() {
-                return permissions.mayPublish(toAll: Array("$JS.API.STREAM.PURGE.*".utf8))
+                return permissions.mayPublish(toAll: Array(Endpoint.streamPurge.subject("*").utf8))
             }
-            if permissions.mayPublish(to: "$JS.API.STREAM.PURGE.\(topic.name)") { return true }
+            if permissions.mayPublish(to: Endpoint.streamPurge.subject(topic.name)) { return true }
             switch self {
             case .all: return topic.subjects.allSatisfy { permissions.mayPublish(toAll: $0.utf8) }
             case .pattern(let pattern): return permissions.mayPublish(toAll: pattern)

@@ -67,7 +67,9 @@ extension NATSFrontend {
         let group = pending.group(of: numbers.lowerBound)
         if let codec = client.codec, codec.server == nil {
             let isDelayed = pending.isDelayed(numbers.lowerBound)
-            return codec.didStore(reply, in: name(of: group), isDelayed: isDelayed)
+            let isJob =
+                groups.slotOfGroup[group].map { groups[$0].configuration.isJobQueue } == true
+            return codec.didStore(reply, in: name(of: group), isDelayed: isDelayed, isJob: isJob)
         }
         guard case .stored(let first, _) = reply else {
             return pending.visitReplies(numbers) { number, inbox in

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 import WiberShardContext
 import WiberSubject
 
@@ -24,7 +25,7 @@ final class PublishMapper {
     func serveDomain(_ hasJetStream: Bool) {
         let settings = shard.configuration.jetStream
         let isServed = hasJetStream && settings.isEnabled && !settings.domain.isEmpty
-        domainPrefix = isServed ? Array("$JS.\(settings.domain).API.".utf8) : []
+        domainPrefix = isServed ? Array(Endpoint.apiRoot(ofDomain: settings.domain).utf8) : []
     }
 
     /// Returns the `$KV.` or `$OBJ.` subject that follows the prefix of the node's domain.
@@ -34,7 +35,8 @@ final class PublishMapper {
             subject.starts(with: domainPrefix)
         else { return nil }
         let rest = subject.dropFirst(domainPrefix.count)
-        return rest.starts(with: "$KV.".utf8) || rest.starts(with: "$OBJ.".utf8) ? Array(rest) : nil
+        return rest.starts(with: TopicKind.keySubjectRoot.utf8) || rest.starts(with: "$OBJ.".utf8)
+            ? Array(rest) : nil
     }
 
     /// Replaces all rules.

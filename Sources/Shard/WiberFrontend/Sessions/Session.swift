@@ -12,7 +12,10 @@ package import WiberTransport
 /// It is a class because a copy that is alive during an append would copy the buffers too.
 package final class Session {
     package let connection: ConnectionID
-    package let address: String
+    /// The IP address and the port of the connection's other end, which may be a proxy.
+    package let peerAddress: String
+    /// The IP address that a trusted proxy has stated for the current HTTP request.
+    package var forwardedIP: String?
     /// It changes once, if the path of a WebSocket selects another protocol.
     package internal(set) var port: ClientPort
     package let channel: ReplyChannel
@@ -61,10 +64,15 @@ package final class Session {
     ) {
         self.channel = channel
         self.connection = connection
-        self.address = address
+        peerAddress = address
         self.port = port
         since = now
         lastHeard = now
+    }
+
+    /// The client's IP address and port, of which the port is 0 behind a trusted proxy.
+    package var address: String {
+        forwardedIP.map { HostPort(host: $0, port: 0).description } ?? peerAddress
     }
 
     /// The resources of the connection's account; `nil` if no account has limits or neighbors.

@@ -42,6 +42,16 @@ package final class SessionTable {
     /// The sessions, in no particular order.
     package var values: Dictionary<ConnectionID, Session>.Values { sessions.values }
 
+    /// Visits the sessions in no particular order, unless they end before their step.
+    package func scan<Value>(
+        into initial: Value,
+        _ add: @escaping (inout Value, Session) -> Void
+    ) -> Scan<Value> {
+        Scan(Array(sessions.keys), into: initial) { [self] value, connection in
+            if let session = sessions[connection] { add(&value, session) }
+        }
+    }
+
     /// The connections, oldest first.
     package var connections: [ConnectionID] {
         sessions.keys.sorted(by: { one, other in one.rawValue < other.rawValue })

@@ -2,6 +2,7 @@ import WiberAuth
 package import WiberBase
 import WiberBroker
 import WiberClientProtocols
+import WiberJetStream
 import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
@@ -176,7 +177,7 @@ final class TopicIntake {
         client.acknowledgements.markDelayed()
         let name = DelayQueue.name(for: topic.name)
         // A replacement cancels a message, which may be that of another user.
-        if options.has(.replaces), case let request = "$JS.API.STREAM.MSG.DELETE.\(name)",
+        if options.has(.replaces), case let request = Endpoint.messageDelete.subject(name),
             client.session.permit?.permissions.mayPublish(to: request) == false
         {
             let text = "Wiber-Replaces needs the permission to publish to \(request)."

@@ -41,7 +41,7 @@ package final class CommandGuard {
         if case .mqtt(let request) = command {
             if let mqtt { return mqtt.perform(token, request, in: account) }
             let text = "MQTT is off on this node. Send the request to a node that has an MQTT port."
-            return shard.finishCommand(token, .missing(text))
+            return shard.finishCommand(token, .failed(.notFound, text))
         }
         guard case .restricted(let permissions, let inner) = command else {
             return admin.submit(token, command, in: account)
@@ -50,7 +50,9 @@ package final class CommandGuard {
             try TopicAccess(permissions, groups, in: account).check(inner)
             submit(token, inner, in: account)
         } catch {
-            guard !isCurrent else { return shard.finishCommand(token, .forbidden(error.text)) }
+            guard !isCurrent else {
+                return shard.finishCommand(token, .failed(.forbidden, error.text))
+            }
             // A topic that this node does not know yet counts as storing every subject.
             lookups.lookUp { [unowned self] _ in
                 submit(token, command, in: account, isCurrent: true)

@@ -51,7 +51,9 @@ extension TopicAccess {
             try checkRead(of: topic, filters: [])
         case .consumerRetry, .consumerTerminate:
             guard !request.consumer.isEmpty else { return }
-            let acknowledgements: ByteString = "$JS.ACK.\(topic).\(request.consumer).>"
+            let acknowledgements = ByteString(
+                Endpoint.acknowledge.subject(topic, request.consumer, ">")
+            )
             guard permissions.mayPublish(toAll: Array(acknowledgements.utf8)) else {
                 throw Forbidden(publishTo: acknowledgements)
             }
@@ -63,6 +65,13 @@ extension TopicAccess {
         case .streamRestore:
             guard let new = try? RestoreRequest.uncheckedSettings(payload) else { return }
             try checkSettings(new, of: topic, isNew: true)
+        case .jobInfo, .jobCancel, .jobRetry, .jobList: try checkJobs(request)
+        case .queueInfo, .queuePurge, .keyInfo, .keyPause, .keyResume, .keyLimit: break
+        case .scheduleCreate:
+            guard let schedule = try? ScheduleRequest.table.decode(payload) else { return }
+            try checkPublish(to: ByteString(schedule.subject))
+        case .scheduleList, .schedulePause, .scheduleResume, .scheduleDelete:
+            try checkRead(of: topic, filters: [])  // The response has subjects and payloads.
         case .accountInfo, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
@@ -71,10 +80,17 @@ extension TopicAccess {
         }
     }
 
+    /// Refuses a request whose response could show the subject or the error of a denied job.
+    private func checkJobs(_ request: APIRequest) throws(Forbidden) {
+        guard let queue = configuration(of: request.stream)?.intended.stream.queue else { return }
+        let filters = queue.filters(forKey: request.consumer.utf8).map { ByteString(bytes: $0) }
+        try checkRead(of: request.stream, filters: filters)
+    }
+
     /// Checks an admin command, which needs the permission for its JetStream subject.
     func check(_ command: AdminCommand) throws(Forbidden) {
         func require(_ endpoint: Endpoint, _ topic: some UTF8Text) throws(Forbidden) {
-            try checkPublish(to: "$JS.API.\(endpoint.row.prefix).\(topic)")
+            try checkPublish(to: ByteString(endpoint.subject(topic)))
         }
         switch command {
         case .createTopic(let topic):
@@ -107,8 +123,9 @@ extension TopicAccess {
         case .readMessage(let name, let query):
             let subject = query.subject.map { ByteString(bytes: $0) }
             try checkSubscription(to: ByteString(name), subject: subject)
-        case .jetStream(let subject, let payload): try check("$JS.API.\(subject)", payload)
-        case .mqtt(.removeSession): try require(.messageDelete, "$MQTT_sessions")
+        case .jetStream(let subject, let payload):
+            try check("\(Endpoint.apiRoot)\(subject)", payload)
+        case .mqtt(.removeSession): try require(.messageDelete, TopicKind.mqtt.topic("sessions"))
         case .restricted(_, let inner): try check(inner)
         case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
             .endBackup, .confirmState, .note, .mqtt(.listSessions):
@@ -127,6 +144,10 @@ extension TopicAccess {
         for message in block.messages where !message.isRemnant {
             message.body.withUnsafeBytes { bytes in
                 guard let body = try? MessageBody.decode(bytes) else { return }
+                if let record = ScheduleRecord(body) {
+                    subjects.insert(ByteString(record.schedule.settings.subject))
+                    return
+                }
                 // A queue stores a subject after one more token.
                 let stored = body.subject.map { Array($0) } ?? []
                 let subject = stored.drop { $0 != UInt8(ascii: ".") }.dropFirst()
@@ -134,7 +155,7 @@ extension TopicAccess {
                 guard let scope = NATSHeaders.text(of: "Nats-Rollup", in: body.headers),
                     scope != "sub" || subject.contains(where: "*>".utf8.contains)
                 else { return }
-                subjects.insert("$JS.API.STREAM.PURGE.\(target)")
+                subjects.insert(ByteString(Endpoint.streamPurge.subject(target)))
             }
         }
         try checkPublish(toAll: subjects.sorted().map(\.utf8))
@@ -162,10 +183,14 @@ extension TopicAccess {
                 {
                     let topic = ByteString(bytes: parsed.stream)
                     let consumer = ByteString(bytes: parsed.consumer)
-                    let info: ByteString = "$JS.API.CONSUMER.INFO.\(topic).\(consumer)"
+                    let info = Endpoint.consumerInfo.subject(topic, consumer)
                     needsPermission = !permissions.mayPublish(to: info)
                 }
                 if needsPermission { try checkPublish(to: ByteString(bytes: parsed.canonical)) }
+                // A command reaches the leader without the rules that protect other users' schedules.
+                if parsed.endpoint.isScheduleRequest, parsed.endpoint.isAdministrative {
+                    try checkWrite(to: ByteString(bytes: parsed.stream))
+                }
                 try check(message, parsed)
             }
         }.get()

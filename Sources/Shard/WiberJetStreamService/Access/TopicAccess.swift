@@ -1,6 +1,7 @@
 package import WiberAuth
 package import WiberBase
 import WiberJetStream
+import WiberMeta
 package import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -42,6 +43,8 @@ package struct TopicAccess {
     private let comparisons: PatternComparisons
     /// A deliver subject that needs no permission, because only the requester subscribes to it.
     var privateInbox: ByteString?
+    /// The metadata after the earlier steps of a plan, which replaces that of this node.
+    var planned: MetaState?
 
     package init(_ permissions: Permissions, _ groups: GroupTable, in account: AccountName) {
         self.account = account
@@ -62,12 +65,13 @@ package struct TopicAccess {
         var patterns = permissions.unreadable
         guard !patterns.isEmpty else { return [] }
         groups.work.charge(steps: groups.count)
-        var republishers = groups.filter { $0.account == account }.compactMap { group in
-            (group.configuration.standby?.settings.stream.copying.republish
-                ?? group.configuration.stream.copying.republish).map {
-                    (group.configuration.name, $0.transform)
-                }
+        func rule(of topic: TopicConfiguration) -> (ByteString, TopicConfiguration.Transform)? {
+            (topic.standby?.settings.stream.copying.republish ?? topic.stream.copying.republish).map
+            { (topic.name, $0.transform) }
         }
+        var republishers =
+            planned?.topics(of: account).compactMap { rule(of: $0.configuration) }
+            ?? groups.filter { $0.account == account }.compactMap { rule(of: $0.configuration) }
         var added = patterns
         // Republished messages may be captured and republished again.
         while !added.isEmpty, !republishers.isEmpty {
@@ -136,7 +140,7 @@ package struct TopicAccess {
 
     /// Whether the text protocol shows a topic's settings and size to the user.
     package func maySee(_ topic: TopicConfiguration) -> Bool {
-        if permissions.mayPublish(to: "$JS.API.STREAM.INFO.\(topic.name)") { return true }
+        if permissions.mayPublish(to: Endpoint.streamInfo.subject(topic.name)) { return true }
         return (try? checkSubscription(to: topic.name)) != nil
             || topic.subjects.contains { subject in
                 permissions.publish.permitsPart(of: subject.utf8)
@@ -152,11 +156,11 @@ package struct TopicAccess {
         withNames: Bool,
         withPast: Bool = true
     ) -> [[UInt8]] {
-        guard let first = slot(topic) else { return [Self.everything] }
+        guard let first = id(of: topic) else { return [Self.everything] }
         var patterns: [[UInt8]] = []
-        var (waiting, seen) = ([first], Set([first]))
-        while let next = waiting.popLast() {
-            var settings = groups[next].configuration
+        var (waiting, seen) = ([(first, topic)], Set([first]))
+        while let (next, name) = waiting.popLast() {
+            guard var settings = configuration(of: name) else { return [Self.everything] }
             if next == first, !withPast { settings.stream.inheritedSubjects = [] }
             if let rule = settings.stream.copying.transform.take() {
                 patterns.append(results(of: rule))
@@ -171,12 +175,12 @@ package struct TopicAccess {
                 // Only an older topic is certain to be the one from which all copies came.
                 guard origin.filter.isEmpty, origin.transforms.isEmpty, !origin.isRemote,
                     settings.restoredFrom == nil,
-                    let source = slot(origin.name), groups[source].id < groups[next].id
+                    let source = id(of: origin.name), source < next
                 else {
                     patterns += origin.rules.map(results)
                     continue
                 }
-                if seen.insert(source).inserted { waiting.append(source) }
+                if seen.insert(source).inserted { waiting.append((source, origin.name)) }
             }
         }
         return patterns
@@ -224,7 +228,7 @@ package struct TopicAccess {
 
     /// Refuses the topic that a first publish would create, which captures only its name.
     package func checkCreation(of topic: ByteString) throws(Forbidden) {
-        try checkPublish(to: "$JS.API.STREAM.CREATE.\(topic)")
+        try checkPublish(to: ByteString(Endpoint.streamCreate.subject(topic)))
         try checkSettings(StreamConfiguration.table.blank, of: topic, isNew: true)
     }
 
@@ -266,14 +270,19 @@ package struct TopicAccess {
                     subject == privateInbox
                         || subject.utf8.withUnsafeBytes(permissions.mayDirectReplies)
                 else { throw Forbidden(publishTo: subject) }
-            case .deadLetters(let target): try checkWrite(to: target, lettersOf: topic)
+            case .deadLetters(let target):
+                // A job queue owns that topic, which does not exist before its consumer.
+                let isOwn =
+                    configuration(of: topic)?.isJobQueue == true
+                    && target == JobQueue.Part.dead.topic(of: topic)
+                if !isOwn { try checkWrite(to: target, lettersOf: topic) }
             case .api(let origin, let isMirror):
                 // The node reads a remote with its own credentials, which not every user may borrow.
                 let onlyReads =
                     !origin.remote.isEmpty
                     && groups.remotes.isPassive(origin, isMirror: isMirror, in: account)
-                let endpoint = onlyReads ? "STREAM.MSG.GET" : "CONSUMER.CREATE"
-                try checkPublish(to: "\(origin.apiPrefix).\(endpoint).\(origin.name)")
+                let endpoint: Endpoint = onlyReads ? .messageGet : .consumerCreate
+                try checkPublish(to: "\(origin.apiPrefix).\(endpoint.path(origin.name))")
             }
         }
     }
@@ -288,7 +297,15 @@ package struct TopicAccess {
     }
 
     func configuration(of topic: ByteString) -> TopicConfiguration? {
-        slot(topic).map { groups[$0].configuration }
+        if let planned {
+            return planned.record(named: TopicName(topic, in: account))?.configuration
+        }
+        return slot(topic).map { groups[$0].configuration }
+    }
+
+    private func id(of topic: ByteString) -> GroupID? {
+        if let planned { return planned.group(named: TopicName(topic, in: account)) }
+        return slot(topic).map { groups[$0].id }
     }
 
     private func slot(_ topic: ByteString) -> GroupSlot? {

@@ -18,10 +18,13 @@ final class ConsumerAPI {
     private let groups: GroupTable
     private let service: ConsumerService
     private let messages: MessageReader
+    private let meta: MetaStore
     private let quotas: AccountQuotas
     private let responder: Responder
     private let describer: StreamDescriber
     private let identities: StreamIdentities
+    private let keyAPI: KeyAPI
+    private let parts: QueuePartCreator
 
     private static let pageLimits = (names: 1_024, infos: 256)
     /// The size at which a page is cut, well below the 4 MiB of a frame.
@@ -30,25 +33,32 @@ final class ConsumerAPI {
     /// The longest name that still has space for a random suffix, in bytes.
     private static let renamedLengthMax = 240
 
-    init(_ lower: JetStreamDependencies, _ responder: Responder) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ jobs: JobAPI) {
         shard = lower.shard
         groups = lower.replicas.groups
         service = lower.consumers
         messages = lower.broker.messages
+        meta = lower.cluster.meta
         quotas = lower.cluster.quotas
         self.responder = responder
         describer = StreamDescriber(lower)
         identities = StreamIdentities(lower)
+        keyAPI = KeyAPI(lower, responder, jobs)
+        parts = QueuePartCreator(lower, responder)
     }
 
     /// Performs a request for which a majority has confirmed this node's leadership.
     func perform(_ request: APIRequest, _ topic: TopicConsumers, _ slot: GroupSlot) {
         do throws(APIError) {
             switch request.endpoint {
-            case .consumerCreate, .consumerDurableCreate: try create(request, topic, slot)
+            case .consumerCreate, .consumerDurableCreate:
+                guard parts.areMissing(slot) else { return try create(request, topic, slot) }
+                parts.createNext(request, topic, slot) { [unowned self] in perform($0, topic, slot)
+                }
             case .consumerNames, .consumerList: try list(request, topic, slot)
             default:
                 guard let consumer = topic[request.consumer] else { throw .consumerNotFound }
+                try QueueRules(groups[slot].configuration).check(request.endpoint)
                 try perform(request, consumer, topic, slot)
             }
         } catch {
@@ -95,6 +105,8 @@ final class ConsumerAPI {
             report(to: request, on: consumer, topic, slot) {
                 KeyReport.table.write(keys, into: &$0)
             }
+        case .keyInfo, .keyPause, .keyResume, .keyLimit:
+            try keyAPI.perform(request, consumer, topic, slot)
         case .consumerRetry, .consumerTerminate:
             let wanted = try InterventionRequest(
                 request.endpoint,
@@ -116,21 +128,11 @@ final class ConsumerAPI {
         _ topic: TopicConsumers,
         _ slot: GroupSlot
     ) throws(APIError) {
-        var wanted = try ConsumerCreateRequest(
-            payload: request.payload,
-            endpoint: request.endpoint,
-            stream: request.stream,
-            consumer: request.consumer,
-            filter: request.filter,
-            topic: groups[slot].configuration,
+        var wanted = try admission(topic, slot).parse(
+            request,
             ackPendingMax: quotas.limits(slot)?.ackPending,
-            isDurable: { topic[$0]?.definition.configuration.isDurable == true }
-        )
-        if !topic.hasSecondLevel, let error = wanted.configuration.refusalAtFirstLevel {
-            throw error
-        }
-        // Validation has compared the filters with each other.
-        shard.work.charge(steps: wanted.configuration.filters.reduce(0) { $0 + $1.utf8.count })
+            level: meta.level
+        ) { topic[$0]?.definition.configuration }
         try identities.check(wanted, horizon: request.horizon, slot)
         let request = wanted.sourcing == nil ? request : identities.identifying(request, slot)
         let name = wanted.configuration.name
@@ -144,6 +146,9 @@ final class ConsumerAPI {
         messages.find(.since(time), slot) { [unowned self, wanted] result in
             do throws(APIError) {
                 guard service[slot] === topic else { throw .unavailable }
+                if wanted.sourcing == nil, topic[wanted.configuration.name] != nil {
+                    return try create(request, topic, slot)  // It has become an update.
+                }
                 switch result {
                 case .found(_, let start):
                     try create(wanted, foundStart: start, request, topic, slot)
@@ -178,16 +183,11 @@ final class ConsumerAPI {
             return describe(existing, topic, slot, request)
         }
         guard wanted.action != .update else { throw .consumerDoesNotExist }
-        guard !groups[slot].configuration.stream.isDelayQueue else {
-            throw APIError(400, 10_003, "a delay queue has no consumers: consume from its topic")
-        }
-        guard !topic.isStandby || configuration.isVolatile else {
-            throw APIError(400, 10_003, groups[slot].configuration.inertText)
-        }
-        let most = groups[slot].configuration.stream.consumersMax
-        guard most == 0 || topic.count < most, quotas.admits(consumers: topic.count + 1, slot)
-        else { throw .consumerLimit }
-        try checkWorkQueue(configuration, topic, slot)
+        try admission(topic, slot).check(
+            new: configuration,
+            besides: topic.count,
+            isStandby: topic.isStandby
+        ) { quotas.admits(consumers: $0, slot) }
         guard topic.hasMemory else { throw .consumerMemoryFull }
         let (start, latestBefore) =
             (wanted.start ?? foundStart).map { ($0, .zero) }
@@ -211,12 +211,8 @@ final class ConsumerAPI {
         guard new != old else { return }
         guard wanted.action != .create else { throw .consumerExists }
         if Mutant.refusedUpdateApplied.isOn { topic.update(consumer, to: new) }
-        if let refusal = old.refusal(ofUpdateTo: new) { throw refusal }
-        if old.push.subject != new.push.subject, consumer.info().isPushBound {
-            throw .consumerNameInUse
-        }
+        try admission(topic, slot).check(new, replacing: old) { consumer.info().isPushBound }
         if new.filters != old.filters {
-            try checkWorkQueue(new, topic, slot)
             let count = consumer.progress.waitingCount
             if let refusal = old.refusal(ofFiltersIn: new, waitingCount: count) { throw refusal }
         }
@@ -234,7 +230,7 @@ final class ConsumerAPI {
     ) throws(APIError) {
         var settings = old.definition.configuration
         guard settings.ackPolicy == .flowControl else { throw .consumerExists }
-        if wanted.filters != settings.filters { try checkWorkQueue(wanted, topic, slot) }
+        if wanted.filters != settings.filters { try admission(topic, slot).checkWorkQueue(wanted) }
         settings.push.subject = wanted.push.subject
         settings.filterSubject = wanted.filterSubject
         settings.filterSubjects = wanted.filterSubjects
@@ -242,19 +238,11 @@ final class ConsumerAPI {
         describe(consumer, topic, slot, request) { _ in consumer.start() }
     }
 
-    private func checkWorkQueue(
-        _ configuration: ConsumerConfiguration,
-        _ topic: TopicConsumers,
-        _ slot: GroupSlot
-    ) throws(APIError) {
-        guard groups[slot].configuration.stream.retentionPolicy == .workQueue else { return }
-        var (others, work) = ([[ByteString]](), 0)
-        let own = topic[configuration.name]
-        for other in topic.all where other !== own {
-            others.append(other.definition.configuration.filters)
+    private func admission(_ topic: TopicConsumers, _ slot: GroupSlot) -> ConsumerAdmission {
+        ConsumerAdmission(topic: groups[slot].configuration, meter: shard.work) { name in
+            let own = topic[name]
+            return topic.all.filter { $0 !== own }.map(\.definition.configuration.filters)
         }
-        defer { shard.work.charge(bytes: work) }
-        try WorkQueueRules.check(configuration, besides: others, work: &work)
     }
 
     /// Returns where a new consumer starts, unless a search by time has found a message.
@@ -412,7 +400,7 @@ final class ConsumerAPI {
         _ slot: GroupSlot,
         completion: @escaping (APIError?) -> Void
     ) {
-        topic.whenScanned(consumers) { [unowned self] isScanned in
+        topic.whenScanned(consumers, recounts: true) { [unowned self] isScanned in
             guard isScanned else {
                 return completion(topic.hasMemory ? .unavailable : .consumerMemoryFull)
             }
@@ -421,7 +409,7 @@ final class ConsumerAPI {
                 guard isAdmitted else { return completion(.tooManyRequests) }
                 // A consumer may have begun another scan while the response waited for its turn.
                 var isAtOnce = true
-                topic.whenScanned(consumers) { [unowned self] isScanned in
+                topic.whenScanned(consumers, recounts: false) { [unowned self] isScanned in
                     guard isScanned else { return completion(.unavailable) }
                     guard !isAtOnce else { return completion(nil) }
                     whenDue(request, scanned: consumers, topic, slot, completion: completion)

@@ -24,6 +24,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     private let responder: Responder
     private let streamAPI: StreamAPI
     private let consumerAPI: ConsumerAPI
+    private let scheduleAPI: ScheduleAPI
 
     /// The maximum size of all waiting requests, in bytes.
     private static let waitingBytesMax = 32 << 20
@@ -73,6 +74,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         self.responder = responder
         self.streamAPI = streamAPI
         self.consumerAPI = consumerAPI
+        scheduleAPI = ScheduleAPI(lower, responder)
     }
 
     // MARK: - RequestHandler
@@ -128,6 +130,16 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         }
     }
 
+    /// Fails a request about a job queue, and leaves those of NATS to the client's timeout.
+    package func didLose(_ request: LeaderRequest, in account: AccountName) {
+        // A node's own request has a deadline, and may be a change under the subject of a read.
+        guard let endpoint = JetStreamSubject(request.subject)?.endpoint, endpoint.isAboutJobs,
+            let reply = request.reply, !APIGateway.isReply(reply)
+        else { return }
+        let error: APIError = endpoint.isAdministrative ? .outcomeUnknown : .unavailable
+        responder.fail(endpoint, reply: Array(reply), in: account, error)
+    }
+
     /// Acknowledgements of all kinds are repeated, because a lost one blocks its message.
     package func repetition(of request: LeaderRequest) -> LeaderRequest? {
         guard JetStreamSubject(request.subject)?.endpoint == .acknowledge else { return nil }
@@ -145,6 +157,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     package func endTurn(of slot: GroupSlot) {
         streamAPI.editor.endTurn(of: slot)
         streamAPI.exports.endTurn(of: slot)
+        streamAPI.jobs.tasks.endTurn(of: slot)
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         confirm(queue, slot)
         if !queue.hasYielded { shard.work.perform(.requests) { performReady(queue, slot) } }
@@ -257,7 +270,15 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         }
         var request = APIRequest(subject, message, in: groups[slot].account)
         request.horizon = horizon
-        guard request.endpoint.row.prefix.utf8.starts(with: "CONSUMER".utf8) else {
+        if request.endpoint.isScheduleRequest {
+            // The entry node may not have known the delay queue of a new job queue.
+            if let delayed = groups.scheduleHolder(of: slot) {
+                return publisher.enqueue(request: sent, delayed)
+            }
+            let grant = sent.deniedPatterns.map { PublishGrant(encoded: Array($0)) }
+            return scheduleAPI.perform(request, with: grant, slot)
+        }
+        guard request.endpoint.isConsumerRequest else {
             return streamAPI.perform(request, asLeaderOf: slot)
         }
         guard let topic = consumers[slot] else { return responder.fail(request, .streamRestoring) }
@@ -287,7 +308,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             return true
         }
         if let reply = request.reply {
-            let status = Array("NATS/1.0 \(Fence.refusal)\(epoch)\r\n\r\n".utf8)
+            let status = JetStreamReply.Status.headers(fencedAt: epoch)
             output[groups[slot].account].send(headers: status, to: Array(reply))
         }
         return false
@@ -345,6 +366,16 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     var queueLimits: [QueueLimit] {
         [QueueLimit("bytes of requests on the leader", budget.used, limit: Self.waitingBytesMax)]
+    }
+}
+
+extension Endpoint {
+    fileprivate var isAboutJobs: Bool {
+        switch self {
+        case .jobInfo, .jobCancel, .jobRetry, .jobList, .queueInfo, .queuePurge: true
+        case .keyInfo, .keyPause, .keyResume, .keyLimit: true
+        case _: isScheduleRequest
+        }
     }
 }
 

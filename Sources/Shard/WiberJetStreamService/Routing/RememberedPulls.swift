@@ -61,9 +61,12 @@ package final class RememberedPulls {
     }
 
     /// Ends the requests for the topics that `node` leads, because a link to or from it has closed.
+    ///
+    /// A topic whose leader is unknown counts too. A paused leader can return in the same term, after
+    /// this node has given it up.
     package func linkEnded(_ node: NodeID) {
         if Mutant.pullsForgotten.isOn { return }
-        for slot in topics.keys.sorted() where groups[slot].leader == node {
+        for slot in topics.keys.sorted() where groups[slot].leader ?? node == node {
             end(slot, with: .leadershipChange)
         }
     }

@@ -145,7 +145,7 @@ package final class RequestRouter {
     ///
     /// - Returns: `false` for any other subject.
     package func refuseUnknown(_ message: NATSPublish, in account: AccountName) -> Bool {
-        guard message.subject.starts(with: "$JS.API.".utf8) else { return false }
+        guard message.subject.starts(with: Endpoint.apiRoot.utf8) else { return false }
         let subject = String(decoding: message.subject.prefix(256), as: UTF8.self)
         responder.fail(
             nil,
@@ -172,9 +172,10 @@ package final class RequestRouter {
         return true
     }
 
-    /// Refuses an importer's request that would write to a topic which its subject does not name.
+    /// Refuses an importer's request that would write to a place which its subject does not name.
     ///
-    /// An export of one stream's consumers must not open the other topics to dead letters.
+    /// An export of one stream's consumers must not open the other topics to dead letters, and an
+    /// export of one schedule must not open all keys of its queue.
     package func refuseBeyondExport(_ message: NATSPublish, in account: AccountName) -> Bool {
         guard let endpoint = JetStreamSubject(message.subject)?.endpoint else { return false }
         if endpoint == .consumerCreate || endpoint == .consumerDurableCreate {
@@ -182,12 +183,11 @@ package final class RequestRouter {
             shard.work.charge(formatted: message.payload.count)
             let settings = ConsumerCreateRequest.uncheckedSettings(Array(message.payload))
             guard settings?.deadLetterTopic != nil else { return false }
-        } else if endpoint != .streamRedrive {
+        } else if endpoint != .streamRedrive, endpoint != .scheduleCreate {
             return false
         }
-        let reason = Forbidden(
-            "dead letters in another account need an export of all of $JS.API.>."
-        )
+        let feature = endpoint == .scheduleCreate ? "schedules" : "dead letters"
+        let reason = Forbidden("\(feature) in another account need an export of all of $JS.API.>.")
         responder.refuse(message, endpoint, in: account, reason)
         return true
     }
@@ -200,12 +200,18 @@ package final class RequestRouter {
     /// Performs the request of an admin command, which ends with the response.
     package func submit(_ token: UInt64, subject: String, payload: [UInt8], in account: AccountName)
     {
-        let subject = Array("$JS.API.\(subject)".utf8)
+        let subject = Array("\(Endpoint.apiRoot)\(subject)".utf8)
         let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
         guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
             endpoint != .directGet,
             payload.count <= min(shard.limits.clients.payloadBytes, Self.requestBytesMax)
-        else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
+        else {
+            return shard.refuse(
+                token,
+                .badName,
+                "Invalid topic or consumer name, or request too long."
+            )
+        }
         guard let reply = gateway.begin(token) else { return }
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
             _ = route(message, in: account, with: nil, inbox: { nil }, isPrivate: { _ in false })
@@ -214,7 +220,7 @@ package final class RequestRouter {
 
     /// Passes a request of this node to a topic's leader, which performs it unless it refuses the fence.
     ///
-    /// A refusal is answered with the status ``Fence/refusal``.
+    /// A refusal is answered with the status `fenced`.
     package func submit(
         _ message: NATSPublish,
         behind fence: Fence,
@@ -307,6 +313,11 @@ package final class RequestRouter {
             return submit(LeaderRequest(message), endpoint, slot, inbox: inbox)
         }
         guard admit(message, access) else { return }
+        if endpoint.isScheduleRequest {
+            return PublishGrant(access.permissions.publish).encoded.withUnsafeBytes { rules in
+                submit(LeaderRequest(message, deniedPatterns: rules), endpoint, slot, inbox: inbox)
+            }
+        }
         let usesFilters =
             [.pull, .consumerCreate, .consumerDurableCreate].contains(endpoint)
             || endpoint == .acknowledge && message.payload.starts(with: "+NXT".utf8)
@@ -329,6 +340,9 @@ package final class RequestRouter {
             let subject = JetStreamSubject(message.subject)
         {
             return snapshots.begin(APIRequest(subject, message, in: groups[slot].account), slot)
+        }
+        if endpoint.isScheduleRequest, let delayed = groups.scheduleHolder(of: slot) {
+            return publisher.submit(request: request, delayed)
         }
         if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
         publisher.submit(request: request, slot)

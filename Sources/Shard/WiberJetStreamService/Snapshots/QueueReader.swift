@@ -48,7 +48,7 @@ final class QueueReader {
 
     private func send(replyTo reply: [UInt8]?) {
         guard let slot = groups.slotOfName[queue] else { return }
-        let subject = Array("$JS.API.STREAM.EXPORT.".utf8) + queue.name.utf8
+        let subject = Endpoint.streamExport.subject(bytes: [queue.name.utf8])
         StoredRequest(subject: subject, reply: reply, payload: ExportRequest.table.encode(query))
             .withMessage { publisher.submit(request: LeaderRequest($0), slot) }
     }

@@ -79,17 +79,11 @@ struct RestoreCommands {
 
     private func finish(_ session: RestoreSession, _ outcome: AdminOutcome) {
         guard let command = session.command else { return }
-        var failure: String?
-        switch outcome {
-        case .done: break
-        case .late where shard.now < command.deadline: return attempt(session)
-        case .late, .busy, .block, .elsewhere, .message:
-            failure =
-                "No leader has answered in time. Check `wiber cluster status`, then try again."
-        case .refused(let text), .missing(let text), .forbidden(let text): failure = text
-        }
+        if outcome.isLate, shard.now < command.deadline { return attempt(session) }
+        let timeout =
+            "No leader has answered in time. Check `wiber cluster status`, then try again."
         session.command = nil
-        command.completion(failure)
+        command.completion(outcome == .done ? nil : outcome.refusal ?? timeout)
     }
 
     private func leader(of group: GroupID) -> NodeID? {

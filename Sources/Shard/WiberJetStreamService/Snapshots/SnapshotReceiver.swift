@@ -137,12 +137,18 @@ final class SnapshotReceiver: TopicComponent {
             session.group = groups[slot].id
             announcer.announce(.restoreCreate, session.topic)
             responder.respond(to: request) {
-                $0.field("deliver_subject", "$JS.SNAPSHOT.RESTORE.\(topic.name).\(session.token)")
+                $0.field(
+                    "deliver_subject",
+                    Endpoint.restoreChunk.subject(topic.name, "\(session.token)")
+                )
             }
         }
     }
 
     private func plan(_ topic: TopicConfiguration) throws(APIError) -> MetaCommand {
+        guard topic.stream.queue == nil else {
+            throw .restoreFailed("A snapshot cannot carry a job queue. Use `wiber backup`.")
+        }
         // Release 0.1 made such snapshots, whose messages would never become due.
         guard
             !topic.name.starts(with: DelayQueue.namePrefix)
@@ -323,7 +329,7 @@ final class SnapshotReceiver: TopicComponent {
         }
         guard let slot = groups.slotOfGroup[group] else { return shard.finishCommand(token, .done) }
         guard let reply = gateway.begin(token) else { return }
-        let subject = Array("$JS.API.STREAM.INFO.".utf8) + session.stream.utf8
+        let subject = Endpoint.streamInfo.subject(bytes: [session.stream.utf8])
         StoredRequest(subject: subject, reply: reply, payload: []).withMessage {
             publisher.submit(request: LeaderRequest($0), slot)
         }

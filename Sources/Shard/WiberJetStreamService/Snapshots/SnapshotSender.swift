@@ -116,6 +116,9 @@ final class SnapshotSender {
     }
 
     private func refusal(of topic: TopicConfiguration) -> String? {
+        if topic.stream.queue != nil {
+            return "A snapshot cannot carry the three topics of a job queue. Use `wiber backup`."
+        }
         if let owner = topic.owner { return "The snapshot of \(owner) has its delayed messages." }
         if topic.standby != nil {
             return "The topic is a standby, closed or inert. Use `wiber backup`."
@@ -148,6 +151,13 @@ final class SnapshotSender {
                 backups.end(backup)
                 queue?.reader.close()
                 return responder.fail(request, .tooManyRequests)
+            }
+            if !wanted.omitsConsumers,
+                let text = SnapshotEncoder.refusal(of: consumerLog.consumers(slot)?.all ?? [])
+            {
+                backups.end(backup)
+                queue?.reader.close()
+                return responder.fail(request, .snapshotFailed(text))
             }
             let transfer = start(request, wanted, backup, topic, slot)
             guard let queue else { return }
@@ -338,8 +348,8 @@ final class SnapshotSender {
         transfer.sentCount += 1
         transfer.unacknowledged.insert(transfer.sentCount)
         transfer.lastProgress = shard.now
-        let reply =
-            "$JS.SNAPSHOT.ACK.\(transfer.stream.name).\(transfer.id).\(chunk.count).\(transfer.sentCount)"
+        let position = "\(transfer.id).\(chunk.count).\(transfer.sentCount)"
+        let reply = Endpoint.snapshotAck.subject(transfer.stream.name, position)
         shard.work.charge(bytes: 2 * chunk.count + 16 * WorkMeter.step)
         output.send(payload: chunk, reply: Array(reply.utf8), to: target)
         return true
@@ -360,11 +370,7 @@ final class SnapshotSender {
     }
 
     private static func text(of outcome: AdminOutcome) -> String {
-        if case .refused(let text) = outcome {
-            text
-        } else {
-            "The replica cannot be read. Try again."
-        }
+        outcome.refusal ?? "The replica cannot be read. Try again."
     }
 
     var queueLimits: [QueueLimit] {

@@ -100,6 +100,7 @@ struct RoleAPI {
         report.isStarted = meta.state.supervisor(of: account) != nil
         shard.work.charge(steps: 8 * meta.state.topicCount)
         for topic in meta.state.topics(of: account).lazy.map(\.configuration) {
+            report.topicCount += 1
             if topic.history != nil { report.copyCount += 1 }
             if topic.isFrozen || topic.standby?.successor != nil { report.unsettledCount += 1 }
             guard let saved = topic.saved, saved.count > 0, topic.awaitsActivation else { continue }
@@ -137,7 +138,7 @@ struct RoleAPI {
 extension Permissions {
     /// Whether the user may close its account, which no wildcard but `>` grants.
     var mayClose: Bool {
-        let subject = "$JS.API.STANDBY.CLOSE"
+        let subject = Endpoint.standbyClose.subject()
         return mayPublish(toAll: Array(">".utf8))
             || mayPublish(to: subject)
                 && publish.allow?.contains { $0.subject.elementsEqual(subject.utf8) } == true

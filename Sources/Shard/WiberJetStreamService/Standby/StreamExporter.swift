@@ -109,10 +109,16 @@ final class StreamExporter {
             if page.removed.count == most { page.nextRemoved = page.removed[most - 1].upperBound }
         }
         if !query.isContinuation || !query.consumersFrom.isEmpty {
-            let (records, end, losesTurns) = consumers.page(from: query.consumersFrom)
+            let (records, end, losesTurns) = consumers.page(
+                from: query.consumersFrom,
+                takesSlices: query.takesSlices
+            )
             page.consumers = .init(start: query.consumersFrom, end: end, records: records)
             // A work queue has deleted its finished messages, so they cannot be delivered again.
             page.consumers?.isPartial = losesTurns && settings.stream.retentionPolicy != .workQueue
+            if !query.takesSlices, !query.isContinuation, consumers.needsSlices {
+                page.consumers?.isPartial = true
+            }
             shard.work.charge(steps: 4 * consumers.count + records.count / 16)
         }
         shard.work.charge(steps: page.removed.count)
@@ -158,7 +164,7 @@ final class StreamExporter {
     }
 
     private func fail(_ request: APIRequest, _ outcome: AdminOutcome) {
-        guard case .refused(let text) = outcome else {
+        guard let text = outcome.refusal else {
             return responder.fail(request, .unavailable)
         }
         responder.fail(request, .snapshotFailed(text))

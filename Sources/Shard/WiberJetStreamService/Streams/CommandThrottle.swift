@@ -1,4 +1,5 @@
 import WiberBase
+import WiberCluster
 import WiberJetStream
 import WiberShardContext
 
@@ -29,15 +30,18 @@ final class CommandThrottle {
     private static let waitMax = Instant.Span.seconds(10)
 
     private let shard: ShardContext
+    private let commands: CommandRouter
     private let waiting = FairQueue<Command>()
     /// The number of waiting commands.
     private var budget: SharedBudget
-    private var runningCount = 0
+    /// The tokens of the commands that have started and still take a place.
+    private var running: [UInt64] = []
     /// Whether ``startWaiting()`` is on the stack, which a command that ends at once reenters.
     private var isStarting = false
 
     init(_ lower: JetStreamDependencies) {
         shard = lower.shard
+        commands = lower.cluster.commands
         budget = SharedBudget(limit: Self.waitingMax, shard.tenancy)
     }
 
@@ -61,6 +65,12 @@ final class CommandThrottle {
         startWaiting()
     }
 
+    /// Gives the places of long purges to the waiting commands.
+    func sweep() {
+        running.removeAll(where: commands.isLasting)
+        startWaiting()
+    }
+
     var queueLimits: [QueueLimit] {
         [QueueLimit("stream commands", waiting.count, limit: Self.waitingMax)]
     }
@@ -69,25 +79,29 @@ final class CommandThrottle {
         guard !isStarting else { return }
         isStarting = true
         defer { isStarting = false }
-        while runningCount < Self.runningMax, let command = waiting.popFirst() {
+        while running.count < Self.runningMax, let command = waiting.popFirst() {
             budget.charge(-1, to: command.account)
             guard shard.now < command.deadline else {
                 command.completion(.failed(.unavailable))
                 continue
             }
-            runningCount += 1
-            command.start(shard.commandToken { [unowned self] in finish(command, $0) })
+            var token: UInt64 = 0
+            token = shard.commandToken { [unowned self] outcome in
+                running.removeAll { $0 == token }
+                finish(command, outcome)
+            }
+            running.append(token)
+            command.start(token)
         }
     }
 
     private func finish(_ command: Command, _ outcome: AdminOutcome) {
-        runningCount -= 1
         switch outcome {
         case .done: command.completion(.done)
-        case .refused(let text), .missing(let text), .forbidden(let text):
-            command.completion(.refused(text))
-        case .busy: command.completion(.failed(.tooManyRequests))
-        case .late, .block, .elsewhere, .message: command.completion(.failed(.unavailable))
+        case .failed(.overloaded, _): command.completion(.failed(.tooManyRequests))
+        case .failed(_, let text) where !outcome.isLate: command.completion(.refused(text))
+        case .failed(.unknown, _): command.completion(.failed(.outcomeUnknown))
+        case .failed, .block, .elsewhere, .message: command.completion(.failed(.unavailable))
         }
         startWaiting()
     }

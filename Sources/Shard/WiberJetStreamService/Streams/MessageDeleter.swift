@@ -53,8 +53,10 @@ final class MessageDeleter {
         guard query.filter.utf8.count <= Self.filterLengthMax else { throw .badRequest }
         let next = group.topic.appliedNextSequence
         var end = min(request.horizon, next, Sequence(query.before == 0 ? .max : query.before))
-        guard query.filter.isEmpty || query.filter == ">" else {
-            return purge(SubjectPattern(query.filter), before: end, keep: query.keep, request, slot)
+        let filter = query.filter.isEmpty ? ">" : query.filter
+        guard filter == ">", !group.configuration.holdsSchedules else {
+            let tally = PurgeTally(keep: query.keep, in: min(group.topic.firstSequence, end)..<end)
+            return purge(SubjectPattern(filter), tally, request, slot)
         }
         if query.keep > 0 {
             let later = group.topic.liveCount(from: end, to: next)
@@ -73,20 +75,25 @@ final class MessageDeleter {
 
     private func purge(
         _ pattern: SubjectPattern,
-        before end: Sequence,
-        keep: UInt64,
+        _ start: PurgeTally,
         _ request: APIRequest,
         _ slot: GroupSlot
     ) {
-        var tally = PurgeTally(keep: Int(clamping: keep))
-        scans.scan(pattern, in: .zero..<end, for: keep > 0 ? .all : .count, slot) {
-            tally.add($0)
+        var tally = start
+        let sparesSchedules = groups[slot].configuration.holdsSchedules
+        let scan = SubjectScan(pattern: pattern.bytes, for: tally.keep > 0 ? .all : .count)
+        scans.run(scan, in: tally.range, within: nil, slot) { messages in
+            if sparesSchedules, DelayQueue.scheduleName(in: messages.subject) != nil { return true }
+            tally.add(messages)
+            return true
         } completion: { [unowned self] result in
             switch result {
             case .failure(let error): responder.fail(request, error)
             case .success(let slot):
-                let (firstKept, count) = tally.finish()
-                let purge = SubjectPurge(pattern: pattern.bytes, before: firstKept ?? end, keep: 0)
+                guard let (end, count) = tally.finishPass() else {
+                    return self.purge(pattern, tally, request, slot)
+                }
+                let purge = SubjectPurge(pattern: pattern.bytes, before: end, keep: 0)
                 finishPurge(request, .purgeSubject(purge), count: count, slot)
             }
         }
@@ -155,7 +162,7 @@ final class MessageDeleter {
     ) {
         let group = groups[slot].id
         queue.submit(for: request.account) { [commands] token in
-            commands.begin(token, command.encoded, group)
+            commands.beginDeletion(token, command.encoded, group)
         } completion: { [groups, responder] outcome in
             switch outcome {
             case .done: done()

@@ -105,11 +105,8 @@ final class MessageGetter {
             return read(next, job, searchedFrom: start, slot)
         }
         let subject = isLast ? job.query.lastSubject : job.query.nextSubject
-        var best: Sequence?
-        scans.scan(SubjectPattern(subject), in: start..<Sequence(.max), for: .ends, slot) { found in
-            guard let sequence = isLast ? found.newest(1).first : found.oldest else { return }
-            best = isLast ? max(sequence, best ?? sequence) : min(sequence, best ?? sequence)
-        } completion: { [unowned self] result in
+        scans.find(isLast ? .newest : .oldest, SubjectPattern(subject), from: start, slot) {
+            [unowned self] result, best in
             switch (result, best) {
             case (.failure(let error), _): responder.fail(job.request, error)
             case (.success, nil): responder.fail(job.request, .messageNotFound)

@@ -17,6 +17,7 @@ final class StreamAPI {
     private let importer: OutlineReceiver
     private let roles: RoleAPI
     let editor: StreamEditor
+    let jobs: JobAPI
     let exports: StreamExporter
     let snapshots: SnapshotSender
     let restores: SnapshotReceiver
@@ -32,6 +33,14 @@ final class StreamAPI {
         getter = MessageGetter(lower, responder, scans)
         deleter = MessageDeleter(lower, responder, scans, queue)
         redriver = Redriver(lower, responder, queue)
+        let services = QueueServices(
+            lower: lower,
+            gateway: gateway,
+            scans: scans,
+            redriver: redriver,
+            tasks: QueueTasks(lower.shard)
+        )
+        jobs = JobAPI(services, responder)
         stepDowns = LeaderStepDown(lower, responder, queue)
         importer = OutlineReceiver(lower, responder, queue)
         roles = RoleAPI(lower, responder, queue)
@@ -87,6 +96,8 @@ final class StreamAPI {
                     MessageDeleteRequest.table.decodeOptional(payload),
                     slot
                 )
+            case .jobInfo, .jobCancel, .jobRetry, .jobList, .queueInfo, .queuePurge:
+                try jobs.begin(request, payload, slot)
             case .streamStepDown, .consumerStepDown:
                 try stepDowns.begin(request, StepDownRequest.table.decodeOptional(payload), slot)
             case _: throw .badRequest
@@ -102,8 +113,11 @@ final class StreamAPI {
     /// Call this after the indexer's sweep.
     func sweep() {
         editor.sweep()
+        queue.sweep()
         scans.sweep()
+        inspector.sweep()
         getter.sweep()
+        jobs.tasks.sweep()
         exports.sweep()
         catalog.versions.sweep()
         snapshots.sweep()
@@ -113,11 +127,11 @@ final class StreamAPI {
     var survey: LogSurvey { catalog.versions.survey }
 
     /// Whether any request waits for a sweep.
-    var isBusy: Bool { scans.isBusy || getter.isBusy || snapshots.isBusy }
+    var isBusy: Bool { scans.isBusy || getter.isBusy || snapshots.isBusy || jobs.tasks.isBusy }
 
     var queueLimits: [QueueLimit] {
         queue.queueLimits + scans.queueLimits + editor.queueLimits + snapshots.queueLimits
-            + restores.queueLimits
+            + restores.queueLimits + jobs.tasks.queueLimits
     }
 
     /// Separates a request from its payload, which a waiting request should not keep in memory.

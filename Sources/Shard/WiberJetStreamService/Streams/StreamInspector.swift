@@ -12,17 +12,15 @@ final class StreamInspector {
     private struct Job {
         let request: APIRequest
         let group: GroupID
-        let offset: Int
         let listsDeleted: Bool
-        /// The subjects that match the filter, in order, with their numbers of messages.
-        var subjects: [(subject: [UInt8], count: Int)] = []
+        var subjects: SubjectListing
+        /// The number of all subjects, if the listing or a count of the index files has found it.
+        var subjectCount: Int?
     }
 
-    /// The maximum number of subjects that a filter may match, which bounds the memory.
-    private static let subjectsMax = 250_000
     private static let deletedMax = 65_536
 
-    private let work: WorkMeter
+    private let shard: ShardContext
     private let groups: GroupTable
     private let reports: TopicReports
     private let messages: MessageReader
@@ -30,6 +28,8 @@ final class StreamInspector {
     private let responder: Responder
     private let describer: StreamDescriber
     private let scans: SubjectScans
+    private let counts: SubjectCounts
+    private var bookmarks = SubjectBookmarks()
 
     init(
         _ lower: JetStreamDependencies,
@@ -37,7 +37,7 @@ final class StreamInspector {
         _ describer: StreamDescriber,
         _ scans: SubjectScans
     ) {
-        work = lower.shard.work
+        shard = lower.shard
         groups = lower.replicas.groups
         reports = lower.cluster.reports
         messages = lower.broker.messages
@@ -45,39 +45,72 @@ final class StreamInspector {
         self.responder = responder
         self.describer = describer
         self.scans = scans
+        counts = SubjectCounts(lower, scans)
     }
 
     func describe(_ request: APIRequest, _ query: StreamInfoRequest, _ slot: GroupSlot) {
+        let offset = max(0, Int(query.offset))
+        let pattern = SubjectPattern(query.filter)
+        let key = SubjectBookmarks.Key(
+            group: groups[slot].id,
+            filter: pattern.isValid ? pattern.bytes : []
+        )
+        let start = bookmarks.start(for: offset, key, now: shard.now)
         var job = Job(
             request: request,
-            group: groups[slot].id,
-            offset: max(0, Int(query.offset)),
-            listsDeleted: query.listsDeleted
+            group: key.group,
+            listsDeleted: query.listsDeleted,
+            subjects: SubjectListing(offset: offset, skipped: start?.offset ?? 0)
         )
         guard !query.filter.isEmpty else {
-            return scans.awaitCheapIndex(slot) { [unowned self] in readFirstTime(job, $0) }
+            return scans.awaitCheapIndex(slot) { [unowned self] in countSubjects(job, .recent, $0) }
         }
-        // The scan visits the subjects in byte order.
-        let pattern = SubjectPattern(query.filter)
-        scans.scan(pattern, in: .zero..<Sequence(.max), for: .count, slot) { found in
-            guard job.subjects.count <= Self.subjectsMax, case let count = found.count, count > 0
-            else { return }
-            if job.subjects.last?.subject != found.subject {
-                job.subjects.append((found.subject, 0))
-            }
-            job.subjects[job.subjects.count - 1].count += count
+        let scan = SubjectScan(pattern: key.filter, for: .count, from: start?.subject)
+        scans.run(scan, in: .zero..<Sequence(.max), within: IndexDeadline.readTimeMax, slot) {
+            job.subjects.add($0)
+            return !job.subjects.hasEnough
         } completion: { [unowned self] result in
-            guard job.subjects.count <= Self.subjectsMax else {
-                return responder.fail(request, .tooManySubjects)
+            bookmarks.note(job.subjects, key, now: shard.now)
+            if query.filter == ">", start == nil, !job.subjects.hasEnough {
+                job.subjectCount = job.subjects.total
             }
-            readFirstTime(job, result)
+            // `wiber migrate` asks for a page beyond the end, and compares the two numbers.
+            countSubjects(job, offset > job.subjects.total ? .exact : .exactIfQuick, result)
+        }
+    }
+
+    /// Answers the requests that have waited long enough for a count.
+    func sweep() { counts.sweep() }
+
+    /// Counts the subjects if some of them are only in files, and then goes on to respond.
+    private func countSubjects(
+        _ job: Job,
+        _ need: SubjectCounts.Need,
+        _ scanned: Result<GroupSlot, APIError>
+    ) {
+        let slot: GroupSlot
+        do { slot = try scanned.get() } catch { return responder.fail(job.request, error) }
+        let needsCount = groups.withTopic(slot) {
+            !$0.isIndexInMemory || $0.isIndexComplete && $0.subjectCount == nil
+        }
+        guard job.subjectCount == nil, needsCount else {
+            return readFirstTime(job, slot)
+        }
+        counts.count(slot, need) { [unowned self] count in
+            guard let slot = groups.slotOfGroup[job.group] else {
+                return responder.fail(job.request, .streamNotFound)
+            }
+            guard groups[slot].isLeader, count != nil || need != .exact else {
+                return responder.fail(job.request, .unavailable)
+            }
+            var job = job
+            job.subjectCount = count
+            readFirstTime(job, slot)
         }
     }
 
     /// Reads the oldest message if its time is not in memory, and then responds.
-    private func readFirstTime(_ job: Job, _ scanned: Result<GroupSlot, APIError>) {
-        let slot: GroupSlot
-        do { slot = try scanned.get() } catch { return responder.fail(job.request, error) }
+    private func readFirstTime(_ job: Job, _ slot: GroupSlot) {
         guard groups[slot].topic.liveMessages > 0, reports.firstTime(slot) == nil else {
             return respond(job, slot)
         }
@@ -91,7 +124,7 @@ final class StreamInspector {
     }
 
     private func respond(_ job: Job, _ slot: GroupSlot) {
-        responder.scheduler.submit(job.request, keeping: 64 * job.subjects.count) {
+        responder.scheduler.submit(job.request, keeping: job.subjects.byteCount) {
             [unowned self] isAdmitted in
             guard isAdmitted else { return responder.fail(job.request, .tooManyRequests) }
             guard groups.slotOfGroup[job.group] == slot else {
@@ -103,33 +136,33 @@ final class StreamInspector {
 
     private func write(_ job: Job, _ slot: GroupSlot) {
         var info = describer.info(slot)
-        info.subjectCount = subjectCount(slot)
+        info.subjectCount = job.subjectCount ?? subjectCount(slot)
         info.standby = copies.standbyStatus(slot)
-        info.subjects = job.subjects.dropFirst(job.offset)
+        info.subjects = job.subjects.page[...]
         if job.listsDeleted { info.deleted = deletedSequences(slot) }
         responder.respond(to: job.request) { json in
             StreamResponse.writePage(
-                total: job.subjects.count,
-                offset: job.subjects.isEmpty ? 0 : job.offset,
-                limit: job.subjects.isEmpty ? 0 : StreamInfo.subjectsPerPage,
+                total: job.subjects.total,
+                offset: job.subjects.total == 0 ? 0 : job.subjects.offset,
+                limit: job.subjects.total == 0 ? 0 : StreamInfo.subjectsPerPage,
                 into: &json
             )
             describer.write(info, into: &json)
         }
     }
 
-    /// Returns the number of subjects, or 0 without an index.
+    /// Returns the number of subjects, or 0 unless all of the index is in memory.
     ///
     /// In a large index, a subject whose last message was deleted still counts for a moment.
     private func subjectCount(_ slot: GroupSlot) -> Int {
-        let indexed = groups[slot].topic.subjectCount ?? 0
+        guard let indexed = groups[slot].topic.subjectCount else { return 0 }
         guard indexed <= SubjectScan.stepMax else { return indexed }
-        var scan = SubjectScan(pattern: Array(">".utf8), for: .ends)
+        var scan = SubjectScan(pattern: Array(">".utf8), for: .newest)
         var count = 0
-        let steps = scan.advance(in: groups[slot].topic, .zero..<Sequence(.max)) {
-            if $0.oldest != nil { count += 1 }
+        let steps = scan.advance(in: groups[slot].topic, .zero..<Sequence(.max)) { _ in
+            count += 1
         }
-        work.charge(steps: steps)
+        shard.work.charge(steps: steps)
         return scan.isDone ? count : indexed
     }
 

@@ -93,9 +93,22 @@ struct StreamPlanner {
         besides record: TopicRecord?
     ) throws(APIError) -> Step? {
         if let text = meta.state.refusal(byRoleOf: requested) { throw .invalidStream(text) }
-        let topic = try checkOrigins(of: requested, replacing: record?.configuration)
+        var topic = try checkOrigins(of: requested, replacing: record?.configuration)
         if let record {
             guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
+            if record.configuration.isJobQueue, topic.standby == nil {
+                guard topic.isJobQueue else {
+                    try QueueRules(record.configuration).checkDeclaration(subjects: topic.subjects)
+                    return nil
+                }
+                if topic.replicaGoal == .clusterDefault {
+                    topic.replicas = record.configuration.replicas
+                }
+            } else if topic.isJobQueue {
+                let text =
+                    "topic \(topic.name) exists, and cannot become a job queue. Choose another name"
+                throw APIError(400, APIError.streamNameInUse.code, text)
+            }
             guard StreamConfiguration.areSame(record.configuration, topic) else {
                 throw .streamNameInUse
             }
@@ -104,6 +117,15 @@ struct StreamPlanner {
         guard !meta.state.overlaps(topic.subjects, in: topic.account, except: nil) else {
             throw .subjectsOverlap
         }
+        if topic.isJobQueue,
+            let part = meta.state.parts(of: topic).first(where: { $0.configuration.isRestoring })
+        {
+            let text =
+                "Topic \(part.configuration.name) is being restored. Finish that with"
+                + " `wiber restore`, or delete the topic."
+            throw .invalidStream(text)
+        }
+        if let text = meta.state.refusal(byQueuesOf: topic) { throw .invalidStream(text) }
         try checkPlacement(of: topic)
         guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil else {
             throw .tooManyStreams
@@ -148,7 +170,7 @@ struct StreamPlanner {
                 throw .invalidStream("its account follows a primary. Run `wiber standby promote`")
             }
             // Only the promotion of an account makes a topic agree with those that it copies.
-            if topic.isFrozen
+            if topic.isFrozen || topic.intended.stream.queue != nil
                 || topic.isSupervised && topic.portable.copiesMessages && meta.level >= .third
             {
                 throw .invalidStream("it depends on other topics. Run `wiber standby promote`")

@@ -3,27 +3,42 @@ import WiberJetStream
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
+import WiberSubject
 import WiberTopic
 
-/// Walks over the subjects of topics that this node leads, a slice in each sweep.
+/// Walks over the subjects of topics that this node leads, a slice in each sweep or read.
 final class SubjectScans {
     /// Receives the topic's slot, or the reason why the walk has ended early.
     typealias Completion = (Result<GroupSlot, APIError>) -> Void
 
+    /// Looks at up to `most` subjects, and returns the cost and the read that it now waits for.
+    private typealias Step = (TopicState, _ most: Int) -> (cost: Int, isDone: Bool, IndexRead?)
+
     private final class Walk {
         let group: GroupID
         let account: AccountName
-        let deadline: Instant
+        /// The work, or `nil` if the walk only waits for the index.
+        let step: Step?
         let completion: Completion
-        /// The position and the visitor; `nil` if the walk only waits for the index.
-        var scan: (position: SubjectScan, range: Range<Sequence>, visit: (SubjectMessages) -> Void)?
+        var deadline: IndexDeadline
+        var read: IndexRead?
+        /// Whether progress postpones the deadline, which must not let one topic keep all places.
+        var mayLast = false
 
-        init(_ group: Group, _ deadline: Instant, _ completion: @escaping Completion) {
+        init(
+            _ group: Group,
+            _ deadline: IndexDeadline,
+            _ completion: @escaping Completion,
+            step: Step?
+        ) {
             self.group = group.id
             account = group.account
             self.deadline = deadline
             self.completion = completion
+            self.step = step
         }
+
+        var isReading: Bool { read?.hasEnded == false }
     }
 
     private static let walksMax = 1_024
@@ -33,6 +48,7 @@ final class SubjectScans {
     private static let firstStep = 4_096
     /// The same if the turn has no time left, which is enough for a literal subject.
     private static let tinyStep = 16
+    /// The time that a walk may go without progress.
     private static let timeout = Instant.Span.seconds(10)
     private static let optionalTimeout = Instant.Span.milliseconds(500)
 
@@ -52,20 +68,48 @@ final class SubjectScans {
         [QueueLimit("subject scans", walks.count, limit: Self.walksMax)]
     }
 
-    /// Shows `visit` the messages in `range` of each matching subject.
-    func scan(
-        _ pattern: SubjectPattern,
+    /// Shows `visit` the messages in `range` of each subject, until soon after it returns `false`.
+    func run(
+        _ scan: SubjectScan,
         in range: Range<Sequence>,
-        for use: SubjectScan.Use,
+        within total: Instant.Span?,
         _ slot: GroupSlot,
-        visit: @escaping (SubjectMessages) -> Void,
+        visit: @escaping (SubjectMessages) -> Bool,
         completion: @escaping Completion
     ) {
-        guard pattern.isValid else { return completion(.success(slot)) }
-        let walk = Walk(groups[slot], shard.now + Self.timeout, completion)
-        walk.scan = (SubjectScan(pattern: pattern.bytes, for: use), range, visit)
-        begin(walk, most: shard.work.isExhausted ? Self.tinyStep : Self.firstStep)
+        guard !scan.isDone else { return completion(.success(slot)) }
+        var scan = scan
+        let deadline = IndexDeadline(now: shard.now, patience: Self.timeout, total: total)
+        let walk = Walk(groups[slot], deadline, completion) { topic, most in
+            var wantsMore = true
+            let cost = scan.advance(in: topic, range, most: most) { wantsMore = visit($0) }
+            return (cost, scan.isDone || !wantsMore, scan.pendingRead)
+        }
+        begin(walk, most: promptStep)
     }
+
+    /// Finds the oldest or newest message from `start` on whose subject matches.
+    func find(
+        _ goal: MessageSearch.Goal,
+        _ pattern: SubjectPattern,
+        from start: Sequence,
+        _ slot: GroupSlot,
+        completion: @escaping (Result<GroupSlot, APIError>, Sequence?) -> Void
+    ) {
+        guard pattern.isValid else { return completion(.success(slot), nil) }
+        let subjects = SubjectWalk(pattern: pattern.bytes)
+        var search = MessageSearch(goal, walks: [subjects], in: start..<Sequence(.max))
+        let deadline = IndexDeadline(now: shard.now, patience: Self.timeout)
+        let finish: Completion = { completion($0, search.popFirst()) }
+        let walk = Walk(groups[slot], deadline, finish) { topic, most in
+            let cost = search.advance(in: topic, most: most * MessageIndex.subjectSteps)
+            return (cost, search.isDone, search.pendingRead)
+        }
+        begin(walk, most: promptStep)
+    }
+
+    /// The number of subjects that a walk looks at outside a sweep.
+    private var promptStep: Int { shard.work.isExhausted ? Self.tinyStep : Self.firstStep }
 
     /// Waits a moment for the subject index, if the topic has one or is small enough to get one.
     func awaitCheapIndex(_ slot: GroupSlot, completion: @escaping Completion) {
@@ -74,7 +118,8 @@ final class SubjectScans {
         }
         groups.askForIndexIfSmall(slot)
         groups.markActive(slot)
-        begin(Walk(groups[slot], shard.now + Self.optionalTimeout, completion), most: 0)
+        let deadline = IndexDeadline(now: shard.now, patience: Self.optionalTimeout)
+        begin(Walk(groups[slot], deadline, completion, step: nil), most: 0)
     }
 
     func sweep() {
@@ -84,15 +129,16 @@ final class SubjectScans {
         var ended: [(Walk, Result<GroupSlot, APIError>)] = []
         var advanced: [Walk] = []
         for walk in current {
-            if let result = advance(walk, most: steps > 0 ? SubjectScan.stepMax : 0) {
+            let mayStep = steps > 0 && !walk.isReading
+            if let result = advance(walk, most: mayStep ? SubjectScan.stepMax : 0) {
                 ended.append((walk, result))
-                guard steps > 0, walk.scan != nil, shard.work.isExhausted else { continue }
+                guard mayStep, walk.step != nil, shard.work.isExhausted else { continue }
                 steps = 0
                 shard.requestSweep()
                 continue
             }
             let slot = groups.slotOfGroup[walk.group]
-            guard steps > 0, let slot, groups[slot].topic.isIndexComplete else {
+            guard mayStep, let slot, groups[slot].topic.isIndexComplete else {
                 walks.append(walk)
                 continue
             }
@@ -118,8 +164,22 @@ final class SubjectScans {
         guard hasPlace(in: walk.account) else {
             return walk.completion(.failure(.tooManyRequests))
         }
+        walk.mayLast = walks.count < Self.walksMax / 4
         walks.append(walk)
-        shard.requestSweep()
+        if !walk.isReading { shard.requestSweep() }
+    }
+
+    /// Continues a walk whose read has ended.
+    private func resume(_ walk: Walk) {
+        guard walk.read?.answer != nil, let index = walks.firstIndex(where: { $0 === walk }) else {
+            return shard.requestSweep()
+        }
+        if let result = advance(walk, most: promptStep) {
+            walks.remove(at: index)
+            walk.completion(result)
+        } else if !walk.isReading {
+            shard.requestSweep()
+        }
     }
 
     /// Looks at up to `most` subjects, and returns the walk's result if it has ended.
@@ -127,8 +187,8 @@ final class SubjectScans {
         guard let slot = groups.slotOfGroup[walk.group] else { return .failure(.streamNotFound) }
         let group = groups[slot]
         guard group.isLeader else { return .failure(.unavailable) }
-        let isLate = walk.deadline <= shard.now
-        guard var scan = walk.scan else {
+        guard let step = walk.step else {
+            let isLate = walk.deadline.time <= shard.now
             return group.topic.isIndexComplete || !group.topic.wantsIndex || isLate
                 ? .success(slot) : nil
         }
@@ -138,16 +198,23 @@ final class SubjectScans {
             return .failure(.insufficientResources)
         }
         groups.askForIndex(slot)
+        var hasMoved = false
         if most > 0 {
-            let steps = scan.position.advance(
-                in: group.topic,
-                scan.range,
-                most: most,
-                visit: scan.visit
-            )
-            shard.work.charge(steps: steps)
+            let (cost, isDone, read) = groups.withTopic(slot) { step($0, most) }
+            shard.work.charge(steps: cost)
+            if isDone { return .success(slot) }
+            hasMoved = cost > 0
+            walk.read = read
+            read?.onEnd = { [unowned self, weak walk] in
+                if let walk { resume(walk) }
+            }
         }
-        walk.scan = scan
-        return scan.position.isDone ? .success(slot) : isLate ? .failure(.unavailable) : nil
+        if walk.mayLast {
+            groups.withTopic(slot) {
+                walk.deadline.update(hasMoved: hasMoved, in: $0, now: shard.now)
+            }
+        }
+        guard walk.deadline.time <= shard.now else { return nil }
+        return .failure(group.topic.isIndexComplete ? .unavailable : .indexLoading)
     }
 }

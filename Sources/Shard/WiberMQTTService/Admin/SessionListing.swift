@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJSON
+import WiberJetStream
 import WiberMQTT
 import WiberShardContext
 
@@ -61,12 +62,12 @@ final class SessionListing {
         ) { [self] result in
             switch result {
             case .success(let (messages, hasMore)): add(messages, from: start, hasMore: hasMore)
-            case .failure(let error): completion(.late(error.text))
+            case .failure(let error): completion(.failed(.noLeader, error.text))
             }
         }
     }
 
-    private func add(_ messages: [Reply], from start: UInt64, hasMore: Bool) {
+    private func add(_ messages: [JetStreamReply], from start: UInt64, hasMore: Bool) {
         var next = start
         for message in messages {
             guard let sequence = message.number("Nats-Sequence"),
@@ -102,7 +103,7 @@ final class SessionListing {
         for (index, row) in rows.enumerated() where row.record.hasConsumer {
             pendingCount += 1
             let name = SessionConsumers.name(ofSession: row.record.id)
-            let endpoint = "CONSUMER.INFO.\(MQTTTopic.messages.name).\(name)"
+            let endpoint = Endpoint.consumerInfo.path(MQTTTopic.messages.name, name)
             space.store.call(endpoint, [], until: space.context.shard.now) { [self] result in
                 if case .success(let info) = result {
                     func count(_ field: String) -> UInt64 {

@@ -5,7 +5,8 @@ import WiberShardContext
 /// Ends a session for an operator: disconnects its client, and then lets it expire at once.
 final class SessionRemoval {
     static let notice = MQTTError(.administrativeAction, "An operator has removed this session.")
-    static let notFound = AdminOutcome.missing(
+    static let notFound = AdminOutcome.failed(
+        .notFound,
         "The MQTT session does not exist. Run `wiber mqtt sessions` to list the sessions."
     )
 
@@ -28,7 +29,7 @@ final class SessionRemoval {
     func start() {
         lease.read(until: deadline) { [self] result in
             switch result {
-            case .failure(let error): finish(.late(error.text))
+            case .failure(let error): finish(.failed(.unknown, error.text))
             case .success(let found?) where found.id == target?.id ?? found.id: remove(found)
             case .success: finish(target == nil ? Self.notFound : .done)
             }
@@ -39,7 +40,8 @@ final class SessionRemoval {
         target = (found.id, found.clientID)
         guard space.context.shard.now < deadline else {
             return finish(
-                .late(
+                .failed(
+                    .unknown,
                     "The client keeps resuming its session. Stop the client, or revoke its credentials, then try again."
                 )
             )
@@ -54,7 +56,7 @@ final class SessionRemoval {
             // Once the record has expired, any node completes a cleanup that fails here.
             if isSaved { return finish(.done) }
             if let error = lease.failure, error != SessionLease.takenOver {
-                return finish(.late(error.text))
+                return finish(.failed(.unknown, error.text))
             }
             lease.release()
             lease = SessionLease(lease.subject, in: space)

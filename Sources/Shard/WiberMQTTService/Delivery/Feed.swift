@@ -58,7 +58,7 @@ final class Feed {
         self.writer = writer
         inbox = writer.store.inbox
         self.window = window
-        subject = Array("$JS.API.CONSUMER.MSG.NEXT.\(MQTTTopic.messages.name).\(consumer)".utf8)
+        subject = Array(Endpoint.pull.subject(MQTTTopic.messages.name, consumer).utf8)
         ackPrefixLength =
             AckSubject.prefix(stream: MQTTTopic.messages.name, consumer: ByteString(consumer)).count
     }
@@ -99,7 +99,7 @@ final class Feed {
         guard let ack = message.reply,
             let delivery = AckSubject.parse(.init(rebasing: ack.dropFirst(ackPrefixLength)))
         else {
-            return receive(status: Reply(message))
+            return receive(status: JetStreamReply(message))
         }
         guard share != nil || delivery.consumerSequence == current.expected else {
             return endPull(pausing: true)
@@ -115,21 +115,21 @@ final class Feed {
         if current.left.messages == 0 || current.left.bytes <= 0 { endPull(pausing: false) }
     }
 
-    private func receive(status reply: Reply) {
-        let line = reply.statusLine
-        if reply.status == 100 {
+    private func receive(status reply: JetStreamReply) {
+        switch reply.status?.kind {
+        case .control:
             pull?.expected = reply.number("Nats-Last-Consumer").map { $0 &+ 1 }
             pull?.deadline = now + Self.expiry + Self.timeout
-        } else if let epoch = reply.refusingEpoch, let refused = pull.take() {
+        case .fenced(let epoch):
+            guard let refused = pull.take() else { return }
             inbox.stopListening(refused.listener)
             recover(from: refused.attempt, epoch: epoch)
-        } else if reply.status == 503 || line.starts(with: "409 Consumer Deleted".utf8) {
+        case .unavailable, .consumerDeleted:
             stop()
             window.consumerWasDeleted()
-        } else {
-            let isTooLarge = line.starts(with: "409 Message Size".utf8)
-            isNextLarge = isTooLarge && pull?.isServed == false
-            endPull(pausing: !isTooLarge && reply.status != 408)
+        case let kind:
+            isNextLarge = kind == .messageTooLarge && pull?.isServed == false
+            endPull(pausing: kind != .messageTooLarge && kind != .timeout)
         }
     }
 

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 import WiberMQTT
 
 /// The progress of one subscription through the retained messages that match it.
@@ -27,7 +28,8 @@ final class RetainedLookup {
     func cancel() { patterns = [] }
 
     /// Reads the next page.
-    func read(from store: MQTTStore, _ completion: @escaping MQTTStore.Completion<[Reply]>) {
+    func read(from store: MQTTStore, _ completion: @escaping MQTTStore.Completion<[JetStreamReply]>)
+    {
         let pattern = MQTTTopic.retained.prefix + (patterns.first ?? [])
         store.page(of: .retained, matching: pattern, from: next, until: store.deadline) {
             [self] result in

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 import WiberMQTT
 import WiberShardContext
 
@@ -47,7 +48,9 @@ final class RetainedReader {
     }
 
     /// Starts to read a page, unless one is being read or none is left.
-    func readMore(_ completion: @escaping (RetainedLookup, Result<[Reply], MQTTError>) -> Void) {
+    func readMore(
+        _ completion: @escaping (RetainedLookup, Result<[JetStreamReply], MQTTError>) -> Void
+    ) {
         guard !isReading, let lookup = unread.first else { return }
         isReading = true
         lookup.read(from: store) { [self] result in

@@ -2,6 +2,7 @@ import WiberAuth
 import WiberBase
 import WiberConsumer
 import WiberFrontend
+import WiberJetStream
 import WiberMQTT
 import WiberShardContext
 
@@ -163,7 +164,7 @@ final class SendWindow {
         enqueue(item)
     }
 
-    private func add(retained reply: Reply, for lookup: RetainedLookup) {
+    private func add(retained reply: JetStreamReply, for lookup: RetainedLookup) {
         guard !reply.payload.isEmpty, let sequence = reply.number("Nats-Sequence"),
             let subject = reply.value(of: "Nats-Subject")?.dropFirst(
                 MQTTTopic.retained.prefix.count

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJSON
+import WiberJetStream
 import WiberMQTT
 import WiberShardContext
 import WiberSubject
@@ -10,7 +11,9 @@ import WiberSubject
 /// consumer together, and an entry in the topic for sessions lists them.
 struct SessionConsumers {
     /// The start of the ack subjects of all shared subscriptions.
-    static let sharedAckPrefix = Array("$JS.ACK.\(MQTTTopic.messages.name).share_".utf8)
+    static let sharedAckPrefix = Array(
+        Endpoint.acknowledge.subject(MQTTTopic.messages.name, "share_").utf8
+    )
 
     /// The entry of a shared subscription: a generation and then the members, 64 bits each.
     ///
@@ -72,7 +75,10 @@ struct SessionConsumers {
     ///
     /// Otherwise the leader would notice that only when the pull request or a delivery times out.
     func stopReadingOwn(of session: UInt64) {
-        let endpoint = "CONSUMER.INFO.\(MQTTTopic.messages.name).\(Self.name(ofSession: session))"
+        let endpoint = Endpoint.consumerInfo.path(
+            MQTTTopic.messages.name,
+            Self.name(ofSession: session)
+        )
         writer.call(endpoint, of: .messages, until: store.context.shard.now) { _ in }
     }
 
@@ -118,7 +124,7 @@ struct SessionConsumers {
             }
         }
         writer.call(
-            "CONSUMER.CREATE.\(MQTTTopic.messages.name).\(name)",
+            Endpoint.consumerCreate.path(MQTTTopic.messages.name, name),
             of: .messages,
             json.bytes,
             until: store.deadline
@@ -127,7 +133,7 @@ struct SessionConsumers {
 
     private func delete(_ name: String, _ completion: @escaping (MQTTError?) -> Void) {
         guard store.slot(of: .messages) != nil else { return completion(nil) }
-        let endpoint = "CONSUMER.DELETE.\(MQTTTopic.messages.name).\(name)"
+        let endpoint = Endpoint.consumerDelete.path(MQTTTopic.messages.name, name)
         writer.call(
             endpoint,
             of: .messages,

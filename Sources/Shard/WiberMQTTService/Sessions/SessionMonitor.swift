@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 import WiberMQTT
 import WiberReplica
 import WiberShardContext
@@ -127,7 +128,7 @@ final class SessionMonitor {
         }
     }
 
-    private func note(_ message: Reply) {
+    private func note(_ message: JetStreamReply) {
         guard let subject = message.value(of: "Nats-Subject"),
             let sequence = message.number("Nats-Sequence")
         else { return }

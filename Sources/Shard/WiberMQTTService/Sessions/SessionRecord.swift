@@ -26,6 +26,7 @@ struct SessionRecord {
 
     /// One life of the topic for messages, within which a sequence means one message.
     struct History: Equatable {
+        /// Zero from feature level 3 on, because a standby has other groups.
         var topic = GroupID.zero
         /// Differs after a recovery or a restore; 0 in a record of release 0.1.
         var stamp: UInt64 = 0

@@ -1,4 +1,5 @@
 import WiberJSON
+import WiberJetStream
 import WiberMQTT
 
 /// The `error` of a response from the JetStream API.
@@ -31,7 +32,7 @@ struct APIFailure {
     ///
     /// An error with the code `tolerated` counts as a success.
     static func result(
-        of replies: [Reply],
+        of replies: [JetStreamReply],
         tolerating tolerated: Int64? = nil
     ) -> Result<[UInt8], MQTTError>? {
         guard let json = replies.first?.payload, !json.isEmpty else { return nil }

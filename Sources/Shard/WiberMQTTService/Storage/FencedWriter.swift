@@ -1,5 +1,6 @@
 import WiberBase
 import WiberBroker
+import WiberJetStream
 import WiberMQTT
 import WiberReplica
 import WiberShardContext
@@ -156,9 +157,9 @@ final class FencedWriter {
         }
         let result = attempt(in: store.slot(of: topic))
         guard case .success(let attempt) = result else { return result.failure.map(fail) ?? () }
-        store.inbox.request(Array("$JS.API.\(endpoint)".utf8), payload, as: attempt) {
+        store.inbox.request(Array((Endpoint.apiRoot + endpoint).utf8), payload, as: attempt) {
             [self] replies in
-            if let epoch = replies.first?.refusingEpoch {
+            if case .fenced(let epoch) = replies.first?.status?.kind {
                 return recover(from: attempt, epoch: epoch, until: deadline) {
                     $0.map(fail) ?? again()
                 }
@@ -176,7 +177,7 @@ final class FencedWriter {
         until deadline: Instant,
         _ completion: @escaping MQTTStore.Completion<UInt64>
     ) {
-        call("STREAM.INFO.\(topic.name)", of: topic, until: deadline) { result in
+        call(Endpoint.streamInfo.path(topic.name), of: topic, until: deadline) { result in
             completion(result.map { APIFailure.number(at: ["state", "last_seq"], in: $0) ?? 0 })
         }
     }

@@ -3,6 +3,7 @@ import WiberBroker
 import WiberCluster
 import WiberFrontend
 import WiberJSON
+import WiberJetStream
 import WiberMQTT
 import WiberMeta
 import WiberReplica
@@ -101,20 +102,37 @@ final class MQTTStore {
     /// Identifies the history of the topic for messages; `nil` if this node does not know it.
     ///
     /// A recovery or a restore starts another history, in which the same sequences mean other messages.
+    /// So does a failover, but a planned switchover continues it in the other cluster.
     var history: SessionRecord.History? {
+        histories.map { context.meta.level >= .third ? $0.portable : $0.local }
+    }
+
+    /// The history in the form of feature level 3, and in the earlier one that names this cluster.
+    private var histories: (portable: SessionRecord.History, local: SessionRecord.History)? {
         let state = context.meta.state
         guard let group = group(of: .messages), let created = state.topic(group)?.created,
             let cluster = state.clusterID
         else { return nil }
-        return SessionRecord.History(topic: group, stamp: created.rawValue ^ cluster.low | 1)
+        return (
+            SessionRecord.History(topic: .zero, stamp: created.rawValue | 1),
+            SessionRecord.History(topic: group, stamp: created.rawValue ^ cluster.low | 1)
+        )
     }
 
     /// Whether a record's sequences belong to another ``history``.
     func isOutdated(_ recorded: SessionRecord.History) -> Bool {
-        guard let history else { return false }
+        guard let (portable, local) = histories else { return false }
         // Release 0.1 has recorded only the group, which a recovery can use again.
-        guard recorded.stamp == 0 else { return recorded != history }
-        return recorded.topic != history.topic || !context.meta.state.formerClusters.isEmpty
+        guard recorded.stamp == 0 else { return recorded != portable && recorded != local }
+        return recorded.topic != local.topic || !context.meta.state.formerClusters.isEmpty
+    }
+
+    /// Returns the same history in the newest form that all nodes understand.
+    func upgraded(_ recorded: SessionRecord.History) -> SessionRecord.History {
+        guard recorded.topic != .zero, context.meta.level >= .third, !isOutdated(recorded) else {
+            return recorded
+        }
+        return history ?? recorded
     }
 
     func learn(_ epoch: UInt64, of topic: GroupID) {
@@ -132,7 +150,7 @@ final class MQTTStore {
         until deadline: Instant,
         _ completion: @escaping Completion<[UInt8]>
     ) {
-        inbox.request(Array("$JS.API.\(endpoint)".utf8), payload) { [self] replies in
+        inbox.request(Array((Endpoint.apiRoot + endpoint).utf8), payload) { [self] replies in
             if let result = APIFailure.result(of: replies) { return completion(result) }
             retry(until: deadline) {
                 self.call(endpoint, payload, until: deadline, completion)
@@ -147,9 +165,9 @@ final class MQTTStore {
     /// Returns the last message on a subject of the topic for sessions, as of now.
     func get(_ subject: [UInt8], until deadline: Instant, _ completion: @escaping Completion<Entry>)
     {
-        inbox.request("$JS.API.DIRECT.GET.\(MQTTTopic.sessions.name).".utf8 + subject, []) {
-            [self] replies in
-            if replies.first?.status == 404 { return completion(.success(Entry())) }
+        let request = Endpoint.directGet.subject(bytes: [MQTTTopic.sessions.name.utf8, subject])
+        inbox.request(request, []) { [self] replies in
+            if replies.first?.status?.kind == .notFound { return completion(.success(Entry())) }
             guard let reply = replies.first, let sequence = reply.number("Nats-Sequence") else {
                 return retry(until: deadline) {
                     self.get(subject, until: deadline, completion)
@@ -167,7 +185,7 @@ final class MQTTStore {
         matching pattern: [UInt8],
         from start: UInt64,
         until deadline: Instant,
-        _ completion: @escaping Completion<(messages: [Reply], hasMore: Bool)>
+        _ completion: @escaping Completion<(messages: [JetStreamReply], hasMore: Bool)>
     ) {
         var json = JSONWriter()
         json.object { json in
@@ -176,14 +194,14 @@ final class MQTTStore {
             json.field("batch", UInt64(512))
             json.field("max_bytes", UInt64(Self.pageBytes))
         }
-        inbox.request(Array("$JS.API.DIRECT.GET.\(topic.name)".utf8), json.bytes, isBatch: true) {
-            [self] replies in
-            if replies.count == 1, replies[0].status == 404 {
+        let request = Endpoint.directGet.subject(bytes: [topic.name.utf8])
+        inbox.request(request, json.bytes, isBatch: true) { [self] replies in
+            if replies.count == 1, replies[0].status?.kind == .notFound {
                 return completion(.success(([], false)))
             }
             // Each reply names the one before it, which reveals a reply that was lost on its way.
             let sequences = [0] + replies.dropLast().map { $0.number("Nats-Sequence") }
-            guard let end = replies.last, end.status == 204,
+            guard let end = replies.last, end.status?.kind == .endOfBatch,
                 replies.map({ $0.number("Nats-Last-Sequence") }) == sequences
             else {
                 return retry(until: deadline) {

@@ -14,7 +14,7 @@ enum MQTTTopic: CaseIterable {
     private static let prefixes = ["$MQTT.msgs.", "$MQTT.rmsgs.", "$MQTT.sessions."].map {
         Array($0.utf8)
     }
-    private static let names: [ByteString] = ["$MQTT_msgs", "$MQTT_rmsgs", "$MQTT_sessions"]
+    private static let names = ["msgs", "rmsgs", "sessions"].map { TopicKind.mqtt.topic($0) }
     /// The time in which a repeated publish with QoS 2 is recognized after a node's failure.
     private static let duplicateWindow = Instant.Span.seconds(3_600)
 

@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberClientProtocols
 import WiberFrontend
+import WiberJetStream
 import WiberJetStreamService
 import WiberMQTT
 import WiberReplica
@@ -21,7 +22,7 @@ final class ReplyInbox: NodeInbox {
         let attempt: FencedWriter.Attempt?
         let isBatch: Bool
         let since: Instant
-        let completion: ([Reply]) -> Void
+        let completion: ([JetStreamReply]) -> Void
     }
 
     /// The requests in progress, which keeps a storm of connections below the API's own limits.
@@ -188,7 +189,7 @@ final class ReplyInbox: NodeInbox {
         _ payload: [UInt8],
         as attempt: FencedWriter.Attempt? = nil,
         isBatch: Bool = false,
-        completion: @escaping ([Reply]) -> Void
+        completion: @escaping ([JetStreamReply]) -> Void
     ) {
         waiting.append(
             Request(
@@ -221,19 +222,19 @@ final class ReplyInbox: NodeInbox {
     /// Gathers the replies to the message that `sending` sends, unless that finds no receiver.
     private func collect(
         isBatch: Bool,
-        _ completion: @escaping ([Reply]) -> Void,
+        _ completion: @escaping ([JetStreamReply]) -> Void,
         sending: (UInt64) -> Bool
     ) {
         let steps = context.steps
-        var replies: [Reply] = []
+        var replies: [JetStreamReply] = []
         var (number, timer): (UInt64, UInt64) = (0, 0)
-        func finish(_ result: [Reply]) {
+        func finish(_ result: [JetStreamReply]) {
             guard listeners.removeValue(forKey: number) != nil else { return }
             steps.cancel(timer)
             steps.add(for: account) { completion(result) }
         }
         number = listen { [context] message in
-            let reply = Reply(message)
+            let reply = JetStreamReply(message)
             context.shard.work.charge(bytes: 512 + reply.headers.count + reply.payload.count)
             replies.append(reply)
             if !isBatch || reply.status != nil { finish(replies) }

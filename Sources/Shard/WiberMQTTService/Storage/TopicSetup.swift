@@ -46,17 +46,19 @@ final class TopicSetup {
     }
 
     /// Returns the request that a topic still needs, if any.
-    private func request(for topic: MQTTTopic) -> (endpoint: String, payload: [UInt8])? {
+    private func request(for topic: MQTTTopic) -> (endpoint: Endpoint, payload: [UInt8])? {
         guard let current = settings(of: topic) else {
             let replicas = context.settings.replicas
-            return ("CREATE", topic.configuration(replicas: replicas, backlogLimit: backlogLimit))
+            return (
+                .streamCreate, topic.configuration(replicas: replicas, backlogLimit: backlogLimit)
+            )
         }
         let isComplete =
             current.allowsTimeToLive && current.stream.metadata[BacklogLimit.metadataKey] != nil
         guard queueUpdate.topic != store.group(of: topic) || !queueUpdate.isRefused && !isComplete,
             let completed = topic.completing(current, backlogLimit: backlogLimit)
         else { return nil }
-        return ("UPDATE", StreamConfiguration.table.encode(StreamConfiguration(completed)))
+        return (.streamUpdate, StreamConfiguration.table.encode(StreamConfiguration(completed)))
     }
 
     private func advance(until deadline: Instant) {
@@ -76,7 +78,7 @@ final class TopicSetup {
         guard !requests.isEmpty else { return finish(nil) }
         var (pendingCount, failure): (Int, MQTTError?) = (requests.count, nil)
         for (topic, (endpoint, payload)) in requests {
-            store.call("STREAM.\(endpoint).\(topic.name)", payload, until: deadline) {
+            store.call(endpoint.path(topic.name), payload, until: deadline) {
                 [self] result in
                 failure = note(result.failure, of: endpoint, topic) ?? failure
                 pendingCount -= 1
@@ -91,8 +93,9 @@ final class TopicSetup {
     }
 
     /// Returns the error with which a request ends the setup, if it does.
-    private func note(_ error: MQTTError?, of endpoint: String, _ topic: MQTTTopic) -> MQTTError? {
-        if endpoint == "UPDATE", topic == .messages, error?.reason != .serverUnavailable {
+    private func note(_ error: MQTTError?, of endpoint: Endpoint, _ topic: MQTTTopic) -> MQTTError?
+    {
+        if endpoint == .streamUpdate, topic == .messages, error?.reason != .serverUnavailable {
             queueUpdate = (store.group(of: topic), error != nil)
             guard let error else { return nil }
             context.warn(
@@ -103,7 +106,8 @@ final class TopicSetup {
         }
         // Another node may have been faster.
         guard let error, request(for: topic)?.endpoint == endpoint else { return nil }
-        let text = "Cannot \(endpoint.lowercased()) the topic \(topic.name): \(error.text)"
+        let verb = endpoint == .streamCreate ? "create" : "update"
+        let text = "Cannot \(verb) the topic \(topic.name): \(error.text)"
         return MQTTError(error.reason, text)
     }
 

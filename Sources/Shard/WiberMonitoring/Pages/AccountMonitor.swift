@@ -73,18 +73,23 @@ package final class AccountMonitor {
     }
 
     /// The users who are connected in one account, or in all; it takes O(clients) time.
-    package func connectedUsers(in wanted: AccountName?) -> [ConnectedUser] {
+    package func connectedUsers(in wanted: AccountName?) -> Scan<[ConnectedUser]> {
         shard.work.charge(steps: 4 * sessions.count)
-        var found: [AccountName: [ByteString: ConnectedUser]] = [:]
-        for session in sessions.values where wanted ?? session.account == session.account {
-            guard let account = account(of: session) else { continue }
+        var positions: [AccountName: [ByteString: Int]] = [:]
+        let found = sessions.scan(into: [ConnectedUser]()) { [self] found, session in
+            guard let account = account(of: session), wanted ?? account == account else { return }
             let user = session.identity?.user
-            let first = ConnectedUser(account: account, user: user)
-            found[account, default: [:]][user?.name ?? "", default: first].connections += 1
+            let position = positions[account]?[user?.name ?? ""] ?? found.count
+            if position == found.count {
+                positions[account, default: [:]][user?.name ?? ""] = position
+                found.append(ConnectedUser(account: account, user: user))
+            }
+            found[position].connections += 1
         }
-        return found.sorted { $0.key < $1.key }.flatMap { entry in
-            entry.value.sorted { $0.key < $1.key }.map(\.value)
+        func key(_ entry: ConnectedUser) -> (AccountName, ByteString) {
+            (entry.account, entry.user?.name ?? "")
         }
+        return found.page(offset: 0, limit: .max) { key($0) < key($1) }.map(\.elements)
     }
 
     // MARK: Pages

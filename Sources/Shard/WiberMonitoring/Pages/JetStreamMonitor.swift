@@ -6,7 +6,7 @@ import WiberFrontend
 import WiberJetStreamService
 import WiberPeerProtocol
 import WiberReplica
-import WiberShardContext
+package import WiberShardContext
 import WiberTopic
 import WiberTransport
 
@@ -29,16 +29,16 @@ package final class JetStreamMonitor {
     }
 
     /// The topics of an account that have consumers, in no particular order.
-    package func consumerCounts(in account: AccountName) -> [ConsumerCount] {
-        zip(groups.indices, groups).compactMap { slot, group in
-            guard group.id != .meta, !group.isVacant, group.account == account else { return nil }
+    package func consumerCounts(in account: AccountName) -> Scan<[ConsumerCount]> {
+        groups.scanTopics(into: []) { [self] counts, slot, group in
+            guard group.account == account else { return }
             let count = count(slot)
-            return count.consumers > 0 ? count : nil
+            if count.consumers > 0 { counts.append(count) }
         }
     }
 
     /// The totals over the topics of which this node has a replica, as nats-server counts them.
-    package func summary() -> JetStreamSummary {
+    package func summary() -> Scan<JetStreamSummary> {
         var summary = JetStreamSummary(
             serverID: shard.serverID,
             now: shard.time.wall,
@@ -51,17 +51,17 @@ package final class JetStreamMonitor {
             JetStreamSummary.Usage(account: $0.name, requests: jetStream.requestCounts(of: $0.name))
         }
         let positions = Dictionary(zip(summary.accounts.map(\.account), 0...)) { first, _ in first }
-        for (slot, group) in zip(groups.indices, groups) where !group.isVacant {
-            if group.id == .meta, peers.present.count > 1 {
-                summary.cluster = JetStreamSummary.MetaGroup(
-                    name: shard.configuration.cluster,
-                    ownName: peers.name(of: shard.selfID),
-                    leader: group.leader.map { peers.name(of: $0) },
-                    size: peers.present.count,
-                    followers: RaftMonitor.followers(of: group, peers, shard)
-                )
-            }
-            guard group.id != .meta, group.memberID != nil else { continue }
+        if peers.present.count > 1 {
+            summary.cluster = JetStreamSummary.MetaGroup(
+                name: shard.configuration.cluster,
+                ownName: peers.name(of: shard.selfID),
+                leader: groups.meta.leader.map { peers.name(of: $0) },
+                size: peers.present.count,
+                followers: RaftMonitor.followers(of: groups.meta, peers, shard)
+            )
+        }
+        return groups.scanTopics(into: summary) { [self] summary, slot, group in
+            guard group.memberID != nil else { return }
             let count = count(slot)
             summary.counts.topics += 1
             summary.counts.consumers += UInt64(count.consumers)
@@ -76,12 +76,11 @@ package final class JetStreamMonitor {
                 archiver.status(slot)?.localBytes ?? .max
             )
             if group.configuration.replicas > 1 { summary.replicatedTopics += 1 }
-            guard let position = positions[group.account] else { continue }
+            guard let position = positions[group.account] else { return }
             summary.accounts[position].topics.append(count)
             summary.accounts[position].bytes &+= group.topic.countedBytes
             if group.isLeader { summary.accounts[position].ledTopics.insert(count.topic) }
         }
-        return summary
     }
 
     private func count(_ slot: GroupSlot) -> ConsumerCount {

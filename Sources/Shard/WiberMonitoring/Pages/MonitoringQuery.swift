@@ -98,11 +98,6 @@ public struct MonitoringQuery: Sendable {
         }
     }
 
-    /// Returns at most ``limit`` rows, starting at ``offset``.
-    func page<Rows: RandomAccessCollection>(_ rows: Rows) -> Rows.SubSequence {
-        rows.dropFirst(offset).prefix(limit)
-    }
-
     private static func accountName(_ value: String) throws(Problem) -> AccountName {
         guard let name = AccountName(value) else {
             throw Problem(description: "Invalid account name: \(AccountName.rule).")

@@ -4,7 +4,7 @@ import WiberClientProtocols
 import WiberFrontend
 package import WiberJSON
 import WiberLeafService
-import WiberShardContext
+package import WiberShardContext
 import WiberTransport
 
 /// Serves the monitoring pages of nats-server: `/varz`, `/connz`, `/subsz` and `/routez`.
@@ -15,7 +15,6 @@ package final class NATSMonitor {
     private let inspector: RouterInspector
     private let leaves: LeafService?
     private let announcer: InfoAnnouncer
-    private let jetStream: JetStreamMonitor
     package let accounts: AccountMonitor
 
     private static let closedConnectionsMax = 1_024
@@ -26,8 +25,7 @@ package final class NATSMonitor {
     init(
         _ lower: FrontendDependencies,
         _ frontend: Frontend,
-        _ leaves: LeafService?,
-        _ jetStream: JetStreamMonitor
+        _ leaves: LeafService?
     ) {
         shard = lower.shard
         peers = lower.transport.peers
@@ -35,7 +33,6 @@ package final class NATSMonitor {
             frontend.sessions, frontend.inspector, frontend.announcer
         )
         self.leaves = leaves
-        self.jetStream = jetStream
         accounts = AccountMonitor(shard, frontend)
     }
 
@@ -48,38 +45,38 @@ package final class NATSMonitor {
     ///
     /// A response has at most ``MonitoringQuery/rowsMax`` connections, and the subscriptions
     /// that a ``SubscriptionBudget`` allows.
-    package func connzJSON(_ query: MonitoringQuery) -> [UInt8] {
-        var reports: [ConnectionReport] = []
-        if query.state != .closed { reports += openReports(query) }
-        if query.state != .open {
-            for index in 0..<closedConnections.count {
-                let report = closedConnections[index]
-                if query.connection ?? report.id.rawValue == report.id.rawValue {
-                    reports.append(report)
-                }
-            }
-        }
-        reports.removeAll { !isSelected($0, by: query) }
-        reports.sort { ConnectionReport.isBefore($0, $1, by: query.order) }
-        let page = query.page(reports)
-        var budget = SubscriptionBudget()
-        return MonitoringPage.json(shard) { json in
-            json.field("num_connections", UInt64(page.count))
-            json.field("total", UInt64(reports.count))
-            json.field("offset", UInt64(query.offset))
-            json.field("limit", UInt64(query.limit))
-            json.array("connections", page) { json, report in
-                json.object { json in
-                    report.write(into: &json)
-                    guard report.end == nil else { return }
-                    write(query.subscriptions, of: report.id, &budget, into: &json)
+    package func connzJSON(_ query: MonitoringQuery) -> Scan<[UInt8]> {
+        reports(query).page(offset: query.offset, limit: query.limit) {
+            ConnectionReport.isBefore($0, $1, by: query.order)
+        }.then { [self] page in
+            rows(of: page.elements, query).map { [shard] rows in
+                MonitoringPage.json(shard) { json in
+                    json.field("num_connections", UInt64(rows.count))
+                    json.field("total", UInt64(page.total))
+                    json.field("offset", UInt64(query.offset))
+                    json.field("limit", UInt64(query.limit))
+                    json.array("connections", rows) { $0.rawValue($1) }
                 }
             }
         }
     }
 
+    private func rows(of page: [ConnectionReport], _ query: MonitoringQuery) -> Scan<[[UInt8]]> {
+        var budget = SubscriptionBudget()
+        return Scan(page, into: []) { [self] rows, report in
+            var json = JSONWriter()
+            json.object { json in
+                report.write(into: &json)
+                guard report.end == nil else { return }
+                write(query.subscriptions, of: report.id, &budget, into: &json)
+            }
+            rows.append(json.bytes)
+        }
+    }
+
     private func isSelected(_ report: ConnectionReport, by query: MonitoringQuery) -> Bool {
-        guard query.account ?? report.account == report.account,
+        guard query.connection ?? report.id.rawValue == report.id.rawValue,
+            query.account ?? report.account == report.account,
             query.user ?? report.user == report.user,
             query.mqttClient ?? report.mqttClient == report.mqttClient
         else { return false }
@@ -100,13 +97,18 @@ package final class NATSMonitor {
         return report
     }
 
-    private func openReports(_ query: MonitoringQuery) -> [ConnectionReport] {
-        if let number = query.connection {
-            return sessions[ConnectionID(rawValue: number)].map { [report($0)] } ?? []
+    /// The connections that a query selects, in no particular order.
+    private func reports(_ query: MonitoringQuery) -> Scan<[ConnectionReport]> {
+        let closed = (0..<(query.state == .open ? 0 : closedConnections.count))
+            .map { closedConnections[$0] }.filter { isSelected($0, by: query) }
+        return sessions.scan(into: closed) { [self] reports, session in
+            let isWanted = query.connection.map { $0 == session.connection.rawValue }
+            guard query.state != .closed, isWanted ?? !session.port.isLeaf,
+                query.account ?? session.account == session.account
+            else { return }
+            let report = report(session)
+            if isSelected(report, by: query) { reports.append(report) }
         }
-        return sessions.values.filter {
-            query.account ?? $0.account == $0.account && !$0.port.isLeaf
-        }.map(report)
     }
 
     func report(_ session: Session) -> ConnectionReport {
@@ -186,7 +188,7 @@ package final class NATSMonitor {
     ///
     /// It has the fields that tools for nats-server read, as far as this node has real values for
     /// them.
-    package func varzJSON(_ process: ProcessFacts) -> [UInt8] {
+    package func varzJSON(_ process: ProcessFacts, _ jetStream: JetStreamSummary) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
             json.field("server_id", shard.serverID)
@@ -195,7 +197,7 @@ package final class NATSMonitor {
             json.field("wiber_version", shard.configuration.version)
             json.field("git_commit", "wiber-\(shard.configuration.version)")
             json.field("proto", UInt64(1))
-            writeSettings(process, into: &json)
+            writeSettings(process, jetStream, into: &json)
             writeOtherSettings(into: &json)
             json.field("start", wall(of: shard.startedAt))
             json.field("now", shard.time.wall)
@@ -237,7 +239,11 @@ package final class NATSMonitor {
         json.field("slow_consumers", UInt64(clients.count(where: isSlow)))
     }
 
-    private func writeSettings(_ process: ProcessFacts, into json: inout JSONWriter) {
+    private func writeSettings(
+        _ process: ProcessFacts,
+        _ jetStream: JetStreamSummary,
+        into json: inout JSONWriter
+    ) {
         let own = peers.first { $0.id == shard.selfID }?.address
         json.field("host", own?.listen ?? "")
         json.field("port", UInt64(clamping: own?.port ?? 0))
@@ -274,7 +280,7 @@ package final class NATSMonitor {
             }
             if let time = process.peerCertificateExpiry { json.field("tls_cert_not_after", time) }
         }
-        json.object("jetstream") { jetStream.summary().writeForVarz(into: &$0) }
+        json.object("jetstream") { jetStream.writeForVarz(into: &$0) }
         for (key, port) in [("connect_urls", ClientPort.standard), ("ws_connect_urls", .webSocket)]
         {
             let urls = announcer.urls(of: port)
@@ -303,7 +309,7 @@ package final class NATSMonitor {
     }
 
     /// The `statsz` object of `$SYS` replies and events.
-    package func statszJSON(_ process: ProcessFacts) -> [UInt8] {
+    package func statszJSON(_ process: ProcessFacts, _ jetStream: JetStreamSummary) -> [UInt8] {
         let (counters, linked) = (sessions.counters, peers.filter { $0.openLink != nil })
         let sent = Traffic(messages: counters.natsMessagesOut, bytes: counters.natsBytesOut)
         let received = Traffic(messages: counters.natsMessagesIn, bytes: counters.natsBytesIn)
@@ -334,7 +340,7 @@ package final class NATSMonitor {
             }
             json.field("active_servers", UInt64(linked.count + 1))
             guard shard.configuration.jetStream.isEnabled else { return }
-            json.object("jetstream") { jetStream.summary().writeForVarz(into: &$0) }
+            json.object("jetstream") { jetStream.writeForVarz(into: &$0) }
         }
         return json.bytes
     }

@@ -98,10 +98,9 @@ final class SystemActions {
     private static func error(for outcome: AdminOutcome) -> APIError? {
         switch outcome {
         case .done: nil
-        case .refused(let text), .missing(let text), .forbidden(let text):
-            APIError(500, 10_041, text)
-        case .busy: APIError.tooManyRequests
-        case .late, .block, .elsewhere, .message: APIError.unavailable
+        case .failed(.overloaded, _): APIError.tooManyRequests
+        case .failed(_, let text) where !outcome.isLate: APIError(500, 10_041, text)
+        case .failed, .block, .elsewhere, .message: APIError.unavailable
         }
     }
 

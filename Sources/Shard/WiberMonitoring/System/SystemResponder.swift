@@ -65,7 +65,7 @@ final class SystemResponder {
         }
         if let scope, shard.accounts[scope] == nil { return Self.unknownAccount }
         switch request.subject.kind {
-        case .connz: return .data(monitor.connzJSON(try query()))
+        case .connz: return .data(monitor.connzJSON(try query()).complete())
         case .subsz: return .data(monitor.subszJSON(try query()))
         case .routez: return .data(monitor.routezJSON())
         case .gatewayz: return .data(monitor.gatewayzJSON())

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 
 /// The meaning of a subject on which the nodes answer requests about themselves.
 struct SystemSubject {
@@ -42,8 +43,8 @@ struct SystemSubject {
     }
 
     private static let prefix = Array("$SYS.REQ.".utf8)
-    private static let stepDown = Array("$JS.API.META.LEADER.STEPDOWN".utf8)
-    private static let removeNode = Array("$JS.API.SERVER.REMOVE".utf8)
+    private static let stepDown = Array("\(Endpoint.apiRoot)META.LEADER.STEPDOWN".utf8)
+    private static let removeNode = Array("\(Endpoint.apiRoot)SERVER.REMOVE".utf8)
 
     let kind: Kind
     /// The ID of the only node that answers; `nil` if all do.

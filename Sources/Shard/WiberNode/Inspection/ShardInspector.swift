@@ -99,7 +99,7 @@ package final class ShardInspector {
     package var isDiskFull: Bool { storage.disk.fullDisk != nil }
 
     /// Whether an admin command is in progress.
-    package var hasCommands: Bool { cluster.commands.taskCount > 0 }
+    package var hasCommands: Bool { cluster.commands.hasTasks }
 
     /// Whether a NATS client of this node is waiting for a publish's outcome.
     package var owesNATSReplies: Bool { frontend.owesNATSReplies }
@@ -223,6 +223,9 @@ package final class ShardInspector {
 
     // MARK: Topics
 
+    /// The memory that is charged to `subject_memory`, in bytes.
+    package var subjectBytes: Int { replicas.groups.subjectBudget.used }
+
     /// Whether a topic exists, as far as this node has applied the meta log.
     package func knows(_ group: GroupID) -> Bool {
         group == .meta || cluster.meta.state.topic(group) != nil
@@ -233,7 +236,7 @@ package final class ShardInspector {
 
     /// The index of the oldest entry whose message ID is in the group's deduplication window.
     package func oldestIDIndex(_ group: GroupID) -> LogIndex? {
-        replicas.groups.slotOfGroup[group].flatMap { replicas.groups[$0].topic.oldestIDIndex }
+        replicas.groups.slotOfGroup[group].flatMap { replicas.groups[$0].topic.ids.oldestIndex }
     }
 
     /// Whether this node is the meta leader and finds no nodes for a new topic.
@@ -308,7 +311,7 @@ package final class ShardInspector {
     /// It is zero if message IDs or consumers may keep them.
     package func surplusBytes(_ slot: GroupSlot) -> Int {
         let (group, logs) = (replicas.groups[slot], storage.log.groups)
-        guard let limit = group.configuration.localRetention.maxBytes, group.topic.idCount == 0,
+        guard let limit = group.configuration.localRetention.maxBytes, group.topic.ids.count == 0,
             !group.topic.committed.hasState
         else { return 0 }
         let surplus = logs.surplus(group.id, maxBytes: Int(limit), before: .zero)

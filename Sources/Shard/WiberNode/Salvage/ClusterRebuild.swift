@@ -61,13 +61,12 @@ public struct ClusterRebuild {
             try appendMeta(.lostTopic(topic))
         }
         for account in salvage.catalog.accounts { try appendMeta(.storeAccount(account)) }
-        // The metadata accepts a delay queue only after its topic.
+        // The metadata accepts a part only after its owner.
         let topics = salvage.topics.filter { $0.configuration.primary == nil }
-        for topic in topics where topic.configuration.delayTarget == nil { try copy(topic) }
-        for topic in topics where topic.configuration.delayTarget != nil { try copy(topic) }
+        for topic in topics where topic.configuration.owner == nil { try copy(topic) }
+        for topic in topics where topic.configuration.owner != nil { try copy(topic) }
         if supervisor != .zero { try appendMeta(.deleteTopic(supervisor)) }
-        for (account, role) in salvage.catalog.roles.sorted(by: { $0.key < $1.key })
-        where role.state != .primary {
+        for (account, role) in salvage.catalog.roles.sorted(by: { $0.key < $1.key }) {
             try keep(role, of: account)
         }
         try drain()
@@ -115,7 +114,7 @@ public struct ClusterRebuild {
         return topic
     }
 
-    /// Keeps an account from taking writes, under an identity that no other cluster has followed.
+    /// Keeps an account's state and epoch, under an identity that no other cluster has followed.
     private mutating func keep(_ old: AccountRole, of account: AccountName) throws {
         var role = old
         role.site = metadata.role(of: account).site

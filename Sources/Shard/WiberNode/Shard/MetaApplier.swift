@@ -228,7 +228,7 @@ final class MetaApplier {
         broker.publisher.refuseQueued(slot, text)
         broker.publisher.failForwards(of: id, exceptTo: .zero)
         replicas.readIndex.cancelReads(slot)
-        broker.messages.endReads(of: id, .missing(text))
+        broker.messages.endReads(of: id, AdminOutcome(.noTopic(name)))
         broker.backups.failWaiting(of: id, text)
         jetStream.pulls.topicDeleted(slot)
         self.text.topicDeleted(slot, text)

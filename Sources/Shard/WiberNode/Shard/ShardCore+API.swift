@@ -3,6 +3,7 @@ public import WiberBase
 import WiberClientProtocols
 import WiberCluster
 import WiberFrontend
+package import WiberJetStreamService
 public import WiberLog
 public import WiberMonitoring
 import WiberPeerProtocol
@@ -34,6 +35,12 @@ extension ShardCore {
     /// `clock` returns a monotonic time in nanoseconds. It is called for almost every operation, so
     /// it must be fast, but it may be coarse.
     public func limitWork(by clock: @escaping () -> UInt64) { shard.work.clock = clock }
+
+    /// Lets the shard tell a pause of its thread from work.
+    ///
+    /// `cpuClock` returns the CPU time of the calling thread in nanoseconds. It is called only once
+    /// in a few milliseconds, so it may be a system call.
+    public func detectPauses(by cpuClock: @escaping () -> UInt64) { shard.work.cpuClock = cpuClock }
 
     /// Records how long the last turn took, for the metrics and the log.
     public func record(_ timing: TurnTiming) { status.turns.record(timing) }
@@ -77,13 +84,16 @@ extension ShardCore {
     /// The reason why the node wants no more clients, or `nil` if it is not stopping.
     public var reasonForLeaving: String? { cluster.readiness.reasonForLeaving }
 
-    /// The reason why the node does not serve yet, or `nil` if it is ready.
+    /// The reason why the node or one of its replicas does not work, or `nil` if all do.
     public func readiness() -> String? { cluster.readiness.problem() }
+
+    /// The reason why clients should use another node, or `nil` if this one can serve them.
+    public func servingProblem() -> String? { cluster.readiness.servingProblem() }
 
     /// All metrics of this shard.
     ///
     /// The series of one name are adjacent.
-    public func metrics() -> [Metric] { status.metrics }
+    public func metrics() -> [Metric] { status.metrics().complete() }
 
     /// The addresses of the cluster's current nodes, including this node.
     public func nodeAddresses() -> [NodeAddress] { transport.peers.present.map(\.address) }
@@ -96,22 +106,14 @@ extension ShardCore {
 
     /// The JSON of `/api/cluster`, which reveals nothing of other accounts if one is given.
     public func clusterJSON(confinedTo account: AccountName? = nil) -> [UInt8] {
-        status.clusterStatus(confinedTo: account).json
-    }
-
-    /// The state of the nodes and topics, with certificates and budgets only `withNodeDetails`.
-    public func healthSnapshot(of account: AccountName?, withNodeDetails: Bool) -> HealthSnapshot {
-        status.healthSnapshot(of: account, withNodeDetails: withNodeDetails)
+        status.clusterStatus(confinedTo: account).complete().json
     }
 
     /// The JSON of `/api/usage`.
     public func usageJSON() -> [UInt8] { status.usageJSON }
 
-    /// The accounts that are configured or have topics.
-    public func accountListing() -> AccountListing { status.accountListing() }
-
     /// The JSON of `/api/stats`.
-    public func statsJSON() -> [UInt8] { status.statsJSON() }
+    public func statsJSON() -> [UInt8] { status.statsJSON().complete() }
 
     /// The JSON of `/api/topics`.
     public func topicsJSON(in account: AccountName) -> [UInt8] {
@@ -121,20 +123,11 @@ extension ShardCore {
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
     public func topicJSON(_ name: TopicName) -> [UInt8]? { text.listing.topicJSON(name) }
 
+    /// Checks changes without making them.
+    package var plans: PlanChecker { jetStream.plans }
+
     /// The settings of a topic; `nil` if there is no such topic.
     public func settings(of topic: TopicName) -> TopicConfiguration? { status.settings(of: topic) }
-
-    /// One page of the topics whose names contain `search`, and the total number of matches.
-    ///
-    /// Without an account, the page has the topics of all accounts.
-    public func topicsPage(
-        in account: AccountName?,
-        search: String,
-        offset: Int,
-        limit: Int
-    ) -> (json: [UInt8], total: Int) {
-        text.listing.topicsPage(in: account, search: search, offset: offset, limit: limit)
-    }
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
     public func topicName(capturing subject: String, in account: AccountName) -> ByteString? {

@@ -6,6 +6,7 @@ import WiberCluster
 public import WiberDedup
 import WiberDelivery
 import WiberFrontend
+public import WiberIndexFiles
 import WiberJetStreamService
 import WiberLeafService
 public import WiberLog
@@ -63,13 +64,15 @@ public final class ShardCore {
     ///
     /// `reader` performs blocking reads during the start. All random choices derive from `seed`.
     ///
-    /// - Precondition: `recovery` was returned together with `store`, and `ids` is from its disk.
+    /// - Precondition: `recovery` was returned together with `store`, and `ids` and `indexes` are
+    ///   from its disk.
     public init(
         configuration: NodeConfiguration,
         limits: NodeLimits = NodeLimits(),
         store: LogStore,
         recovery: Recovery,
         ids: IDDirectory,
+        indexes: IndexDirectory,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
         digester: @escaping Digester,
         seed: UInt64,
@@ -125,7 +128,7 @@ public final class ShardCore {
         sweeper = Sweeper(lower, topics, shutdown)
         status = NodeStatus(lower)
         inspector = ShardInspector(lower, sweeper)
-        start(recovery, ids)
+        start(recovery, ids, indexes)
     }
 
     /// Handles one event.
@@ -181,6 +184,7 @@ public final class ShardCore {
         case .recoveryCompleted(let token, let result):
             repair.segmentRepair.recoveryCompleted(token, result)
         case .idsCompleted(let token, let result): replicas.ids.jobCompleted(token, result)
+        case .indexCompleted(let token, let result): replicas.subjects.jobCompleted(token, result)
         case .archiveCompleted(let token, let result): storage.archive.jobCompleted(token, result)
         case .remote(let event): copies.handle(event)
         case .admin(let token, let command, let account):
@@ -252,6 +256,7 @@ public final class ShardCore {
         if !shutdown.isOver { storage.log.submitJobs() }
         replicas.ids.startLookups()
         replicas.idUpkeep.advance()
+        replicas.subjectUpkeep.advance()
         transport.links.flush()
         storage.log.updateClosingBatchDeadline()
         sweeper.endTurn()
@@ -272,8 +277,9 @@ public final class ShardCore {
         return min(sweeper.nextDeadline, consumers.nextDeadline, frontend.nextDeadline, adapters)
     }
 
-    private func start(_ recovery: Recovery, _ ids: IDDirectory) {
+    private func start(_ recovery: Recovery, _ ids: IDDirectory, _ indexes: IndexDirectory) {
         replicas.ids.load(ids)
+        replicas.subjects.load(indexes)
         storage.connect(to: self)
         transport.connect(to: self)
         replicas.connect(to: self)

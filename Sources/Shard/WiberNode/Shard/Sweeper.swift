@@ -148,6 +148,8 @@ final class Sweeper {
         broker.publisher.retryActive()
         broker.indexer.sweep()
         broker.messages.sweep()
+        broker.jobStore.sweep()
+        broker.subjectCaches.sweep()
         broker.timers.sweep()
         jetStream.sweep()
         if shard.takeDueTopicSweep(interval: .milliseconds(100)) { sweepBackground() }
@@ -171,6 +173,7 @@ final class Sweeper {
         broker.deletedTopics.sweep()
         replicas.lifecycle.sweepRemovals()
         replicas.ids.removeFiles()
+        replicas.subjectUpkeep.sweep()
         cluster.checkpoints.sweep()
         if !condition.checkIsSteady() { replicas.groups.requestSweepOfAll() }
         replicas.groups.forEachDue(sweepTopic)

@@ -31,7 +31,9 @@ struct TopicComponents {
         ]
         let swept: [any TopicComponent] = [
             lower.repair.throttle, broker.publisher, replicas.readIndex,
+            replicas.lifecycle.checkpoints,
             ExpiredFiles(broker.retention), broker.consumerLog, consumers, lower.copies,
+            replicas.subjects,
             broker.purger, broker.indexer, broker.archiver, broker.retention, broker.relocator,
             broker.timeEntries,
             cluster.reassigner, broker.idle, replicas.lifecycle, replicas.ids, cluster.reports,

@@ -4,6 +4,7 @@ import WiberCluster
 import WiberJSON
 import WiberPeerProtocol
 import WiberReplica
+import WiberShardContext
 import WiberTopic
 
 /// The accounts that are configured or still have topics: the document at `/api/accounts`.
@@ -15,21 +16,25 @@ public struct AccountListing: Sendable {
     }
 
     private let accounts: AccountTable
-    private var usage: [AccountName: Usage] = [:]
+    private let usage: [AccountName: Usage]
 
     /// Sums up the topics of the whole cluster, in O(topics) time.
-    init(_ accounts: AccountTable, _ groups: GroupTable, _ reports: TopicReports) {
-        self.accounts = accounts
-        for account in accounts.all { usage[account.name] = Usage() }
-        for (slot, group) in zip(groups.indices, groups) where group.id != .meta && !group.isVacant
-        {
-            let (isHere, report) = (group.memberID != nil, reports.received(slot))
-            var sum = usage[group.account] ?? Usage()
-            sum.topics += 1
-            sum.messages &+= isHere ? group.topic.liveMessages : report?.messages ?? 0
-            sum.bytes &+= isHere ? group.topic.countedBytes : report?.bytes ?? 0
-            usage[group.account] = sum
-        }
+    static func scan(
+        _ accounts: AccountTable,
+        _ groups: GroupTable,
+        _ reports: TopicReports
+    ) -> Scan<Self> {
+        let configured = Scan(accounts.all, into: [AccountName: Usage]()) { $0[$1.name] = Usage() }
+        return configured.then { usage in
+            groups.scanTopics(into: usage) { usage, slot, group in
+                let (isHere, report) = (group.memberID != nil, reports.received(slot))
+                var sum = usage[group.account] ?? Usage()
+                sum.topics += 1
+                sum.messages &+= isHere ? group.topic.liveMessages : report?.messages ?? 0
+                sum.bytes &+= isHere ? group.topic.countedBytes : report?.bytes ?? 0
+                usage[group.account] = sum
+            }
+        }.map { Self(accounts: accounts, usage: $0) }
     }
 
     /// Returns whether an account is configured or has topics.

@@ -71,8 +71,12 @@ public struct HealthSnapshot: Sendable {
         public var trouble = TopicTrouble()
         /// Whether a message stays until it is acknowledged, as in a work queue.
         public var awaitsAcknowledgements = false
+        /// Whether a limit on age, size or count bounds the messages on the local disks.
+        public var isLimited = false
         /// The part that the topic plays in a standby.
         public var standby = StandbyRole.none
+        /// The topic's part in a job queue; `nil` also while it is inert or being restored.
+        public var queuePart: JobQueue.Part?
         /// Whether Wiber has created the topic for itself.
         public var isInternal = false
         /// Whether the node that took the snapshot leads the topic.

@@ -140,7 +140,7 @@ public struct LoadReader {
         let next = visit(from: start, stepsPerConsumer: 4) { slot, _, consumer in
             let topic = core.replicas.groups[slot].configuration
             guard let consumer, !topic.isInternal,
-                consumer.pendingCount > 0 || consumer.progress.ackPendingCount > 0
+                consumer.pendingCount > 0 || consumer.progress.unackedCount > 0
                     || consumer.outcomes().unprocessed > 0
                     || consumer.progress.exhaustedCount > 0
                     || consumer.progress.deadLetterCounts.copied > 0
@@ -199,6 +199,6 @@ extension LeaderLoad {
         counts = [outcomes.acknowledged, outcomes.unprocessed]
         levels =
             runner.scanPosition == nil
-            ? (runner.pendingCount, UInt64(runner.progress.ackPendingCount)) : nil
+            ? (runner.pendingCount, UInt64(runner.progress.unackedCount)) : nil
     }
 }

@@ -58,8 +58,9 @@ final class NodeStatus {
     ///
     /// Traffic counts only this node's own clients, so that a sum over all nodes counts nothing
     /// twice. The topic figures cover the whole cluster.
-    func statsJSON() -> [UInt8] {
-        let totals = topicTotals()
+    func statsJSON() -> Scan<[UInt8]> { topicTotals().map(statsJSON(_:)) }
+
+    private func statsJSON(_ totals: TopicTotals) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
             json.field("node", shard.configuration.nodeName)
@@ -94,18 +95,32 @@ final class NodeStatus {
         replicas.groups.slotOfName[topic].map { replicas.groups[$0].configuration }
     }
 
-    func accountListing() -> AccountListing {
-        AccountListing(shard.accounts, replicas.groups, cluster.reports)
+    func accountListing() -> Scan<AccountListing> {
+        AccountListing.scan(shard.accounts, replicas.groups, cluster.reports)
     }
 
     /// The document at `/api/cluster`, which reveals nothing of other accounts if one is given.
-    func clusterStatus(confinedTo account: AccountName?) -> ClusterStatus {
-        func count(where isIncluded: (GroupSlot, Group) -> Bool) -> Int {
-            zip(replicas.groups.indices, replicas.groups).count { slot, group in
-                group.id != .meta && (account == nil || group.account == account)
-                    && isIncluded(slot, group)
+    func clusterStatus(confinedTo account: AccountName?) -> Scan<ClusterStatus> {
+        replicas.groups.scanTopics(into: [NodeID: Share]()) { [self] shares, slot, group in
+            guard account == nil || group.account == account else { return }
+            for node in Set(group.replicas.map(\.node)) {
+                shares[node, default: Share()].replicas += 1
             }
-        }
+            guard let leader = group.leader, cluster.reports.leader(slot) != nil else { return }
+            shares[leader, default: Share()].leaders += 1
+        }.map { [self] in clusterStatus(confinedTo: account, $0) }
+    }
+
+    /// The numbers of topics that one node stores and leads.
+    private struct Share {
+        var replicas = 0
+        var leaders = 0
+    }
+
+    private func clusterStatus(
+        confinedTo account: AccountName?,
+        _ shares: [NodeID: Share]
+    ) -> ClusterStatus {
         let nodes = transport.peers.present.map { peer in
             var node = ClusterStatus.Node(
                 id: peer.address.name,
@@ -117,10 +132,8 @@ final class NodeStatus {
                 isLeaving: cluster.meta.state.node(peer.id)?.isLeaving ?? false,
                 metaRole: metaRole(of: peer.id),
                 tags: cluster.meta.state.node(peer.id)?.tags ?? [],
-                replicas: count { _, group in group.replicas.contains { $0.node == peer.id } },
-                leaders: count { slot, group in
-                    group.leader == peer.id && cluster.reports.leader(slot) != nil
-                },
+                replicas: shares[peer.id]?.replicas ?? 0,
+                leaders: shares[peer.id]?.leaders ?? 0,
                 since: peer.healthSince,
                 roundTrip: peer.id == shard.selfID ? nil : peer.roundTrip,
                 levels: peer.id == shard.selfID
@@ -158,28 +171,34 @@ final class NodeStatus {
     /// The state of the nodes, and of the topics of one account or of all.
     ///
     /// It has the nodes' certificates and budgets only `withNodeDetails`.
-    func healthSnapshot(of account: AccountName?, withNodeDetails: Bool) -> HealthSnapshot {
+    func healthSnapshot(of account: AccountName?, withNodeDetails: Bool) -> Scan<HealthSnapshot> {
         var topics: [HealthSnapshot.Topic] = []
         let health = TopicHealth(lower)
-        _ = topicTotals { slot, availability in
+        let totals = topicTotals { [self] slot, availability in
             guard account == nil || replicas.groups[slot].account == account else { return }
             topics.append(health.describe(slot, availability))
         }
         shard.work.charge(steps: 8 * replicas.groups.count)
-        var snapshot = HealthSnapshot(
-            time: shard.time.wall,
-            cluster: clusterStatus(confinedTo: withNodeDetails ? nil : account ?? .global),
-            quorum: quorum,
-            topics: topics
-        )
-        (snapshot.clusterTime, snapshot.notes) = (shard.clock.estimate, cluster.meta.state.notes)
-        snapshot.roles = cluster.meta.state.roles.filter { account == nil || $0.key == account }
-        snapshot.zoneCount = health.zones.names.count
-        if withNodeDetails, snapshot.zoneCount > 1 {
-            let voters = replicas.groups.meta.raft?.configuration.voters ?? []
-            snapshot.criticalZone = health.zones.criticalZone(of: voters)
+        return totals.then { [self] _ in
+            clusterStatus(confinedTo: withNodeDetails ? nil : account ?? .global)
+        }.map { [self] nodes in
+            var snapshot = HealthSnapshot(
+                time: shard.time.wall,
+                cluster: nodes,
+                quorum: quorum,
+                topics: topics
+            )
+            (snapshot.clusterTime, snapshot.notes) = (
+                shard.clock.estimate, cluster.meta.state.notes
+            )
+            snapshot.roles = cluster.meta.state.roles.filter { account == nil || $0.key == account }
+            snapshot.zoneCount = health.zones.names.count
+            if withNodeDetails, snapshot.zoneCount > 1 {
+                let voters = replicas.groups.meta.raft?.configuration.voters ?? []
+                snapshot.criticalZone = health.zones.criticalZone(of: voters)
+            }
+            return snapshot
         }
-        return snapshot
     }
 
     /// The JSON of `/api/usage`.
@@ -227,16 +246,15 @@ final class NodeStatus {
     ///
     /// Takes O(topics) time, and allocates only for active topics that this node leads.
     private func topicTotals(
-        visit: (GroupSlot, HealthSnapshot.Availability) -> Void = { _, _ in }
-    ) -> TopicTotals {
+        visit: @escaping (GroupSlot, HealthSnapshot.Availability) -> Void = { _, _ in }
+    ) -> Scan<TopicTotals> {
         let down = transport.peers.present.filter { $0.id != shard.selfID && $0.health != .alive }
-        var totals = TopicTotals(
+        let totals = TopicTotals(
             nodeCount: transport.peers.count,
             downNodes: down.map(\.id),
             defaultReplicas: cluster.meta.defaultReplicas
         )
-        for (slot, group) in zip(replicas.groups.indices, replicas.groups)
-        where group.id != .meta && !group.isVacant {
+        return replicas.groups.scanTopics(into: totals) { [self] totals, slot, group in
             let availability = totals.add(
                 group,
                 hasLeader: cluster.reports.leader(slot) != nil,
@@ -247,7 +265,6 @@ final class NodeStatus {
             if cluster.reports.isCopyingStopped(slot) { totals.stoppedCopies += 1 }
             if cluster.reports.isArchiveBehind(slot) { totals.archivesBehind += 1 }
         }
-        return totals
     }
 
     /// The leader's view of a topic's replicas; `nil` if the leader has not reported it.
@@ -267,7 +284,23 @@ final class NodeStatus {
     // MARK: Metrics
 
     /// All metrics of the shard.
-    var metrics: [Metric] {
+    func metrics() -> Scan<[Metric]> {
+        var series = Dictionary(grouping: metrics(of: replicas.groups.meta, .meta), by: \.name)
+        var lags: [Metric] = []
+        return topicTotals { [self] slot, _ in
+            let group = replicas.groups[slot]
+            for metric in metrics(of: group, slot) {
+                series[metric.name, default: []].append(metric)
+            }
+            lags += lagMetrics(of: group)
+        }.then { [self] totals in
+            let topics = series.sorted { $0.key < $1.key }.map(\.value)
+            let parts = topics + [healthMetrics(totals), lags]
+            return Scan(parts.joined(), into: layerMetrics) { $0.append($1) }
+        }
+    }
+
+    private var layerMetrics: [Metric] {
         let layers = [
             lower.frontend.metrics, lower.text.metrics, lower.monitoring.pages.accounts.metrics,
             lower.leaves?.metrics ?? [], jetStream.metrics, consumers.metrics, copies.metrics,
@@ -279,57 +312,55 @@ final class NodeStatus {
             lower.mqtt?.metrics ?? [],
             lower.app?.metrics ?? [],
         ]
-        return layers.flatMap { $0 } + topicMetrics() + healthMetrics()
+        return layers.flatMap { $0 }
     }
 
-    private func topicMetrics() -> [Metric] {
+    private func metrics(of group: Group, _ slot: GroupSlot) -> [Metric] {
+        guard group.raft != nil else { return [] }
         var metrics: [Metric] = []
-        for (slot, group) in zip(replicas.groups.indices, replicas.groups) where group.raft != nil {
-            // No topic can have this name.
-            let labels = group.id == .meta ? [("topic", "$meta")] : group.qualifiedName.metricLabels
-            func add(_ name: String, _ help: String, _ value: UInt64) {
-                metrics.append(
-                    Metric(
-                        name: name,
-                        help: help,
-                        kind: .gauge,
-                        labels: labels,
-                        value: Double(value)
-                    )
+        // No topic can have this name.
+        let labels = group.id == .meta ? [("topic", "$meta")] : group.qualifiedName.metricLabels
+        func add(_ name: String, _ help: String, _ value: UInt64) {
+            metrics.append(
+                Metric(
+                    name: name,
+                    help: help,
+                    kind: .gauge,
+                    labels: labels,
+                    value: Double(value)
                 )
-            }
-            let term = group.raft?.currentTerm.rawValue ?? 0
-            add("wiber_raft_term", "Current Raft term of the group.", term)
-            add(
-                "wiber_raft_is_leader",
-                "1 if this node leads the group, otherwise 0.",
-                group.isLeader ? 1 : 0
-            )
-            add(
-                "wiber_raft_commit_index",
-                "Index of the last committed entry.",
-                group.applied.rawValue
-            )
-            guard group.id != .meta else { continue }
-            add("wiber_stream_messages", "Messages in the topic.", group.topic.liveMessages)
-            add("wiber_stream_bytes", "Bytes of messages in the topic.", group.topic.countedBytes)
-            let refused = Metric.counter(
-                "wiber_topic_refused_total",
-                "Publishes that this node has refused as leader, other than for a failed condition.",
-                cluster.reports.troubles.refusedCount(slot)
-            )
-            if refused.value > 0 { metrics.append(refused.labelled(labels)) }
-            add(
-                "wiber_topic_subscribers",
-                "Connections on this node that are subscribed to the topic.",
-                UInt64(lower.text.subscriptions.subscribers(slot).count)
             )
         }
-        return metrics.sorted { $0.name < $1.name }
+        let term = group.raft?.currentTerm.rawValue ?? 0
+        add("wiber_raft_term", "Current Raft term of the group.", term)
+        add(
+            "wiber_raft_is_leader",
+            "1 if this node leads the group, otherwise 0.",
+            group.isLeader ? 1 : 0
+        )
+        add(
+            "wiber_raft_commit_index",
+            "Index of the last committed entry.",
+            group.applied.rawValue
+        )
+        guard group.id != .meta else { return metrics }
+        add("wiber_stream_messages", "Messages in the topic.", group.topic.liveMessages)
+        add("wiber_stream_bytes", "Bytes of messages in the topic.", group.topic.countedBytes)
+        let refused = Metric.counter(
+            "wiber_topic_refused_total",
+            "Publishes that this node has refused as leader, other than for a failed condition.",
+            cluster.reports.troubles.refusedCount(slot)
+        )
+        if refused.value > 0 { metrics.append(refused.labelled(labels)) }
+        add(
+            "wiber_topic_subscribers",
+            "Connections on this node that are subscribed to the topic.",
+            UInt64(lower.text.subscriptions.subscribers(slot).count)
+        )
+        return metrics
     }
 
-    private func healthMetrics() -> [Metric] {
-        let totals = topicTotals()
+    private func healthMetrics(_ totals: TopicTotals) -> [Metric] {
         let peersUp = transport.peers.present.filter { $0.id != shard.selfID }.map { peer in
             Metric(
                 name: "wiber_peer_up",
@@ -346,7 +377,7 @@ final class NodeStatus {
             labels: [],
             value: Double(storage.log.groups.divergences.count)
         )
-        return peersUp + totals.metrics + [diverged] + replicas.groups.flatMap(lagMetrics)
+        return peersUp + totals.metrics + [diverged]
     }
 
     private func lagMetrics(of group: Group) -> [Metric] {

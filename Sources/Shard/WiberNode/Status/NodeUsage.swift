@@ -36,6 +36,7 @@ struct NodeUsage {
             json.array("budgets", limited) { json, budget in
                 json.object { write(budget, into: &$0) }
             }
+            writeMemory(into: &json)
             json.object("corruption", writeCorruption)
             json.field("loop_busy_percent", loopBusyPercent)
             json.field("topics_ahead", UInt64(lower.replicas.clocks.timeStatus.topicsAhead.count))
@@ -52,6 +53,7 @@ struct NodeUsage {
         let used = value("wiber_budget_used", .diskSpace) ?? 0
         let data =
             (value("wiber_data_bytes") ?? 0) + UInt64(clamping: lower.storage.disk.idFileBytes)
+            + UInt64(clamping: lower.storage.disk.indexFileBytes)
         json.field("total_bytes", size)
         json.field("free_bytes", size.map { $0 - min($0, used) })
         json.field("data_bytes", data)
@@ -63,8 +65,22 @@ struct NodeUsage {
         json.field("name", budget.name)
         json.field("unit", budget == .connections || budget == .topics ? "count" : "bytes")
         json.field("used", value("wiber_budget_used", budget) ?? 0)
+        json.field("cached", value("wiber_budget_cached", budget) ?? 0)
         json.field("limit", limit(of: budget))
         json.field("exhausted", value("wiber_budget_exhausted", budget) == 1)
+    }
+
+    private func writeMemory(into json: inout JSONWriter) {
+        let memory = lower.shard.configuration.memory
+        guard let total = memory.total else { return }
+        let needed = memory.needed(
+            clients: lower.shard.limits.clients.memoryBytes,
+            archive: lower.shard.configuration.archive?.cacheBytes ?? 0
+        )
+        json.object("memory") { json in
+            json.field("total_bytes", UInt64(clamping: total))
+            json.field("needed_bytes", UInt64(clamping: needed))
+        }
     }
 
     private func writeCorruption(into json: inout JSONWriter) {

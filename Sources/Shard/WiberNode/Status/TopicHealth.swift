@@ -35,6 +35,11 @@ struct TopicHealth {
         (topic.isInternal, topic.isLedHere) = (settings.isInternal, group.isLeader)
         topic.standby = standbyRole(of: settings)
         topic.awaitsAcknowledgements = settings.stream.retentionPolicy != .limits
+        topic.queuePart = settings.isRestoring ? nil : settings.stream.queue?.part
+        topic.replicas = settings.replicas
+        topic.isLimited =
+            !settings.retention.isUnlimited || settings.quota != .init()
+            || settings.localRetention != .init()
         if let record = meta.state.topic(group.id) {
             (topic.created, topic.criticalZone) = (record.created, criticalZone(of: record))
         }

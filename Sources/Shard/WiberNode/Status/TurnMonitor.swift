@@ -11,6 +11,8 @@ final class TurnMonitor {
     private static let window = Instant.Span.seconds(60)
     /// The minimum time between two log lines, unless the second turn is twice as slow.
     private static let logPause = Instant.Span.seconds(1)
+    /// The minimum time between two readings of the CPU time, while the turns are fast.
+    private static let cpuInterval = Instant.Span.milliseconds(10)
 
     private let shard: ShardContext
     private let frontend: Frontend
@@ -23,6 +25,8 @@ final class TurnMonitor {
     private var turnTime: UInt64 = 0
     /// The thread's CPU time and the loop's busy time in nanoseconds, over the last ``window``.
     private var samples = RingBuffer<(at: Instant, cpuTime: UInt64, busyTime: UInt64)>()
+    /// The thread's CPU time in nanoseconds, at the end of a recent turn.
+    private var cpuReading = (at: Instant.zero, time: UInt64(0))
 
     init(_ shard: ShardContext, _ frontend: Frontend) {
         self.shard = shard
@@ -36,17 +40,32 @@ final class TurnMonitor {
             (longest, windowEnd) = ((0, longest.current), shard.now + Self.window)
         }
         longest.current = max(longest.current, took)
+        let cpuTime = takeCPUTime(of: timing)
         guard timing.total > Self.slowTurn else { return }
         slowCount += 1
         guard lastLine.pauseEnd <= shard.now || took / 2 > lastLine.nanoseconds else { return }
         lastLine = (shard.now + Self.logPause, took)
-        var facts = [("ms", "\(took / 1_000_000)"), ("cause", cause(timing.longest))]
+        // A turn whose work alone would have made it slow keeps its cause.
+        let isPause = cpuTime.map { $0 < min(took / 2, Self.slowTurn.nanoseconds) } ?? false
+        let cause = isPause ? "a pause by the machine" : cause(timing.longest)
+        var facts = [("ms", "\(took / 1_000_000)"), ("cause", cause)]
+        if let cpuTime { facts.append(("cpu_ms", "\(cpuTime / 1_000_000)")) }
         if timing.longest != .inspection, let turn = shard.work.lastTurn {
-            // Little work in a slow turn points to the machine, and not to a client.
-            facts += [("most_work", turn.busiest.rawValue), ("work_kib", "\(turn.total >> 10)")]
+            if !isPause { facts.append(("most_work", turn.busiest.rawValue)) }
+            facts.append(("work_kib", "\(turn.total >> 10)"))
         }
         facts.append(("slow_turns_so_far", "\(slowCount)"))
         shard.trace(.warning, "slow turn of the event loop", facts)
+    }
+
+    /// Returns an upper bound of a turn's CPU time in nanoseconds; `nil` for most fast turns.
+    private func takeCPUTime(of timing: TurnTiming) -> UInt64? {
+        let isDue = timing.total > Self.cpuInterval || cpuReading.at + Self.cpuInterval <= shard.now
+        guard isDue, let time = shard.work.cpuClock?() else { return nil }
+        let used = min(time &- cpuReading.time, timing.total.nanoseconds)
+        // An inspection can run in the middle of a turn, whose CPU time must still count.
+        if timing.longest != .inspection { cpuReading = (shard.now, time) }
+        return used
     }
 
     /// Counts the time since the last sample for which the loop was busy.

@@ -1,0 +1,186 @@
+import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+
+/// The components that the requests about job queues use.
+struct QueueServices {
+    let lower: JetStreamDependencies
+    let gateway: APIGateway
+    let scans: SubjectScans
+    let redriver: Redriver
+    let tasks: QueueTasks
+}
+
+/// One request in progress on the leader of one topic of a job queue.
+///
+/// Its steps run only while this node leads the topic in the same term. An operation that fails ends
+/// the task instead of calling its completion.
+final class QueueTask {
+    typealias Step = QueueTasks.Step
+
+    /// The time for a request, which is below the timeout of most clients.
+    private static let timeout = Instant.Span.seconds(4)
+    /// The time for which a purge may make no progress.
+    private static let purgeTimeout = Instant.Span.seconds(30)
+
+    let services: QueueServices
+    let shard: ShardContext
+    let groups: GroupTable
+    let number: UInt64
+    let slot: GroupSlot
+    let account: AccountName
+    /// The name of the queue.
+    let name: ByteString
+    /// The only key that the task may see; empty for all keys.
+    let key: ByteString
+    let reader: JobReader
+    /// The error for a timeout or for a change of leader.
+    var interruption = APIError.unavailable
+    private(set) var deadline: Instant
+
+    private let consumers: TopicConsumers
+    /// `nil` once the task has ended.
+    private var onFailure: ((APIError) -> Void)?
+    /// The gateway's token for the response of another topic's leader.
+    private var awaitedResponse: UInt64?
+
+    init(
+        _ request: APIRequest,
+        key: ByteString,
+        _ slot: GroupSlot,
+        _ services: QueueServices,
+        onFailure: @escaping (APIError) -> Void
+    ) throws(APIError) {
+        let topic = services.lower.replicas.groups[slot].configuration
+        guard let reader = JobReader(topic), topic.intended.queueName == request.stream else {
+            throw .notQueue(request.stream)
+        }
+        guard !topic.isRestoring, let consumers = services.lower.consumers[slot] else {
+            throw .streamOffline
+        }
+        guard key.isEmpty || reader.queue.keyToken > 0 else { throw .noKeys(in: request.stream) }
+        guard request.filter.isEmpty, key.isEmpty || JobIdentity.isValid(key: key.utf8) else {
+            throw .invalidJobKey
+        }
+        self.services = services
+        self.slot = slot
+        self.key = key
+        self.reader = reader
+        self.consumers = consumers
+        self.onFailure = onFailure
+        shard = services.lower.shard
+        groups = services.lower.replicas.groups
+        number = shard.token()
+        account = request.account
+        name = request.stream
+        deadline = shard.now + Self.timeout
+    }
+
+    var part: JobQueue.Part { reader.queue.part }
+    var broker: Broker { services.lower.broker }
+    var isActive: Bool { onFailure != nil && services.lower.consumers[slot] === consumers }
+
+    /// The queue's consumer, if this topic has one that runs.
+    var workers: ConsumerRunner? { part == .jobs ? consumers[JobQueue.consumerName] : nil }
+
+    /// The consumer's progress, which must not be kept while the consumer changes.
+    var progress: ConsumerProgress? {
+        guard part == .jobs, consumers.isStandby else { return workers?.progress }
+        return broker.consumerLog.consumers(slot)?[JobQueue.consumerName]?.progress
+    }
+
+    // MARK: Steps
+
+    func then(_ step: @escaping Step) { services.tasks.schedule(self, step) }
+
+    /// Runs a step after a condition has held, which it may no longer do by then.
+    func wait(until condition: @escaping () -> Bool, then step: @escaping Step) {
+        services.tasks.schedule(self, when: condition, step)
+    }
+
+    /// Runs a step after a short pause.
+    func later(_ step: @escaping Step) {
+        let time = shard.now + .milliseconds(20)
+        wait(until: { [shard] in shard.now >= time }, then: step)
+    }
+
+    /// Waits like ``wait(until:then:)`` for jobs that are moving, and says so after a timeout.
+    func awaitMove(
+        to target: JobQueue.Part,
+        until condition: @escaping () -> Bool,
+        then step: @escaping Step
+    ) {
+        let usual = interruption
+        interruption = .jobIsMoving(to: target.topic(of: name))
+        wait(until: condition) { [self] in
+            interruption = usual
+            step()
+        }
+    }
+
+    /// Runs a step once the consumer's present state is committed.
+    func commit(then step: @escaping Step) {
+        guard let workers else { return then(step) }
+        consumers.whenCommitted([workers]) { [self] isCommitted in
+            then { [self] in isCommitted ? step() : abandon() }
+        }
+    }
+
+    /// Gives a purge more time, because it has made progress.
+    func extendDeadline() { deadline = shard.now + Self.purgeTimeout }
+
+    // MARK: Other topics
+
+    /// Sends a request to the leader of another topic, and runs a step with the response.
+    func send(
+        _ payload: [UInt8],
+        on subject: [UInt8],
+        to other: GroupSlot,
+        then step: @escaping ([UInt8]) -> Void
+    ) {
+        let (token, reply) = services.gateway.expect { [self] json in then { step(json) } }
+        awaitedResponse = token
+        StoredRequest(subject: subject, reply: reply, payload: payload).withRequest {
+            broker.publisher.submit(request: $0, other)
+        }
+    }
+
+    // MARK: Ending
+
+    /// Ends the task, and calls `respond`, once all that it has seen is known to have been true.
+    ///
+    /// A leader that a majority confirms now has led the topic during all earlier steps.
+    func confirm(_ respond: @escaping Step) {
+        commit { [self] in
+            services.lower.replicas.readIndex.request(slot) { [self] result in
+                then { [self] in
+                    guard case .applied = result else { return abandon() }
+                    end()
+                    respond()
+                }
+            }
+        }
+    }
+
+    /// Ends the task, whose caller sends the response.
+    func end() {
+        onFailure = nil
+        if let awaitedResponse { services.gateway.forget(awaitedResponse) }
+        services.tasks.remove(self)
+    }
+
+    /// Ends the task with an error, unless it has ended.
+    func fail(_ error: APIError) {
+        guard let report = onFailure else { return }
+        end()
+        // These errors would tell the client that nothing has changed.
+        let isTransient = error == .unavailable || error == .tooManyRequests
+        report(isTransient && interruption != .unavailable ? interruption : error)
+    }
+
+    func abandon() { fail(interruption) }
+}

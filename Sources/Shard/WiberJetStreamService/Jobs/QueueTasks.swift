@@ -1,0 +1,125 @@
+import WiberBase
+import WiberJetStream
+import WiberShardContext
+
+/// Runs the steps of the requests about job queues, and ends each request exactly once.
+///
+/// A step never runs inside another component's callback, so it may append to the log. Each key has
+/// a few places of its own, and accounts take turns, so a flood of requests delays mostly its sender.
+final class QueueTasks {
+    typealias Step = () -> Void
+
+    private struct Tenant: Hashable {
+        let slot: GroupSlot
+        let key: ByteString
+    }
+
+    private final class Line {
+        var running: [QueueTask] = []
+        var waiting: [(task: QueueTask, start: Step)] = []
+    }
+
+    private struct Waiter {
+        let task: QueueTask
+        let condition: () -> Bool
+        let step: Step
+    }
+
+    private static let tasksMax = 4_096
+    /// The limits for one key of one topic.
+    private static let lineMax = (running: 32, waiting: 1_024)
+
+    private let shard: ShardContext
+    private let ready = FairQueue<(task: QueueTask, step: Step)>()
+    private var budget: SharedBudget
+    /// The tasks that have not ended, by their number.
+    private var tasks: [UInt64: QueueTask] = [:]
+    private var lines: [Tenant: Line] = [:]
+    private var waiters: [GroupSlot: [Waiter]] = [:]
+
+    init(_ shard: ShardContext) {
+        self.shard = shard
+        budget = SharedBudget(limit: Self.tasksMax, shard.tenancy)
+    }
+
+    var hasWork: Bool { !ready.isEmpty }
+    var isBusy: Bool { !tasks.isEmpty }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("job requests", tasks.count, limit: Self.tasksMax)]
+    }
+
+    /// Runs a task's first step once its key has a free place.
+    func admit(_ task: QueueTask, start: @escaping Step) throws(APIError) {
+        let tenant = Tenant(slot: task.slot, key: task.key)
+        let line = lines[tenant] ?? Line()
+        // A key leaves as many places free as it takes.
+        guard line.waiting.count < Self.lineMax.waiting,
+            budget.admits(1 + line.waiting.count + line.running.count, in: task.account)
+        else { throw .tooManyRequests }
+        budget.charge(1, to: task.account)
+        tasks[task.number] = task
+        lines[tenant] = line
+        line.waiting.append((task, start))
+        startNext(in: line)
+    }
+
+    /// Frees the place of a task that has ended.
+    func remove(_ task: QueueTask) {
+        let tenant = Tenant(slot: task.slot, key: task.key)
+        guard tasks.removeValue(forKey: task.number) != nil, let line = lines[tenant] else {
+            return
+        }
+        budget.charge(-1, to: task.account)
+        if let index = line.running.firstIndex(where: { $0 === task }) {
+            line.running.remove(at: index)
+        } else if let index = line.waiting.firstIndex(where: { $0.task === task }) {
+            line.waiting.remove(at: index)
+        }
+        startNext(in: line)
+        if line.running.isEmpty { lines[tenant] = nil }
+    }
+
+    func schedule(_ task: QueueTask, _ step: @escaping Step) {
+        ready.append((task, step), for: task.account)
+    }
+
+    /// Schedules a step once a condition holds, which is checked whenever the topic has changed.
+    func schedule(_ task: QueueTask, when condition: @escaping () -> Bool, _ step: @escaping Step) {
+        guard task.isActive, !condition() else { return schedule(task, step) }
+        waiters[task.slot, default: []].append(Waiter(task: task, condition: condition, step: step))
+    }
+
+    /// Runs steps for as long as the turn has time.
+    func resume() {
+        guard hasWork else { return }
+        shard.work.perform(.requests) {
+            // One step always runs, so that other requests cannot starve these.
+            while let (task, step) = ready.popFirst() {
+                shard.work.charge(steps: 32)
+                if task.isActive { step() } else { task.abandon() }
+                if shard.work.isExhausted { break }
+            }
+        }
+    }
+
+    func endTurn(of slot: GroupSlot) {
+        guard !waiters.isEmpty, let current = waiters.removeValue(forKey: slot) else { return }
+        shard.work.charge(steps: current.count)
+        for waiter in current { schedule(waiter.task, when: waiter.condition, waiter.step) }
+    }
+
+    /// Fails the tasks that are overdue, or whose topic has another leader.
+    func sweep() {
+        let failed = tasks.values.filter { !$0.isActive || $0.deadline <= shard.now }
+        for task in failed.sorted(by: { $0.number < $1.number }) { task.abandon() }
+        for slot in waiters.keys.sorted() { endTurn(of: slot) }
+    }
+
+    private func startNext(in line: Line) {
+        guard line.running.count < Self.lineMax.running, !line.waiting.isEmpty else { return }
+        let (task, start) = line.waiting.removeFirst()
+        line.running.append(task)
+        schedule(task, start)
+    }
+}

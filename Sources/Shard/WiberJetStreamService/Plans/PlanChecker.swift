@@ -1,0 +1,115 @@
+import WiberAuth
+package import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberMeta
+import WiberReplica
+package import WiberShardContext
+
+/// Performs commands on a copy of the state, with the rules of the real ones (decision 115).
+///
+/// The caller keeps the copy, so the shard has no state for a plan, and is free between its steps.
+package struct PlanChecker {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let cluster: Cluster
+    private let admin: AdminService
+
+    init(_ lower: JetStreamDependencies) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        cluster = lower.cluster
+        admin = lower.broker.admin
+    }
+
+    /// Returns the state before the first step.
+    package func begin(in account: AccountName) -> PlannedState {
+        PlannedState(account, cluster.meta.state, at: cluster.meta.cursor.index)
+    }
+
+    /// Checks the change of a topic or a consumer, and makes it in `state`.
+    ///
+    /// - Throws: `CommandRefusal`, or the `APIError` of a JetStream request.
+    package func perform(_ command: AdminCommand, in state: inout PlannedState) throws {
+        try authorize(command, in: state)
+        guard case .jetStream(let subject, let payload) = command else {
+            return state.apply(try proposal(for: command, in: state))
+        }
+        let stored = StoredRequest(
+            subject: Array((Endpoint.apiRoot + subject).utf8),
+            reply: nil,
+            payload: payload
+        )
+        let request = stored.withMessage { message in
+            JetStreamSubject(message.subject).map { APIRequest($0, message, in: state.account) }
+        }
+        guard let request else { throw APIError.badRequest }
+        if request.endpoint == .consumerCreate, let topic = state.record(of: request.stream) {
+            for part in state.meta.missingParts(of: topic.configuration) {
+                state.apply(try proposal(for: .createTopic(part), in: state))
+            }
+        }
+        try perform(request, in: &state)
+    }
+
+    private func authorize(_ command: AdminCommand, in state: PlannedState) throws {
+        guard !state.permissions.isUnrestricted else { return }
+        var access = TopicAccess(state.permissions, groups, in: state.account)
+        access.planned = state.meta
+        do { try access.check(command) } catch { throw CommandRefusal(.forbidden, error.text) }
+    }
+
+    private func proposal(for command: AdminCommand, in state: PlannedState) throws -> MetaCommand {
+        let group = command.topic.flatMap { state.record(of: ByteString($0)) }?.group
+        return try cluster.meta.rehearse(on: state.meta) { () throws(CommandRefusal) in
+            try cluster.commands.rules.proposal(
+                for: admin.metaCommand(for: command, on: group, in: state.account)
+            )
+        }
+    }
+
+    private func perform(_ request: APIRequest, in state: inout PlannedState) throws(APIError) {
+        guard let topic = state.record(of: request.stream)?.configuration else {
+            throw .streamNotFound
+        }
+        if request.endpoint.isScheduleRequest {
+            try ScheduleAPI.rehearse(request, in: topic, shard)
+        } else if request.endpoint == .consumerCreate {
+            let new = try admit(request, to: topic, among: state.consumers[topic.name] ?? [:])
+            state.consumers[topic.name]?[request.consumer] = new
+        } else if state.consumers[topic.name]?[request.consumer] == nil {
+            throw .consumerNotFound
+        } else if request.endpoint == .consumerDelete {
+            try QueueRules(topic).check(request.endpoint)
+            state.consumers[topic.name]?[request.consumer] = nil
+        }
+    }
+
+    private func admit(
+        _ request: APIRequest,
+        to topic: TopicConfiguration,
+        among all: [ByteString: PlannedState.Consumer]
+    ) throws(APIError) -> PlannedState.Consumer {
+        let limits = cluster.quotas.limits(in: topic.account, replicas: topic.replicas)
+        let admission = ConsumerAdmission(topic: topic, meter: shard.work) { name in
+            all.keys.sorted().compactMap { $0 == name ? nil : all[$0]?.settings.filters }
+        }
+        let wanted = try admission.parse(
+            request,
+            ackPendingMax: limits?.ackPending,
+            level: cluster.meta.level
+        ) { all[$0]?.settings }
+        let new = wanted.configuration
+        guard let old = all[new.name] else {
+            try admission.check(new: new, besides: all.count, isStandby: topic.isInert) {
+                $0 <= limits?.consumers ?? .max
+            }
+            return PlannedState.Consumer(new)
+        }
+        guard wanted.action != .create || new == old.settings else { throw .consumerExists }
+        try admission.check(new, replacing: old.settings) { old.isPushBound }
+        return PlannedState.Consumer(new, isPushBound: old.isPushBound)
+    }
+}

@@ -13,8 +13,8 @@ struct MonitoringQueryTests {
         #expect(try query("limit", "0").limit == 1_024)
         #expect(try query("limit", "1000000000").limit == MonitoringQuery.rowsMax)
         let page = try MonitoringQuery([(name: "offset", value: "3"), (name: "limit", value: "2")])
-        #expect(Array(page.page(Array(0..<10))) == [3, 4])
-        #expect(try query("offset", "\(Int.max)").page([1, 2, 3]).isEmpty)
+        #expect(page.offset == 3)
+        #expect(page.limit == 2)
     }
 
     @Test(arguments: [

@@ -20,6 +20,22 @@ struct WorkMeterTests {
         #expect(meter.perform(.clients) { meter.used } == 0)
     }
 
+    @Test func `a pause ends the turn, but is not the work of a client`() {
+        let cpu = Clock()
+        meter.cpuClock = { cpu.time }
+        clock.time += 50_000
+        cpu.time += 50_000
+        meter.resume()
+        meter.perform(.clients) {
+            clock.time += 300_000
+            cpu.time += 400
+            #expect(meter.isExhausted)
+        }
+        meter.renew()
+        #expect(meter.unchargedTime == 400)
+        #expect(meter.lastTurn?.total == 200)
+    }
+
     @Test func `work that was charged does not count twice`() {
         meter.charge(bytes: 500)
         clock.time += 800

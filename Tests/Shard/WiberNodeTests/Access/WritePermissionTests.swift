@@ -21,7 +21,11 @@ struct WritePermissionTests {
     }
 
     private func isForbidden(_ command: AdminCommand, _ permissions: Permissions) -> Bool {
-        guard case .forbidden? = harness.administer(at: 0, .restricted(permissions, command))
+        guard
+            case .failed(.forbidden, _)? = harness.administer(
+                at: 0,
+                .restricted(permissions, command)
+            )
         else { return false }
         return true
     }

@@ -71,7 +71,7 @@ struct FairShareTests {
     func `one account cannot use up the memory for subjects or TTLs`(setting: String) {
         let harness = node { ($0.memory.subjects, $0.memory.timesToLive) = (128 << 10, 16 << 10) }
         let (greedy, quiet) = (harness.tenant("A"), harness.tenant("B"))
-        let header = setting.contains("ttl") ? "Nats-TTL: 1h" : "Other: 1"
+        let header = setting.contains("ttl") ? "Nats-TTL: never" : "Other: 1"
         for client in [greedy, quiet] {
             harness.tenantStream(client, "s", #""subjects":["s.>"],"# + setting)
         }
@@ -80,7 +80,9 @@ struct FairShareTests {
             "HPUB s.\($0) \(block.utf8.count) \(block.utf8.count)\r\n\(block)"
         }
         harness.say(greedy, lines.joined(separator: "\r\n"))
-        #expect(harness.tenantRequest(greedy, "s.new", header: header).contains("10023"))
+        // Subjects move to files, so only TTLs are refused.
+        let reply = harness.tenantRequest(greedy, "s.new", header: header)
+        #expect(reply.contains(setting.contains("ttl") ? "10023" : #""seq":2001"#), "\(reply)")
         #expect(harness.tenantRequest(quiet, "s.new", header: header).number(of: "seq") == 1)
     }
 

@@ -148,7 +148,8 @@ struct ArchiveReadTests {
         harness.ask(subscriber, "SUB S 1")
         let cause = hangs ? "The archive is not responding" : "The archive cannot read"
         #expect(harness.ask(node: 0, "HISTORY S 1 10").joined().hasPrefix("ERR STORAGE \(cause)"))
-        guard case .late(let text) = harness.read(.at(Sequence(3)), at: 0, topic: "S") else {
+        guard case .failed(.storage, let text) = harness.read(.at(Sequence(3)), at: 0, topic: "S")
+        else {
             Issue.record("The lookup did not fail.")
             return
         }

@@ -95,7 +95,7 @@ struct BackupTests {
         harness.fill("news", rounds: 5)
         let (session, _) = try #require(harness.beginBackup("news", at: 0))
         harness.run(for: .seconds(70))
-        guard case .refused(let text)? = harness.administer(at: 0, .readBackup(session)) else {
+        guard let text = harness.administer(at: 0, .readBackup(session))?.refusal else {
             Issue.record("the backup should have ended")
             return
         }
@@ -119,7 +119,7 @@ struct BackupTests {
             return
         }
         #expect(replicas.contains { "n\($0 + 1)" == host && port == 8_000 + $0 })
-        guard case .refused(let none)? = harness.administer(at: 0, .beginBackup(topic: "nothing"))
+        guard let none = harness.administer(at: 0, .beginBackup(topic: "nothing"))?.refusal
         else {
             Issue.record("there is no such topic")
             return
@@ -130,10 +130,10 @@ struct BackupTests {
             #expect(harness.beginBackup("news", at: nodeIndex) != nil)
         }
         guard
-            case .refused(let many)? = harness.administer(
+            let many = harness.administer(
                 at: nodeIndex,
                 .beginBackup(topic: "news")
-            )
+            )?.refusal
         else {
             Issue.record("too many backups")
             return

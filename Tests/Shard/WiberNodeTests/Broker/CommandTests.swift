@@ -21,6 +21,9 @@ struct CommandTests {
         harness.run(for: .seconds(2))
         let leader = try #require(harness.leader("news"))
         harness.isolate(leader)
-        #expect(harness.administer(at: leader, command) == .late(CommandRouter.commandUnknown))
+        #expect(
+            harness.administer(at: leader, command)
+                == .failed(.unknown, CommandRouter.commandUnknown)
+        )
     }
 }

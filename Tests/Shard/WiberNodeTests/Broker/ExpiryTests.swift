@@ -256,7 +256,7 @@ struct ExpiryTests {
     // MARK: The retention hold
 
     private func refusal(_ harness: NodeHarness, _ command: AdminCommand) -> String {
-        guard case .refused(let text) = harness.administer(at: 2, command) else { return "" }
+        guard let text = harness.administer(at: 2, command)?.refusal else { return "" }
         return text
     }
 
@@ -318,7 +318,7 @@ struct ExpiryTests {
         #expect(
             harness.run(within: .milliseconds(400)) { !harness.machines[leader].outcomes.isEmpty }
         )
-        guard case .refused(let text) = harness.machines[leader].outcomes.last else {
+        guard let text = harness.machines[leader].outcomes.last?.refusal else {
             Issue.record("\(harness.machines[leader].outcomes)")
             return
         }

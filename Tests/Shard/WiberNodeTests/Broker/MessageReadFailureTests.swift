@@ -32,7 +32,7 @@ struct MessageReadFailureTests {
         ask(harness, 1, Array(repeating: first, count: most + 3))
         #expect(harness.run { harness.machines[1].outcomes.count == most + 3 })
         let outcomes = harness.machines[1].outcomes
-        let busy = outcomes.filter { if case .busy = $0 { true } else { false } }
+        let busy = outcomes.filter { if case .failed(.overloaded, _) = $0 { true } else { false } }
         let found = outcomes.filter { if case .message = $0 { true } else { false } }
         #expect(busy.count == 3 && found.count == most)
         #expect(harness.sequence(first, at: 1) == 1)
@@ -51,7 +51,7 @@ struct MessageReadFailureTests {
         let harness = coldHarness()
         harness.isolate(2)
         let text = harness.message(first, at: 2)
-        #expect(text.hasPrefix("late: Topic news has no leader"), "\(text)")
+        #expect(text.hasPrefix("NO_LEADER: Topic news has no leader"), "\(text)")
         #expect(!text.contains("not stored"))
         #expect(harness.machines[2].core?.metric("wiber_message_reads_open") == 0)
         harness.heal()
@@ -100,9 +100,9 @@ struct MessageReadFailureTests {
             harness.flip(harness.segments("news", nodeIndex)[0], bit: 500 * 8, on: nodeIndex)
         }
         let text = harness.message(first, at: 2)
-        #expect(text.hasPrefix("late: This node could not read the message"), "\(text)")
+        #expect(text.hasPrefix("STORAGE: This node could not read the message"), "\(text)")
         #expect(
-            harness.message(.next(subject: "news", from: Sequence(900)), at: 2).hasPrefix("late: ")
+            harness.read(.next(subject: "news", from: Sequence(900)), at: 2)?.isLate == true
         )
         #expect(harness.machines[2].core?.metric("wiber_message_reads_open") == 0)
     }
@@ -139,7 +139,7 @@ struct MessageReadFailureTests {
                 #expect(
                     text.hasPrefix("{\"sequence\":690,") || text.hasPrefix("{\"sequence\":700,")
                 )
-            case .late, .elsewhere, .busy: break
+            case .failed where outcome.refusal == nil, .elsewhere: break
             case let other: Issue.record("\(other)")
             }
         }

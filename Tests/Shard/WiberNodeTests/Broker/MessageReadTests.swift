@@ -63,14 +63,17 @@ struct MessageReadTests {
         remove([4], harness)
         for nodeIndex in 0..<3 {
             for sequence in [1, 2, 4] as [UInt64] {
-                let gone = "missing: Message \(sequence) of topic news has expired or was removed"
+                let gone =
+                    "NO_MESSAGE: Message \(sequence) of topic news has expired or was removed"
                 #expect(harness.message(at(sequence), at: nodeIndex).hasPrefix(gone))
             }
             for sequence in [7, 8, .max] as [UInt64] {
-                let text = "missing: Message \(sequence) of topic news does not exist yet. "
+                let text = "NO_MESSAGE: Message \(sequence) of topic news does not exist yet. "
                 #expect(harness.message(at(sequence), at: nodeIndex).hasPrefix(text))
             }
-            #expect(harness.message(at(0), at: nodeIndex).hasPrefix("refused: Invalid sequence 0"))
+            #expect(
+                harness.message(at(0), at: nodeIndex).hasPrefix("BAD_ARGUMENTS: Invalid sequence 0")
+            )
             #expect(
                 harness.sequence(at(3), at: nodeIndex) == 3
                     && harness.sequence(at(5), at: nodeIndex) == 5
@@ -90,16 +93,18 @@ struct MessageReadTests {
             #expect(harness.sequence(.last(subject: "news.b"), at: nodeIndex) == 910)
             #expect(harness.sequence(.last(subject: "news"), at: nodeIndex) == 900)
             let none = harness.message(.last(subject: "news.c"), at: nodeIndex)
-            #expect(none == "missing: Topic news has no matching message on this subject.")
+            #expect(none == "NO_MESSAGE: Topic news has no matching message on this subject.")
         }
         remove([901, 903, 905], harness)
-        #expect(harness.message(.last(subject: "news.a"), at: 2).hasPrefix("missing: "))
+        #expect(harness.message(.last(subject: "news.a"), at: 2).hasPrefix("NO_MESSAGE: "))
         for nodeIndex in 0..<3 {
             harness.kill(nodeIndex)
             harness.start(nodeIndex)
             #expect(harness.run { harness.isSettled("news") })
             #expect(harness.sequence(.last(subject: "news.b"), at: nodeIndex) == 910)
-            #expect(harness.message(.last(subject: "news.a"), at: nodeIndex).hasPrefix("missing: "))
+            #expect(
+                harness.message(.last(subject: "news.a"), at: nodeIndex).hasPrefix("NO_MESSAGE: ")
+            )
         }
     }
 
@@ -123,17 +128,18 @@ struct MessageReadTests {
         let harness = NodeHarness.news()
         for subject in ["", "news.*", ">", "news..a", "news.>.a", "a b", "news.\n"] {
             let text = harness.message(.last(subject: subject), at: 1)
-            #expect(text.hasPrefix("refused: Invalid subject: use one subject"), "\(subject)")
+            #expect(text.hasPrefix("BAD_ARGUMENTS: Invalid subject: use one subject"), "\(subject)")
         }
     }
 
     @Test func `an empty topic and a missing topic have no messages`() {
         let harness = NodeHarness.news()
         #expect(
-            harness.message(at(1), at: 0).hasPrefix("missing: Message 1 of topic news does not")
+            harness.message(at(1), at: 0).hasPrefix("NO_MESSAGE: Message 1 of topic news does not")
         )
-        #expect(harness.message(.last(subject: "news"), at: 0).hasPrefix("missing: "))
-        guard case .missing(let text)? = harness.read(at(1), at: 0, topic: "nothing") else {
+        #expect(harness.message(.last(subject: "news"), at: 0).hasPrefix("NO_MESSAGE: "))
+        guard case .failed(.noTopic, let text)? = harness.read(at(1), at: 0, topic: "nothing")
+        else {
             Issue.record("there is no such topic")
             return
         }
@@ -190,7 +196,7 @@ struct MessageReadTests {
         #expect(harness.sequence(.since(.zero), at: nodeIndex) == 1)
         #expect(
             harness.message(.since(Timestamp(.max)), at: nodeIndex).hasPrefix(
-                "missing: Topic news has"
+                "NO_MESSAGE: Topic news has"
             )
         )
         #expect(harness.machines[nodeIndex].core?.metric("wiber_message_reads_open") == 0)

@@ -184,10 +184,11 @@ struct QuotaTests {
         )
     }
 
-    @Test func `the subject index respects its memory limit`() {
+    @Test func `the subject index respects its memory limit below level 3`() {
         var options = NodeHarness.Options()
         options.nodes = 1
         options.memory.subjects = 20_000
+        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
         var topic = TopicConfiguration(name: "keys", replicas: 1)
         topic.retention.maxPerSubject = 1
         options.topics = [topic]

@@ -95,7 +95,7 @@ struct RemovalTests {
         #expect(harness.run { harness.firstSequence("news", 1) == 3 })
         for sequence in [0, 1, 5, 901, .max] as [UInt64] {
             let outcome = harness.administer(at: 1, .remove(topic: "news", Sequence(sequence)))
-            guard case .refused(let text) = outcome else {
+            guard let text = outcome?.refusal else {
                 Issue.record("\(sequence): \(String(describing: outcome))")
                 continue
             }
@@ -151,7 +151,7 @@ struct RemovalTests {
         for nodeIndex in 0..<3 {
             #expect(harness.sequences(nodeIndex) == left.filter { $0 >= 300 })
         }
-        guard case .refused(let text) = purge("news..a", keep: 0) else {
+        guard let text = purge("news..a", keep: 0)?.refusal else {
             Issue.record("an invalid subject was accepted")
             return
         }

@@ -190,13 +190,13 @@ struct RestoreTests {
             AdminCommand.purge(topic: "copy", before: Sequence(50)),
             .remove(topic: "copy", Sequence(50)),
         ] {
-            guard case .refused(let text)? = harness.administer(at: 0, command) else {
+            guard let text = harness.administer(at: 0, command)?.refusal else {
                 Issue.record("the command was not refused")
                 return
             }
             #expect(text.contains("is being restored. Wait for `wiber restore` to finish"))
         }
-        guard case .refused(let text)? = harness.administer(at: 2, .beginBackup(topic: "copy"))
+        guard let text = harness.administer(at: 2, .beginBackup(topic: "copy"))?.refusal
         else {
             Issue.record("the backup was not refused")
             return
@@ -256,7 +256,7 @@ struct RestoreTests {
         let blocks = try small(harness.backUp("news", at: 0))
         let others = harness.backUp("news", at: 0)
         func refusal(_ outcome: AdminOutcome?) -> String {
-            if case .refused(let text)? = outcome { return text }
+            if let text = outcome?.refusal { return text }
             return "\(String(describing: outcome))"
         }
         #expect(try harness.beginRestore(blocks, as: "copy", at: 0) == .done)

@@ -60,7 +60,12 @@ struct LookupTests {
             reply.hasPrefix("ERR NO_LEADER This node's topic list may be out of date"),
             "\(reply)"
         )
-        guard case .late(let text)? = harness.administer(at: 2, .deleteTopic(name: "news")) else {
+        guard
+            case .failed(.noLeader, let text)? = harness.administer(
+                at: 2,
+                .deleteTopic(name: "news")
+            )
+        else {
             Issue.record("the command should have timed out")
             return
         }

@@ -246,7 +246,7 @@ struct MembershipTests {
     @Test func `invalid commands are refused with advice`() throws {
         let harness = harness()
         func refusal(_ command: AdminCommand) -> String {
-            if case .refused(let text)? = harness.administer(at: 1, command) { return text }
+            if let text = harness.administer(at: 1, command)?.refusal { return text }
             return "not refused"
         }
         #expect(refusal(.addNode(harness.address(1))).contains("Node n2 already exists"))

@@ -238,7 +238,11 @@ struct MoveTests {
         #expect(harness.publish(node: 1, "news", "after") == 31)
         expect(first: 31, count: 1)
         #expect(harness.history("news", 2).contains("after"))
-        guard case .refused? = harness.administer(at: nodeIndex, .keep(topic: "no", newest: 1))
+        guard
+            case .failed(.noTopic, _)? = harness.administer(
+                at: nodeIndex,
+                .keep(topic: "no", newest: 1)
+            )
         else {
             Issue.record("a missing topic was not refused")
             return
@@ -412,7 +416,7 @@ struct MoveTests {
             "no other node can take the replica"
         )
         let back = AdminCommand.transfer(topic: "news", node: "n\(leader + 1)")
-        guard case .refused(let text)? = harness.administer(at: transferee, back) else {
+        guard let text = harness.administer(at: transferee, back)?.refusal else {
             Issue.record("the transfer was not refused")
             return
         }
@@ -434,7 +438,7 @@ struct MoveTests {
             ),
             (.drain(node: "n7", true), "Node 'n7' does not exist"),
         ] {
-            guard case .refused(let text)? = harness.administer(at: 1, command) else {
+            guard let text = harness.administer(at: 1, command)?.refusal else {
                 Issue.record("\(command)")
                 continue
             }

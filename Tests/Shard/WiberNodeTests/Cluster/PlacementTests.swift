@@ -60,7 +60,7 @@ struct PlacementTests {
     }
 
     private func refusal(_ outcome: AdminOutcome?) -> String {
-        if case .refused(let text)? = outcome { return text }
+        if let text = outcome?.refusal { return text }
         return "not refused: \(String(describing: outcome))"
     }
 

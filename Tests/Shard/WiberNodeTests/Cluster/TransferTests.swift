@@ -59,7 +59,7 @@ struct TransferTests {
         let target = try #require(replicas.first { $0 != harness.leader("news") })
         #expect(transfer(harness, at: other, to: "n\(target + 1)") == .done)
         #expect(harness.run { harness.leader("news") == target })
-        guard case .refused(let text)? = transfer(harness, at: 0, to: "n\(other + 1)") else {
+        guard let text = transfer(harness, at: 0, to: "n\(other + 1)")?.refusal else {
             Issue.record("a node without a replica cannot lead")
             return
         }
@@ -72,7 +72,7 @@ struct TransferTests {
             ("nothing", "n1", "Topic 'nothing' does not exist"),
             ("news", "n9", "The nodes are n1, n2, n3"),
         ] {
-            guard case .refused(let text)? = transfer(harness, at: 1, topic, to: node) else {
+            guard let text = transfer(harness, at: 1, topic, to: node)?.refusal else {
                 Issue.record("\(topic) to \(node)")
                 continue
             }
@@ -85,7 +85,9 @@ struct TransferTests {
         let leader = try #require(harness.leader("news"))
         let target = (leader + 1) % 3
         harness.kill(target)
-        guard case .late(let text)? = transfer(harness, at: leader, to: "n\(target + 1)") else {
+        guard
+            case .failed(.unknown, let text)? = transfer(harness, at: leader, to: "n\(target + 1)")
+        else {
             Issue.record("n\(target + 1) is down")
             return
         }

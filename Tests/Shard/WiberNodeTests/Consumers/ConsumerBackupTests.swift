@@ -15,7 +15,7 @@ struct ConsumerBackupTests {
     }
 
     private func refusal(_ outcome: AdminOutcome?) -> String {
-        if case .refused(let text)? = outcome { text } else { "accepted" }
+        if let text = outcome?.refusal { text } else { "accepted" }
     }
 
     @Test func `a restore has the consumers as they were when the backup began`() throws {

@@ -110,7 +110,7 @@ struct StoredConsumers {
     }
 
     /// Publishes a request, and returns the `MSG` lines of its replies.
-    private func request(_ subject: String, _ payload: String, replies: Int) -> [String] {
+    func request(_ subject: String, _ payload: String, replies: Int) -> [String] {
         let client = harness.natsClient(node)
         let text = "PUB \(subject) ack.\(client.name) \(payload.utf8.count)\r\n\(payload)\r\n"
         harness.send(client, Array(text.utf8))

@@ -38,7 +38,10 @@ struct DeadLetterTests {
             "Wiber-Dead-Reason: terminated", "Wiber-Dead-Detail: no  Nats-Rollup: all",
             "Wiber-Dead-Deliveries: 1",
         ]
-        let second = ["s.b", "Wiber-Dead-Reason: max_deliver", "Wiber-Dead-Deliveries: 2"]
+        let second = [
+            "s.b", "Wiber-Dead-Reason: max_deliver", "Wiber-Dead-Detail: nak",
+            "Wiber-Dead-Deliveries: 2",
+        ]
         #expect(
             letters.first == first + origin + ["Wiber-Dead-Sequence: 1", "Wiber-Dead-Subject: s.a"]
         )

@@ -12,6 +12,9 @@ struct FilterCostTests {
         ["s.a.*", "s.*.3", "s.c.0"], ["s.b.1", "s.c.*"],
     ]
 
+    /// A release whose long searches use range indexes, and do not ask for the subject index.
+    private static let secondLevel = Release(name: "0.2", levels: LevelRange(.base, .second))
+
     private static func settings(_ filters: [String]) -> String {
         #""filter_subjects":[\#(filters.map { "\"\($0)\"" }.joined(separator: ","))]"#
     }
@@ -29,7 +32,7 @@ struct FilterCostTests {
     }
 
     @Test func `only the first filtered consumer of a plain stream reads the log`() {
-        let harness = NodeHarness.stream()
+        let harness = NodeHarness.single { $0.release = Self.secondLevel }
         harness.store(letters: "abacb")
         harness.fill("s.other.x", rounds: 40)
         harness.upload(["s.a", "s.other.large"], size: 70_000)
@@ -51,9 +54,12 @@ struct FilterCostTests {
     }
 
     /// With little memory the cache is full, and the searches follow one of them.
-    @Test(arguments: [256 << 20, 8 << 10])
-    func `concurrent searches find the right messages, and share their reading`(memory: Int) {
-        let harness = NodeHarness.single { _ in }
+    @Test(arguments: [256 << 20, 8 << 10], [false, true])
+    func `concurrent searches find the right messages, and share their reading`(
+        memory: Int,
+        usesIndex: Bool
+    ) {
+        let harness = NodeHarness.single { if !usesIndex { $0.release = Self.secondLevel } }
         var random = RandomSource(seed: 7)
         let subjects = Self.subjects(4_000, &random)
         for start in stride(from: 0, to: subjects.count, by: 500) {
@@ -141,7 +147,10 @@ struct FilterCostTests {
     }
 
     @Test func `a new consumer whose backlog exceeds the memory for consumers is refused`() {
-        let harness = NodeHarness.single { $0.memory.consumers = 80 << 10 }
+        let harness = NodeHarness.single {
+            $0.memory.consumers = 80 << 10
+            $0.release = Self.secondLevel
+        }
         harness.store(subjects: (0..<3_000).map { "s.k.\($0)" })
         let latest = #""filter_subject":"s.>","deliver_policy":"last_per_subject""#
         #expect(harness.addConsumer("L", more: latest).number(of: "err_code") == 10_023)

@@ -5,16 +5,20 @@ import WiberShardContext
 
 /// A node whose account `B` is the standby of its account `A`, over a link that drops chosen requests.
 final class LaggingStandby {
-    let harness = NodeHarness.tenants(nodes: 1)
+    let harness: NodeHarness
     private(set) lazy var primary = harness.tenant("A")
     private(set) lazy var standby = harness.tenant("B")
     /// Whether lists and outlines get through.
     var passesOutlines = true
     /// The topic whose messages do not get through.
     var stalled = ""
+    /// The topic each of whose parts takes two seconds.
+    var slowed = ""
 
     private var link: TestClient?
     private var requests: [(channel: UInt64, subject: String, reply: String)] = []
+
+    init(_ harness: NodeHarness = .tenants(nodes: 1)) { self.harness = harness }
 
     func add(_ name: String, _ settings: String = #""max_msgs":-1"#) {
         harness.tenantStream(primary, name, #""subjects":["\#(name).*"],\#(settings)"#)
@@ -35,7 +39,8 @@ final class LaggingStandby {
             guard isPart || passesOutlines else { return }
             let line = "PUB \(request.subject) link.\(requests.count) \(request.payload.count)\r\n"
             requests.append((channel, request.subject, request.reply ?? ""))
-            harness.after(.milliseconds(1)) {
+            let isSlow = isPart && request.subject.hasSuffix(".\(slowed)")
+            harness.after(.milliseconds(isSlow ? 2_000 : 1)) {
                 $0.send(link, Array(line.utf8) + request.payload + [13, 10])
             }
         }
@@ -61,9 +66,13 @@ final class LaggingStandby {
     }
 
     /// Cuts the link, and promotes the standby.
-    func promote() {
+    func promote(isLossless: Bool = false) {
         link = nil
-        harness.tenantRequest(standby, "$JS.API.STANDBY.CHANGE", #"{"action":"promote"}"#)
+        harness.tenantRequest(
+            standby,
+            "$JS.API.STANDBY.CHANGE",
+            #"{"action":"promote","lossless":\#(isLossless)}"#
+        )
         #expect(harness.run { self.count("$STANDBY") == nil })
         harness.run(for: .seconds(2))
     }

@@ -70,7 +70,7 @@ extension NodeHarness {
         var outcome: AdminOutcome?
         for _ in 0..<100 {
             outcome = administer(at: nodeIndex, .importBlock(topic: name, block))
-            guard case .late? = outcome else { return outcome }
+            guard outcome?.isLate == true else { return outcome }
             run(for: .milliseconds(100))
         }
         return outcome

@@ -10,6 +10,7 @@ extension NodeHarness {
     func segments(_ topic: String, _ nodeIndex: Int) -> [String] {
         machines[nodeIndex].disk.paths.filter {
             $0.hasPrefix("topics/") && $0.contains("-\(topic)/") && !$0.hasSuffix(".sum")
+                && !$0.contains("/checkpoint")
         }
     }
 

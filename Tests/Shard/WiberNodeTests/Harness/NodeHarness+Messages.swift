@@ -15,11 +15,7 @@ extension NodeHarness {
     func message(_ query: MessageQuery, at nodeIndex: Int) -> String {
         switch read(query, at: nodeIndex) {
         case .message(let json): String(decoding: json, as: UTF8.self)
-        case .missing(let text): "missing: \(text)"
-        case .late(let text): "late: \(text)"
-        case .refused(let text): "refused: \(text)"
-        case .forbidden(let text): "forbidden: \(text)"
-        case .busy(let text): "busy: \(text)"
+        case .failed(let code, let text): "\(code.rawValue): \(text)"
         case .elsewhere(let host, _): "elsewhere: \(host)"
         case .done, .block, nil: "nothing"
         }

@@ -115,12 +115,13 @@ extension NodeHarness {
         return nodes.count == 2 && isCut(nodes[0], nodes[1])
     }
 
-    func dial(_ nodeIndex: Int, _ connection: ConnectionID, _ port: Int) {
+    func dial(_ nodeIndex: Int, _ connection: ConnectionID, _ port: Int, _ ip: String?) {
         let target = port - 5_000
         onMachine(nodeIndex, after: microseconds(50...500)) { harness, machine in
             let other = harness.machines[target]
-            guard other.core != nil, !harness.isCut(nodeIndex, target) else {
-                let isSilent = other.isSilent || harness.isCut(nodeIndex, target)
+            let isLost = harness.isCut(nodeIndex, target) || ip != other.movedTo
+            guard other.core != nil, !isLost else {
+                let isSilent = other.isSilent || isLost
                 return harness.onMachine(
                     nodeIndex,
                     after: isSilent ? .seconds(1) : .milliseconds(1)
@@ -137,7 +138,8 @@ extension NodeHarness {
                 acceptor: .node(target, epoch: other.epoch, accepted)
             )
             harness.add(link)
-            harness.handle(target, .peerAccepted(accepted, address: machine.name))
+            let source = machine.movedTo.map { "\($0):40000" } ?? machine.name
+            harness.handle(target, .peerAccepted(accepted, address: source))
             if harness.options.hasPeerTLS {
                 let name = machine.certifiedName ?? machine.name
                 harness.handle(target, .identified(accepted, .node(name)))

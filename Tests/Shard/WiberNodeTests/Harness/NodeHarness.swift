@@ -3,6 +3,7 @@ import Testing
 import WiberAuth
 import WiberBase
 import WiberDedup
+import WiberIndexFiles
 import WiberLog
 import WiberPeerProtocol
 import WiberSim
@@ -65,6 +66,8 @@ final class NodeHarness {
     let archive = SimArchive()
     /// Decides whether a node's archive job hangs, and is asked again until it does not.
     var holdsArchiveJob: (_ nodeIndex: Int, ArchiveJob) -> Bool = { _, _ in false }
+    /// The same for a job on index files.
+    var holdsIndexJob: (_ nodeIndex: Int, IndexJob) -> Bool = { _, _ in false }
     var random: RandomSource
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var machines: [Machine] = []
@@ -82,6 +85,8 @@ final class NodeHarness {
     var linkDelay = Instant.Span.seconds(0)
     /// The duration of each disk read; `nil` for fast disks.
     var slowReads: Instant.Span?
+    /// Whether ``slowReads`` also applies to the files of subject indexes.
+    var slowsIndexReads = true
     /// Observes the frames that one machine sends to another.
     var onPeerWrite: ((_ from: Int, _ to: Int, [UInt8]) -> Void)?
     /// Answers the attempts to connect to a hub.
@@ -191,6 +196,7 @@ final class NodeHarness {
                 store: store,
                 recovery: recovery,
                 ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
+                indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
                 seed: random.next(),
@@ -376,7 +382,7 @@ final class NodeHarness {
             note(nodeIndex, "close \(connection) \(reason)")
             close(nodeIndex, connection)
         case .abort(let connection): note(nodeIndex, "abort \(connection)")
-        case .dial(let connection, _, _, let port): dial(nodeIndex, connection, port)
+        case .dial(let connection, _, _, let port, let ip): dial(nodeIndex, connection, port, ip)
         case .dialHub(let connection, _, let url): onHubDial?(nodeIndex, connection, url)
         case .adminDone(_, let outcome): machine.outcomes.append(outcome)
         case .setReading(let connection, let isReading):
@@ -404,12 +410,7 @@ final class NodeHarness {
                 try job.run(on: machine.disk)
                 return .markCompleted
             }
-        case .runRead(let token, let plan):
-            onMachine(nodeIndex, after: slowReads ?? microseconds(50...2_000)) { harness, machine in
-                let disk = machine.disk
-                let result = Result { () throws(LogError) in try plan.run(on: disk) }
-                harness.handle(nodeIndex, .readCompleted(token: token, result))
-            }
+        case .runRead(let token, let plan): runRead(nodeIndex, token, plan)
         case .runRecovery(let token, let plan):
             onMachine(nodeIndex, after: microseconds(50...2_000)) { harness, machine in
                 let disk = machine.disk
@@ -417,6 +418,7 @@ final class NodeHarness {
                 harness.handle(nodeIndex, .recoveryCompleted(token: token, result))
             }
         case .runIDs(let token, let job): runIDs(nodeIndex, token, job)
+        case .runIndex(let token, let job): runIndex(nodeIndex, token, job)
         case .runArchive(let token, let job): runArchive(nodeIndex, token, job)
         case .trace(let event):
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
@@ -434,12 +436,33 @@ final class NodeHarness {
         }
     }
 
+    private func runRead(_ nodeIndex: Int, _ token: UInt64, _ plan: ReadPlan) {
+        onMachine(nodeIndex, after: slowReads ?? microseconds(50...2_000)) { harness, machine in
+            let disk = machine.disk
+            let result = Result { () throws(LogError) in try plan.run(on: disk) }
+            harness.handle(nodeIndex, .readCompleted(token: token, result))
+        }
+    }
+
     private func runIDs(_ nodeIndex: Int, _ token: UInt64, _ job: IDJob) {
         onMachine(nodeIndex, after: slowReads ?? microseconds(50...500)) { harness, machine in
             guard let result = try? job.run(on: machine.disk) else {
                 return harness.kill(nodeIndex)
             }
             harness.handle(nodeIndex, .idsCompleted(token: token, result))
+        }
+    }
+
+    private func runIndex(_ nodeIndex: Int, _ token: UInt64, _ job: IndexJob) {
+        let duration = (job.isLookup && slowsIndexReads ? slowReads : nil) ?? microseconds(50...500)
+        onMachine(nodeIndex, after: duration) { harness, machine in
+            guard !harness.holdsIndexJob(nodeIndex, job) else {
+                return harness.runIndex(nodeIndex, token, job)
+            }
+            guard let result = try? job.run(on: machine.disk) else {
+                return harness.kill(nodeIndex)
+            }
+            harness.handle(nodeIndex, .indexCompleted(token: token, result))
         }
     }
 
@@ -509,6 +532,8 @@ final class Machine {
     let name: String
     /// The host name in its configuration; `nil` means the machine's name.
     var host: String?
+    /// Its IP address, if its host name still leads to an earlier one.
+    var movedTo: String?
     /// The node ID in its certificate; `nil` means the machine's name.
     var certifiedName: String?
     /// The number of machines that its configuration lists; `nil` means the initial nodes.

@@ -141,4 +141,10 @@ struct ClosedPrimaryTests {
         harness.tenantRequest(client, "S", "after")
         #expect(harness.messages("B/S", node).last?.text == "after")
     }
+
+    @Test func `the role of a primary comes with its number of topics`() {
+        let harness = primary(nodes: 1)
+        let report = harness.tenantRequest(harness.tenant("B"), "$JS.API.STANDBY.INFO")
+        #expect(report.number(of: "topics") == 1)
+    }
 }

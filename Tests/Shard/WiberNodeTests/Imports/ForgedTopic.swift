@@ -15,6 +15,8 @@ struct ForgedTopic {
 
     var settings = TopicConfiguration(name: "t", replicas: 1)
     var consumers = ConsumerState()
+    /// The nanoseconds that are added to the timestamps of further messages.
+    var timeOffset: UInt64 = 0
     private(set) var messages: [ImportedMessage] = []
 
     var next: Sequence { messages.last?.sequence.next ?? Sequence(1) }
@@ -37,7 +39,7 @@ struct ForgedTopic {
             body[0] |= 16
             body.appendInteger(UInt64(1) << 63)
         }
-        let time = Timestamp(1_767_225_600_000_000_000 + UInt64(messages.count))
+        let time = Timestamp(1_767_225_600_000_000_000 + timeOffset + UInt64(messages.count))
         body += "x".utf8
         messages.append(
             ImportedMessage(
@@ -68,7 +70,12 @@ struct ForgedTopic {
         )
     }
 
-    func blocks(withConsumers: Bool) -> [[UInt8]] {
+    func part(from start: UInt64) -> [UInt8] {
+        Array(blocks(withConsumers: false, from: start).joined())
+    }
+
+    func blocks(withConsumers: Bool, from start: UInt64 = 0) -> [[UInt8]] {
+        let messages = messages.filter { $0.sequence.rawValue >= start }
         let totals = BackupTotals(messages)
         let topic = TopicBlock(
             backup: Self.identity,
@@ -165,7 +172,7 @@ extension NodeHarness {
     @discardableResult
     func bringIn(_ topic: ForgedTopic, by way: ForgedTopic.Way) throws -> String {
         guard way == .restore else {
-            let part = Array(topic.blocks(withConsumers: false).joined())
+            let part = topic.part(from: 0)
             let status = follow {
                 Self.nameList([topic.settings.name.text])
             } export: {
@@ -180,7 +187,7 @@ extension NodeHarness {
         var commands: [AdminCommand] = [.createTopic(try Self.topic(blocks).restored(as: name))]
         commands += blocks.dropFirst().map { .importBlock(topic: name, $0) }
         for command in commands + [.finishRestore(topic: name)] {
-            if case .refused(let text)? = administer(command, in: "B") { return text }
+            if let text = administer(command, in: "B")?.refusal { return text }
         }
         return ""
     }

@@ -128,4 +128,16 @@ struct InertTopicTests {
         #expect(state.role(of: .tenant("B")).state == .standby)
         #expect(state.supervisor(of: .tenant("B")) == nil)
     }
+
+    @Test func `a recovery keeps the epoch of a primary, under a new identity`() throws {
+        let harness = tenants()
+        try harness.bringIn(ForgedTopic(), by: .standby)
+        harness.run(for: .seconds(1))
+        let old = try #require(harness.machines[0].core).meta.role(of: .tenant("B"))
+        let new = try recover(harness).role(of: .tenant("B"))
+        #expect(new.state == .primary)
+        #expect(new.epoch == 1)
+        #expect(new.family == old.family)
+        #expect(new.identity != old.identity)
+    }
 }

@@ -91,6 +91,8 @@ struct SubjectSummaryTests {
         let (paths, disk) = (summaries(harness), harness.machines[0].disk)
         let contents = paths.map(disk.bytes)
         try #require(paths.count > 20)
+        // With its index files, the node would not need the summaries to find subjects.
+        for path in disk.paths where path.hasSuffix(".idx") { try disk.remove(path) }
         for (number, path) in paths.enumerated() {
             switch number % 4 {
             case 0: try disk.remove(path)

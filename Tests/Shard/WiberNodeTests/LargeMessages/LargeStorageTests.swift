@@ -127,19 +127,27 @@ struct LargeStorageTests {
         let harness = NodeHarness.large(nodes: 1)
         harness.store(payload, at: 0)
         let sessions = (0..<3).compactMap { _ in harness.beginBackup("S", at: 0)?.session }
-        func largeBlocks() -> Int {
-            harness.machines[0].outcomes.count {
-                if case .block(_, let bytes, _) = $0 {
-                    bytes.count > payload.bytes.count
-                } else {
-                    false
-                }
-            }
-        }
         for session in sessions { harness.administer(at: 0, .readBackup(session)) }
-        #expect(largeBlocks() == 2)
+        #expect(largeBlocks(harness) == 2)
         harness.administer(at: 0, .endBackup(sessions[0]))
-        #expect(harness.run { largeBlocks() == 3 })
+        #expect(harness.run { largeBlocks(harness) == 3 })
+    }
+
+    @Test func `three captures of a job queue share the place for a large block`() {
+        let harness = NodeHarness.large(nodes: 1)
+        harness.addQueue()
+        harness.store(payload, at: 0, subject: "mail.a")
+        let sessions = (0..<4).compactMap { _ in harness.beginBackup("mail", at: 0)?.session }
+        #expect(sessions.count == 4)
+        for session in sessions { harness.administer(at: 0, .readBackup(session)) }
+        #expect(largeBlocks(harness) == 3)
+    }
+
+    private func largeBlocks(_ harness: NodeHarness) -> Int {
+        harness.machines[0].outcomes.count {
+            guard case .block(_, let bytes, _) = $0 else { return false }
+            return bytes.count > payload.bytes.count
+        }
     }
 
     @Test func `a large message is read from the archive`() throws {

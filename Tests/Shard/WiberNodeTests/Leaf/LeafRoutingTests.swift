@@ -123,6 +123,14 @@ struct LeafRoutingTests {
         )
     }
 
+    @Test func `a leaf cannot direct a response to a request of a node`() {
+        let lab = LeafLab().started()
+        let client = lab.client(at: 0, "SUB a 1")
+        let lines = "LMSG a _R_.1.7 0\r\n\r\nLMSG a _R_.x.1.7 0\r\n\r\nLMSG a _R_.x.7 0\r\n"
+        let received = lab.send(lines, from: lab.leaf("edge"), to: client)
+        #expect(received == [["MSG a 1 _R_.x.7 0"]])
+    }
+
     @Test func `the hub enforces the permissions that it sends`() {
         let lab = LeafLab().started()
         lab.harness.restrict(

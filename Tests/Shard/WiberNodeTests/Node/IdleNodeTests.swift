@@ -116,8 +116,8 @@ struct IdleNodeTests {
         let harness = node(#""duplicate_window":\#(15 * Self.second)"#)
         _ = harness.publish(harness.natsClient(0), "s.a", "Nats-Msg-Id: 1")
         harness.run(for: .seconds(14))
-        #expect(try topic(harness).idCount == 1)
+        #expect(try topic(harness).ids.count == 1)
         harness.run(for: .seconds(4))
-        #expect(try topic(harness).idCount == 0)
+        #expect(try topic(harness).ids.count == 0)
     }
 }

@@ -134,12 +134,12 @@ struct StatsTests {
         let harness = harness(nodes: 1, names.map { TopicConfiguration(name: $0, replicas: 1) })
         let core = try #require(harness.machines[0].core)
         func page(_ search: String, _ offset: Int, _ limit: Int) -> String {
-            let (json, total) = core.topicsPage(
+            let (json, total) = NodeScans(core).topicsPage(
                 in: .global,
                 search: search,
                 offset: offset,
                 limit: limit
-            )
+            ).complete()
             let rows = text(json).split(separator: "{\"name\":\"").dropFirst()
             return "\(total): " + rows.map { $0.prefix { $0 != "\"" } }.joined(separator: " ")
         }

@@ -33,6 +33,23 @@ struct TurnMonitorTests {
         }
     }
 
+    @Test(arguments: [2, 120, 290] as [UInt64])
+    func `a client is named only if the turn has used the CPU`(milliseconds: UInt64) throws {
+        let harness = NodeHarness(nodes: 1)
+        let client = harness.connect(to: 0)
+        harness.run(for: .seconds(1))
+        let core = try #require(harness.machines[0].core)
+        core.detectPauses { milliseconds * 1_000_000 }
+        var timing = TurnTiming()
+        timing.add(.input(client.connection), took: .milliseconds(300))
+        core.record(timing)
+        harness.run(for: .milliseconds(200))
+        let line = harness.logLines.first { $0.contains("slow turn") } ?? ""
+        let cause = milliseconds == 2 ? "a pause by the machine" : "input from client"
+        #expect(line.contains("cause=\(cause)"))
+        #expect(line.contains("cpu_ms=\(milliseconds)"))
+    }
+
     @Test func `the loop's load is that of the last minute, by CPU time or by its turns`() throws {
         let harness = NodeHarness(nodes: 1)
         let core = try #require(harness.machines[0].core)

@@ -82,7 +82,10 @@ struct CompactionTests {
             let disk = harness.machines[nodeIndex].disk
             let paths = disk.paths.filter { $0.hasPrefix("wal/") || $0.contains(".seg") }
             let actual = paths.reduce(0) { $0 + disk.bytes($1).count }
-            #expect(harness.machines[nodeIndex].core?.store.statistics.fileBytes == actual)
+            let reported = harness.machines[nodeIndex].core?.store.statistics.fileBytes ?? 0
+            // A checkpoint counts with an upper bound on its size.
+            let checkpoint = disk.paths.first { $0.hasSuffix("/checkpoint") }.map(disk.bytes) ?? []
+            #expect((0..<512).contains(reported - actual - checkpoint.count))
         }
     }
 

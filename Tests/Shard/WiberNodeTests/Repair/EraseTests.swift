@@ -78,6 +78,18 @@ struct EraseTests {
         #expect(harness.publish(node: 0, "news", "more") == 4)
     }
 
+    @Test func `deny_delete allows the erasure of a deleted message only`() {
+        let harness = harness { $0.stream.deniesDelete = true }
+        #expect(harness.publish(node: 0, "news", Self.secret) == 1)
+        #expect(harness.publish(node: 0, "news", "after") == 2)
+        #expect(erase(harness, 1)?.refusal?.contains("deny_delete") == true)
+        #expect(erase(harness, 3)?.refusal?.contains("never existed") == true)
+        #expect(harness.administer(at: 0, .keep(topic: "news", newest: 1)) == .done)
+        #expect(erase(harness, 1) == .done)
+        #expect(harness.run(within: .seconds(30)) { isDone(harness) && harness.isSettled("news") })
+        #expect(filesContainingSecret(harness) == [])
+    }
+
     @Test func `a message in a nearly full segment is erased`() throws {
         let harness = harness()
         #expect(harness.publish(node: 0, "news", Self.secret) == 1)
@@ -107,7 +119,7 @@ struct EraseTests {
             as: UTF8.self
         )
         #expect(status.contains("\"messages\":2,"))
-        guard case .refused(let text)? = erase(harness, 9) else {
+        guard let text = erase(harness, 9)?.refusal else {
             Issue.record("message 9 was erased")
             return
         }

@@ -98,7 +98,7 @@ struct RelocationTests {
             #expect(harness.message(.since(.zero), at: nodeIndex) == first)
             #expect(harness.message(.since(time), at: nodeIndex) == cold)
             #expect(harness.message(.last(subject: "news.cold-75"), at: nodeIndex) == cold)
-            #expect(harness.message(.at(Sequence(2)), at: nodeIndex).hasPrefix("missing"))
+            #expect(harness.message(.at(Sequence(2)), at: nodeIndex).hasPrefix("NO_MESSAGE"))
             #expect(harness.sequences(nodeIndex) == sequences)
             #expect(harness.topicStatistics(of: "news", at: nodeIndex) == statistics)
         }

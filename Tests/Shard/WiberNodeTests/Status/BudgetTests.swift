@@ -11,12 +11,19 @@ struct BudgetTests {
     /// Measures a budget every 100 ms, and returns the log lines with their times in tenths of a second.
     private func lines(
         of budget: Budget,
+        cached: Int = 0,
         until end: UInt64,
         isExhausted: (UInt64) -> Bool
     ) -> [String] {
         let monitor = BudgetMonitor()
         return (0...end).flatMap { tenth in
-            let use = BudgetUse(budget, used: 1, limit: 1, isExhausted: isExhausted(tenth))
+            let use = BudgetUse(
+                budget,
+                used: 1,
+                cached: cached,
+                limit: 1,
+                isExhausted: isExhausted(tenth)
+            )
             let now = Instant.zero + .milliseconds(100 * tenth)
             return monitor.review([use], at: now).map { "\(tenth) \($0.message)" }
         }
@@ -58,6 +65,12 @@ struct BudgetTests {
         #expect(lines == ["10 budget exhausted", "120 budget recovered"])
     }
 
+    @Test func `an index that cannot be written is reported, but a short wait is not`() {
+        #expect(lines(of: .subjectMemory, cached: 1, until: 300) { $0 % 50 != 0 }.isEmpty)
+        let lines = lines(of: .subjectMemory, cached: 1, until: 300) { $0 <= 150 }
+        #expect(lines == ["100 budget exhausted", "250 budget recovered"])
+    }
+
     @Test func `a node measures every budget, and a healthy node reports none`() {
         let harness = harness { _ in }
         harness.run(for: .seconds(2))
@@ -94,9 +107,10 @@ struct BudgetTests {
     @Test func `ttl_memory is reported`() {
         let harness = harness {
             $0.memory.timesToLive = 1_000
-            $0.topics[0].timeToLiveDefault = 3_600_000_000_000
+            $0.topics[0].allowsTimeToLive = true
         }
-        let replies = (0..<400).lazy.map { _ in harness.ask(node: 0, "PUB news x").first ?? "" }
+        let client = harness.natsClient(0)
+        let replies = (0..<400).lazy.map { _ in harness.publish(client, "news", "Nats-TTL: never") }
         #expect(replies.contains { $0.contains("ttl_memory") })
         expectReport(of: "ttl_memory", harness)
     }

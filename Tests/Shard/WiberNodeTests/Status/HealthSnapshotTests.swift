@@ -80,7 +80,7 @@ struct HealthSnapshotTests {
         let json = text(harness.machines[0].core?.usageJSON())
         #expect(
             json.contains(
-                #"{"name":"max_connections","unit":"count","used":1,"limit":5,"exhausted":false}"#
+                #"{"name":"max_connections","unit":"count","used":1,"cached":0,"limit":5,"exhausted":false}"#
             ),
             "\(json)"
         )

@@ -2,8 +2,10 @@ import Testing
 import WiberBase
 import WiberMeta
 import WiberShardContext
+import WiberTopic
 
 @testable import WiberNode
+@testable import WiberReplica
 
 @Suite("What a node knows after a restart")
 struct LoadingTests {
@@ -15,8 +17,9 @@ struct LoadingTests {
         harness.slowReads = .milliseconds(200)
         harness.start(0)
         #expect(harness.becomesReady(0))
-        let json = String(decoding: harness.machines[0].core?.topicJSON("S") ?? [], as: UTF8.self)
-        #expect(json.contains(#""subject_count":4000"#), "\(json)")
+        let group = harness.machines[0].core?.groups.first { $0.configuration.name == "S" }
+        let isComplete = group?.topic.isIndexComplete
+        #expect(isComplete == true)
     }
 
     @Test func `silences and backups reach every node, and survive a power cut`() throws {

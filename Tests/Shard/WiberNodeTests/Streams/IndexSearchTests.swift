@@ -17,6 +17,7 @@ struct IndexSearchTests {
         _ = harness.streams("MSG.DELETE.S", #"{"seq":5,"no_erase":true}"#)
         harness.restartAndIndex()
         harness.slowReads = .seconds(60)
+        harness.slowsIndexReads = false
         let cases: [(settings: String, sequences: [UInt64])] = [
             (#""filter_subject":"s.a""#, [1, 3, 407]),
             (#""filter_subjects":["s.b","s.d"]"#, [2, 6]),
@@ -72,5 +73,17 @@ struct IndexSearchTests {
         }
         #expect(publish(if: "s.*.1").number(of: "err_code") == 10_193)
         #expect(publish(if: "s.few.*").number(of: "seq") == UInt64(total + 1))
+    }
+
+    @Test func `many wildcard conditions take many turns`() {
+        let harness = NodeHarness.stream(#""allow_direct":true"#)
+        harness.store(subjects: (1...500).map { "s.\($0)" })
+        let name = "Nats-Expected-Last-Subject-Sequence"
+        let headers = "NATS/1.0\r\n\(name): 0\r\n\(name)-Subject: s.*.none\r\n\r\n"
+        let line = "HPUB s.new \(headers.utf8.count) \(headers.utf8.count)\r\n\(headers)\r\n"
+        harness.send(harness.natsClient(0), Array(String(repeating: line, count: 320).utf8))
+        let work = harness.work(for: .milliseconds(500))
+        #expect(work.longestTurn < work.total / 3)
+        #expect(harness.streams("LIST").number(of: "last_seq") == 820)
     }
 }

@@ -114,11 +114,24 @@ struct StreamMessageTests {
         #expect(delete("{}").number(of: "err_code") == 10_003)
     }
 
+    @Test func `neither JetStream nor a sealed bucket erases a deleted value`() {
+        let harness = NodeHarness.keyValueBucket()
+        harness.store(letters: "aa")
+        #expect(harness.streams("MSG.DELETE.S", #"{"seq":1}"#).contains("not permitted"))
+        #expect(
+            harness.configure("UPDATE", #""sealed":true,"deny_delete":true"#).contains(
+                #""sealed":true"#
+            )
+        )
+        let outcome = harness.administer(at: 0, .erase(topic: "S", Sequence(1)))
+        #expect(outcome?.refusal?.contains("is sealed") == true)
+    }
+
     @Test func `sealed and denied operations are refused on every interface`() {
         let harness = NodeHarness.stream(#""deny_purge":true,"deny_delete":true"#)
         harness.store(letters: "ab")
         func isRefused(_ command: AdminCommand) -> Bool {
-            if case .refused = harness.administer(at: 0, command) { true } else { false }
+            harness.administer(at: 0, command)?.refusal != nil
         }
         #expect(harness.streams("PURGE.S").number(of: "err_code") == 10_110)
         #expect(harness.streams("MSG.DELETE.S", #"{"seq":1}"#).number(of: "err_code") == 10_057)

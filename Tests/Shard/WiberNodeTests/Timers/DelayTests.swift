@@ -74,6 +74,13 @@ struct DelayTests {
         #expect(count(harness) == 2)
     }
 
+    @Test func `a delay has the units of an option`() {
+        let harness = NodeHarness.stream()
+        let reply = harness.publish(harness.natsClient(0), "s.a", "Wiber-Delay: 3d")
+        #expect(!reply.contains("err_code"))
+        #expect(reply.contains("seq"))
+    }
+
     @Test func `limits refuse a message at once, and never when it is due`() {
         let harness = NodeHarness.stream(#""discard":"new","max_msgs":2"#)
         let client = harness.natsClient(0)
@@ -191,7 +198,12 @@ struct DelayTests {
                 subject: "STREAM.MSG.GET.DELAYED_S",
                 payload: Array(query.utf8)
             )
-            guard case .forbidden = harness.administer(at: 0, .restricted(permissions, get)) else {
+            guard
+                case .failed(.forbidden, _) = harness.administer(
+                    at: 0,
+                    .restricted(permissions, get)
+                )
+            else {
                 Issue.record("\(query) was not refused")
                 continue
             }

@@ -101,7 +101,7 @@ struct HostileTests {
         var topic = TopicConfiguration(name: "long", replicas: 1)
         topic.subjects = (0..<400).map { "\($0).\(String(repeating: "x", count: 4_000))" }
         for nodeIndex in 0..<3 {
-            guard case .refused(let text)? = harness.administer(at: nodeIndex, .createTopic(topic))
+            guard let text = harness.administer(at: nodeIndex, .createTopic(topic))?.refusal
             else {
                 Issue.record("n\(nodeIndex + 1) created the topic")
                 continue

@@ -1,0 +1,76 @@
+import Testing
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+
+@testable import WiberNode
+@testable import WiberShardContext
+
+@Suite("Waiting retries on whole nodes")
+struct WaitingRetryTests {
+    private static let policy = #","metadata":{"wiber.retry":"1h..2h"}"#
+
+    @Test func `retries and their errors survive checkpoints and a loss of power`() throws {
+        let fixture = StoredConsumers()
+        let harness = fixture.harness
+        fixture.create("work", Self.policy)
+        harness.fill("news", rounds: 2)
+        for subject in fixture.pull(8) {
+            _ = fixture.request(subject, #"-NAK {"reason":"down"}"#, replies: 1)
+        }
+        let leader = try #require(harness.leader("news"))
+        let wanted = harness.counter("consumer_checkpoints", leader) + 2
+        for _ in 0..<200 where harness.counter("consumer_checkpoints", leader) < wanted {
+            harness.fill("news", rounds: 5)
+        }
+        try #require(harness.counter("consumer_checkpoints", leader) >= wanted)
+        fixture.restart()
+        let progress = try #require(fixture.state(on: 0)?["work"]).progress
+        #expect(progress.retryingCount == 8)
+        #expect(progress.lastError(of: Sequence(18))?.text == "down")
+        #expect(fixture.call("CONSUMER.INFO.news.work").contains(#""wiber_retrying":8"#))
+        #expect(fixture.call("CONSUMER.MSG.RETRY.news.work.12").contains(#""success":true"#))
+        #expect(fixture.pullSequences(2) == [12, 19])
+    }
+
+    @Test(arguments: [#""ack_policy":"all""#, #""ack_policy":"explicit","backoff":[1000000000]"#])
+    func `a policy that cannot work is refused`(settings: String) {
+        let json = #"{"stream_name":"S","config":{"durable_name":"C",\#(settings)\#(Self.policy)}}"#
+        #expect(NodeHarness.stream().consumerAPI("CREATE.S.C", json).contains("Retry delays"))
+    }
+
+    @Test func `a policy and a queue are refused below feature level 3`() throws {
+        let harness = secondLevelCluster()
+        #expect(harness.configure("CREATE", #""num_replicas":1"#).contains("did_create"))
+        let config = #"{"durable_name":"C","ack_policy":"explicit"\#(Self.policy)}"#
+        let reply = harness.consumerAPI("CREATE.S.C", #"{"stream_name":"S","config":\#(config)}"#)
+        #expect(reply.contains("needs feature level 3"))
+        let requests = try QueuePlan("mail", [:]).requests
+        #expect(harness.response(to: requests[0]).contains("feature level 3"))
+    }
+
+    @Test func `a backup has the retries, and its restore needs feature level 3`() throws {
+        let fixture = StoredConsumers()
+        fixture.create("work", Self.policy)
+        fixture.harness.fill("news", rounds: 1)
+        for subject in fixture.pull(2) { _ = fixture.request(subject, "-NAK", replies: 1) }
+        fixture.harness.run(for: .seconds(1))
+        let blocks = fixture.harness.backUp("news", at: 0)
+        try fixture.harness.restore(blocks, as: "copy", at: 0)
+        fixture.harness.run(for: .seconds(1))
+        #expect(fixture.state(of: "copy", on: 0)?["work"]?.progress.retryingCount == 2)
+        let old = secondLevelCluster()
+        try old.beginRestore(blocks, as: "copy", at: 0)
+        #expect(old.importBlock(blocks[1], to: "copy", at: 0) == .done)
+        let refusal = old.importBlock(blocks[2], to: "copy", at: 0)?.refusal ?? ""
+        #expect(refusal.contains("need feature level 3"))
+    }
+
+    private func secondLevelCluster() -> NodeHarness {
+        var options = NodeHarness.Options()
+        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
+        let harness = NodeHarness(options)
+        #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
+        return harness
+    }
+}

@@ -1,0 +1,118 @@
+import Testing
+import WiberBase
+import WiberJetStream
+import WiberShardContext
+
+@Suite("The creation and the parts of a job queue")
+struct QueueOwnershipTests {
+    private static let parts = ["DELAYED_mail", "DEAD_mail"]
+
+    private func consumers(_ harness: NodeHarness, _ subject: String, _ body: String = "") -> String
+    {
+        let command = AdminCommand.jetStream(
+            subject: "CONSUMER." + subject,
+            payload: Array(body.utf8)
+        )
+        guard case .message(let json) = harness.administer(at: 0, command) else { return "" }
+        return String(decoding: json, as: UTF8.self)
+    }
+
+    private func declare(
+        _ harness: NodeHarness,
+        _ name: String = "workers",
+        config: String = "",
+        beside: String = ""
+    ) -> String {
+        let fields = #"{"durable_name":"\#(name)","ack_policy":"explicit"\#(config)}"#
+        return consumers(
+            harness,
+            "CREATE.mail.\(name)",
+            #"{"stream_name":"mail","config":\#(fields)\#(beside)}"#
+        )
+    }
+
+    @Test func `a queue is not created beside a part whose restore is unfinished`() throws {
+        let blocks = NodeHarness.queue().backUp("DEAD_mail", at: 0)
+        let harness = NodeHarness.stream()
+        #expect(try harness.beginRestore(blocks, as: "DEAD_mail", at: 0) == .done)
+        let request = try QueuePlan("mail").requests[0]
+        #expect(harness.response(to: request).contains("DEAD_mail is being restored"))
+    }
+
+    @Test func `a repeated creation completes a queue, and other settings are refused`() throws {
+        let harness = NodeHarness.stream()
+        let first = try QueuePlan("mail").requests[0]
+        _ = harness.response(to: first)
+        #expect(declare(harness).contains("wiber queue add"))
+        harness.addQueue()
+        harness.addQueue()
+        #expect(consumers(harness, "INFO.mail.workers").number(of: "max_ack_pending") == 10_000)
+        for request in try QueuePlan("mail", ["attempts": "3", "dead_max_age": "1h"]).requests {
+            #expect(harness.response(to: request).contains(#""error":"#))
+        }
+    }
+
+    @Test func `a worker's declaration changes nothing`() {
+        let harness = NodeHarness.queue(["key": "subject:2"])
+        for verb in ["CREATE", "UPDATE"] {
+            let reply = harness.streams("\(verb).mail", #"{"name":"mail","subjects":["mail.>"]}"#)
+            #expect(reply.contains(#""retention":"workqueue""#))
+        }
+        for action in ["", #","action":"create""#] {
+            let reply = declare(
+                harness,
+                config: #","filter_subject":"mail.>","max_deliver":2"#,
+                beside: action
+            )
+            #expect(reply.number(of: "max_deliver") == 20)
+        }
+    }
+
+    @Test func `a request that would be misled or would lose jobs is refused`() {
+        let harness = NodeHarness.queue()
+        let refusals: [(reply: String, words: String)] = [
+            (declare(harness, "other"), "only the consumer"),
+            (declare(harness, config: #","filter_subject":"mail.a""#), "Remove the filter"),
+            (declare(harness, beside: #","action":"update""#), "wiber queue edit"),
+            (declare(harness, beside: #","action":"create","wiber_deliberate":true"#), "10148"),
+            (declare(harness, config: #","metadata":{"wiber.dlq":"x"}"#), "DEAD_mail"),
+            (consumers(harness, "DELETE.mail.workers"), "cannot be deleted"),
+            (consumers(harness, "RESET.mail.workers"), "or reset"),
+            (
+                harness.streams("CREATE.mail", #"{"name":"mail","subjects":["x"]}"#),
+                "these subjects"
+            ),
+            (harness.streams("UPDATE.DEAD_mail", #"{"name":"DEAD_mail"}"#), "wiber queue edit"),
+            (harness.streams("DELETE.DEAD_mail"), "wiber queue rm"),
+            (harness.streams("DELETE.DELAYED_mail"), "wiber queue rm"),
+        ]
+        for (reply, words) in refusals { #expect(reply.contains(words), "\(reply)") }
+    }
+
+    @Test func `the parts follow an edit, and are deleted with the queue`() throws {
+        let harness = NodeHarness.queue(nodes: 3, ["replicas": "1"])
+        for request in try QueuePlan("mail", ["replicas": "3", "dead_max_age": "2h"]).updates {
+            #expect(harness.response(to: request).contains(#""config":"#))
+        }
+        for part in Self.parts {
+            #expect(harness.run { harness.isSettled(part) })
+            #expect(harness.streams("INFO.\(part)").number(of: "num_replicas") == 3)
+        }
+        #expect(harness.streams("INFO.DEAD_mail").number(of: "max_age") == 7_200_000_000_000)
+        #expect(harness.streams("DELETE.mail").contains(#""success":true"#))
+        for part in Self.parts { #expect(harness.streams("INFO.\(part)").contains("not found")) }
+    }
+
+    @Test func `a queue takes over no topic, and keeps its key`() throws {
+        let harness = NodeHarness.queue()
+        _ = harness.streams("CREATE.DEAD_sms", #"{"name":"DEAD_sms"}"#)
+        _ = harness.streams("CREATE.old", #"{"name":"old","retention":"workqueue"}"#)
+        let refusals: [(request: QueuePlan.Request, words: String)] = [
+            (try QueuePlan("sms").requests[0], "DEAD_sms"),
+            (try QueuePlan("old").requests[0], "cannot become"),
+            (try QueuePlan("old").updates[0], "cannot become"),
+            (try QueuePlan("mail", ["key": "subject:2"]).updates[0], "cannot be changed"),
+        ]
+        for (request, words) in refusals { #expect(harness.response(to: request).contains(words)) }
+    }
+}

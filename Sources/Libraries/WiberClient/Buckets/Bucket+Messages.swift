@@ -17,7 +17,11 @@ extension Bucket {
 
     /// Returns the subjects that match a filter and have a message, in no particular order.
     func subjects(matching filter: String) async throws -> [String] {
-        Array(try await explained { try await topic.subjects(matching: filter) }.keys)
+        // A node sorts this list in its own memory, for the console.
+        let counts = try await explained {
+            try await topic.subjects(matching: filter, most: 250_000)
+        }
+        return Array(counts.keys)
     }
 
     /// Passes the existing messages that match a filter to `body`, which may keep all of them.

@@ -20,14 +20,18 @@ final class Link: Sendable {
     /// The number of pings in the handshake.
     static let handshakePings: UInt64 = 1
 
-    let endpoint: Endpoint
+    let endpoint: ServerEndpoint
     let channel: any Channel
     let status: Monitor<Status>
     /// The server's description at the time of the handshake.
     let server: ServerDetails
 
     /// Connects, and exchanges `INFO`, `CONNECT`, `PING` and `PONG`.
-    init(to endpoint: Endpoint, _ security: LinkSecurity, for connection: Connection) async throws {
+    init(
+        to endpoint: ServerEndpoint,
+        _ security: LinkSecurity,
+        for connection: Connection
+    ) async throws {
         let options = connection.options
         let deadline = ContinuousClock.now + options.connectTimeout
         let status = Monitor(Status(), timers: connection.eventLoop)
@@ -67,7 +71,7 @@ final class Link: Sendable {
     }
 
     private static func dial(
-        _ endpoint: Endpoint,
+        _ endpoint: ServerEndpoint,
         _ security: LinkSecurity,
         _ status: Monitor<Status>,
         for owner: Connection

@@ -1,7 +1,7 @@
 /// A parsed list of server URLs, which prints without its credentials.
 package struct ServerList: CustomStringConvertible {
     /// The servers, of which there is at least one.
-    package private(set) var endpoints: [Endpoint] = []
+    package private(set) var endpoints: [ServerEndpoint] = []
     /// The credentials in the first URL, which apply to all servers.
     package private(set) var credentials: Credentials?
     /// Whether a URL starts with `tls://`, which applies to all servers.
@@ -22,7 +22,7 @@ package struct ServerList: CustomStringConvertible {
                 credentials = found
                 rest = rest[end...].dropFirst()
             }
-            guard let endpoint = Endpoint(rest) else { throw Self.invalid(text) }
+            guard let endpoint = ServerEndpoint(rest) else { throw Self.invalid(text) }
             endpoints.append(endpoint)
         }
         guard !endpoints.isEmpty else { throw Self.invalid(text) }

@@ -15,15 +15,15 @@ struct Supervisor {
     private static let stableTime = Duration.seconds(2)
 
     private let connection: Connection
-    private let seeds: [Endpoint]
-    private var discovered: [Endpoint] = []
+    private let seeds: [ServerEndpoint]
+    private var discovered: [ServerEndpoint] = []
     private var backoff: Backoff
     /// Whether a link was encrypted, after which all later ones must be.
     private var hasUsedTLS = false
 
     private var options: WiberClient.Options { connection.options }
 
-    init(_ connection: Connection, seeds: [Endpoint]) {
+    init(_ connection: Connection, seeds: [ServerEndpoint]) {
         self.connection = connection
         self.seeds = seeds
         backoff = Backoff(longest: connection.options.reconnectDelayMax)
@@ -130,7 +130,7 @@ struct Supervisor {
     }
 
     private mutating func reconnect(
-        after lost: Endpoint,
+        after lost: ServerEndpoint,
         lostWith error: WiberError
     ) async throws
         -> Link
@@ -153,11 +153,12 @@ struct Supervisor {
     }
 
     /// All known servers in random order, except that the given one comes last.
-    private func candidates(last: Endpoint) -> [Endpoint] {
+    private func candidates(last: ServerEndpoint) -> [ServerEndpoint] {
         Set(seeds + discovered).subtracting([last]).shuffled() + [last]
     }
 
-    private func dial(_ endpoints: [Endpoint], skipsUnfit: Bool = false) async throws -> Link {
+    private func dial(_ endpoints: [ServerEndpoint], skipsUnfit: Bool = false) async throws -> Link
+    {
         var failure = WiberError(.cannotConnect, "")
         var reasons: [String] = []
         for endpoint in endpoints {
@@ -186,14 +187,14 @@ struct Supervisor {
     /// A cluster may announce addresses although its certificates list only a shared name.
     ///
     /// The certificate of such a server may list its address or the name of the first given server.
-    private func security(for endpoint: Endpoint) throws -> LinkSecurity {
+    private func security(for endpoint: ServerEndpoint) throws -> LinkSecurity {
         let borrowsName = endpoint.host.isIPLiteral && !seeds.contains(endpoint)
         let host = (borrowsName ? seeds[0] : endpoint).host
         return try LinkSecurity(options, host: host, requiresTLS: hasUsedTLS)
     }
 
     private mutating func learn(from server: ServerDetails) {
-        let endpoints = server.cluster.compactMap { Endpoint($0[...]) }
+        let endpoints = server.cluster.compactMap { ServerEndpoint($0[...]) }
         guard options.discoversServers, !endpoints.isEmpty, Set(endpoints) != Set(discovered) else {
             return
         }

@@ -40,8 +40,7 @@ extension Consumer {
 
             init?(text: String) {
                 let parts = text.split(separator: "/", maxSplits: 1)
-                var span = parts.count == 2 ? String(parts[1]) : "s"
-                if span == "d" || span == "1d" { span = "24h" }
+                let span = parts.count == 2 ? String(parts[1]) : "s"
                 guard let count = parts.first.flatMap({ Int($0) }),
                     let period = Duration(
                         settingText: span.first?.isNumber == true ? span : "1" + span

@@ -17,7 +17,11 @@ public struct DelayedMessages: Sendable {
 
     /// Returns the number of messages that have not reached the topic yet.
     public func count() async throws -> UInt64 {
-        try await ifCreated { try await storage.info().messages } ?? 0
+        guard let info = try await ifCreated({ try await storage.info() }) else { return 0 }
+        guard info.configuration.metadata["wiber.queue"] != nil else { return info.messages }
+        // A job queue keeps its schedules in the same topic.
+        let schedules = UInt64(try await storage.subjects(matching: "schedule.*").count)
+        return info.messages - min(info.messages, schedules)
     }
 
     /// Returns a message; `nil` if it was delivered, cancelled or rescheduled.

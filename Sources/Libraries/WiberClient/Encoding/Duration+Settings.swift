@@ -1,6 +1,7 @@
 extension Duration {
-    private static let units: [Substring: Double] = [
+    private static let units: [String: Double] = [
         "ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3_600,
+        "min": 60, "d": 86_400, "w": 604_800,
     ]
 
     /// The nanoseconds, clamped to the range of the protocol's numbers.
@@ -14,11 +15,14 @@ extension Duration {
 
     /// Parses a duration such as `250ms` or `1m30s`.
     init?(settingText text: String) {
-        var (rest, seconds) = (text[...], 0.0)
+        var rest = text.filter { $0 != " " }[...]
+        var seconds = 0.0
         repeat {
             let number = rest.prefix { !$0.isLetter }
             let unit = rest[number.endIndex...].prefix(while: \.isLetter)
-            guard let value = Double(number), let factor = Self.units[unit] else { return nil }
+            guard let value = Double(number), let factor = Self.units[unit.lowercased()] else {
+                return nil
+            }
             seconds += value * factor
             rest = rest[unit.endIndex...]
         } while !rest.isEmpty

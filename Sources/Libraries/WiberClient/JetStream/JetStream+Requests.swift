@@ -35,14 +35,14 @@ extension JetStream {
     func pages<Element>(
         _ endpoint: String,
         _ query: JSON = [:],
-        elements: (JSON) -> [Element]
+        elements: (JSON) throws -> [Element]
     ) async throws -> [Element] {
         var (all, query, size) = ([Element](), query, 0)
         let deadline = ContinuousClock.now + timeout
         while true {
             query["offset"] = JSON(all.count)
             let page = try await respond(endpoint, try query.payload(), .read)
-            let found = elements(page.json)
+            let found = try elements(page.json)
             all += found
             if found.isEmpty || all.count >= page.json["total"].count ?? 0 { return all }
             size += page.payload.bytes.count
@@ -136,6 +136,7 @@ extension JetStream {
 extension WiberError {
     static let noLeaderCode = 10_008
     static let badRequestCode = 10_003
+    static let tooManySubjectsCode = 10_117
     static let offlineCodes = [10_118, 10_119]
     /// With this code, nats-server says that it is still storing a message with the same ID.
     static let duplicateInProgressCode = 10_158

@@ -8,6 +8,8 @@ public struct PublishReceipt: Sendable, Hashable {
     public let sequence: UInt64
     /// Whether the topic already had the message, which a retry by the client can also cause.
     public let isDuplicate: Bool
+    /// The ID by which a ``Queue`` finds the job; it has no meaning for any other topic.
+    public let jobID: String
     /// The new value, if the message has changed a counter.
     let counterValue: String?
 }
@@ -28,6 +30,7 @@ struct Publication {
 
     let message: Outgoing
     let isRepeatable: Bool
+    private let id: String?
     private let client: WiberClient
 
     init(
@@ -46,7 +49,9 @@ struct Publication {
                     + " server."
             )
         }
-        message = try client.outgoing(subject, payload, try options.applied(to: headers))
+        let allHeaders = try options.applied(to: headers)
+        message = try client.outgoing(subject, payload, allHeaders)
+        id = allHeaders["Nats-Msg-Id"]
         isRepeatable = options.retries
         self.client = client
     }
@@ -73,6 +78,7 @@ struct Publication {
             topic: topic,
             sequence: sequence,
             isDuplicate: ack.duplicate ?? false,
+            jobID: id ?? (topic.hasPrefix("DELAYED_") ? "@d\(sequence)" : "@\(sequence)"),
             counterValue: ack.val
         )
     }

@@ -63,10 +63,21 @@ public struct Topic: Sendable {
     /// A dictionary has only one entry for subjects that Unicode calls equivalent. To count those
     /// apart, ask for each by itself.
     public func subjects(matching pattern: String = ">") async throws -> [String: UInt64] {
+        try await subjects(matching: pattern, most: .max)
+    }
+
+    /// The same, but fails at the first page that reports more than `most` subjects.
+    func subjects(matching pattern: String, most: Int) async throws -> [String: UInt64] {
         try Subjects.validate(pattern, allowsWildcards: true)
         let query: JSON = ["subjects_filter": JSON(pattern)]
-        let counts = try await jetStream.pages("STREAM.INFO.\(name)", query) { page in
-            page["state"]["subjects"].fields.map { ($0.key, $0.value.number ?? 0) }
+        let counts = try await jetStream.pages("STREAM.INFO.\(name)", query) {
+            page -> [(String, UInt64)] in
+            guard page["total"].count ?? 0 <= most else {
+                var error = WiberError(.refused, "More than \(most) subjects match. Select fewer.")
+                error.serverCode = WiberError.tooManySubjectsCode
+                throw error
+            }
+            return page["state"]["subjects"].fields.map { ($0.key, $0.value.number ?? 0) }
         }
         return Dictionary(counts) { $1 }
     }
@@ -116,6 +127,8 @@ public struct Topic: Sendable {
     // MARK: Consumers
 
     /// Creates a consumer, or returns it if it exists with the same settings.
+    ///
+    /// It may also have settings that only Wiber has, such as a rate, which `configuration` omits.
     ///
     /// - Throws: ``WiberError/Code/alreadyExists``, ``WiberError/Code/refused`` if a setting is
     ///   invalid, or ``WiberError/Code/unsupported`` if it needs Wiber and the server is another.
@@ -167,9 +180,12 @@ public struct Topic: Sendable {
         // A single filter goes into the subject, where permissions can restrict it.
         let endpoint =
             ["CONSUMER.CREATE", name, configuration.name] + (filters.count == 1 ? filters : [])
-        let query: JSON = [
+        var query: JSON = [
             "stream_name": JSON(name), "config": configuration.fields, "action": JSON(action),
         ]
+        // An update starts from the stored settings, so a missing `wiber.` key was removed on purpose.
+        // Release 0.2 would take the value `none` for the name of a dead-letter topic.
+        if action == "update", jetStream.client.server.isWiber { query["wiber_complete"] = true }
         let response = try await jetStream.call(
             endpoint.joined(separator: "."),
             query,

@@ -1,7 +1,8 @@
 /// A message that a topic stores.
 ///
-/// If it came from a ``Consumer``, answer it with ``ack(confirmed:)``, ``nak(after:confirmed:)`` or
-/// ``term(reason:confirmed:)``. Otherwise the consumer delivers it again.
+/// If it came from a ``Consumer``, answer it with ``ack(confirmed:)``,
+/// ``nak(after:reason:confirmed:)`` or ``term(reason:confirmed:)``. Otherwise the consumer
+/// delivers it again.
 public struct TopicMessage: Sendable {
     private let message: Message
     /// The consumer that has delivered the message.
@@ -79,9 +80,15 @@ public struct TopicMessage: Sendable {
 
     /// Asks the consumer to deliver the message again, at once or after a delay.
     ///
+    /// Without a delay, the consumer's retry policy applies. `reason` becomes a job's last error.
     /// `confirmed` and the errors are those of ``ack(confirmed:)``.
-    public func nak(after delay: Duration? = nil, confirmed: Bool = false) async throws {
-        let options = delay.map { #" {"delay":\#(max(0, $0.wholeNanoseconds))}"# } ?? ""
+    public func nak(
+        after delay: Duration? = nil,
+        reason: String? = nil,
+        confirmed: Bool = false
+    ) async throws {
+        let fields: JSON = ["delay": JSON(delay.map { max(.zero, $0) }), "reason": JSON(reason)]
+        let options = fields == [:] ? "" : " \(try fields.payload().text)"
         try await answer("-NAK" + options, confirmed)
     }
 

@@ -19,6 +19,16 @@ struct WiberFeatureTests {
         }
     }
 
+    @Test func `a declaration keeps a rate, and an update removes it`() async throws {
+        try await withJobs(.wiber, count: 0) { topic in
+            _ = try await topic.createConsumer(named: "w") { $0.rate = .init(5) }
+            let declared = try await topic.createConsumer("w")
+            #expect(declared.configuration.rate == .init(5))
+            let updated = try await declared.update { $0.rate = nil }
+            #expect(updated.configuration.rate == nil)
+        }
+    }
+
     @Test func `a consumer sorts messages by event time`() async throws {
         try await withJobs(.wiber, count: 0) { topic in
             let consumer = try await topic.createConsumer(named: "charts") {

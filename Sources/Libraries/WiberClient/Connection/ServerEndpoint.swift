@@ -1,5 +1,5 @@
 /// The host and port of a server.
-package struct Endpoint: Hashable, Sendable, CustomStringConvertible {
+package struct ServerEndpoint: Hashable, Sendable, CustomStringConvertible {
     /// A host name or IP address.
     package let host: String
     /// The TCP port, from 1 to 65535.

@@ -1,0 +1,45 @@
+/// The handle of a job queue that `wiber queue add` has created.
+///
+/// ```swift
+/// let mail = try client.jetStream.queue("mail")
+/// try await client.jetStream.publish("mail.acme.welcome", "Ada", options: .init(id: "ada"))
+/// print(try await mail.job("ada", key: "acme").status().state)
+/// ```
+public struct Queue: Sendable {
+    let topic: Topic
+
+    /// The queue's name.
+    public var name: String { topic.name }
+
+    /// Returns the consumer from which all workers take their jobs.
+    ///
+    /// - Throws: The errors of ``Topic/consumer(_:)``.
+    public func workers() async throws -> Consumer { try await topic.consumer("workers") }
+
+    /// Returns the handle of a job, without checking that the job exists.
+    ///
+    /// In a queue with keys, a job is named by its ID and its key.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument`` unless the key is one token of a subject.
+    public func job(_ id: String, key: String? = nil) throws -> Job {
+        if let key {
+            try Subjects.validate(key)
+            guard !key.utf8.contains(UInt8(ascii: ".")) else {
+                throw WiberError(.invalidArgument, "Invalid key '\(key)': use one subject token.")
+            }
+        }
+        return Job(queue: self, id: id, key: key)
+    }
+}
+
+extension JetStream {
+    /// Returns the handle of a job queue, without checking that the queue exists.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument``
+    public func queue(_ name: String) throws -> Queue { Queue(topic: try topic(name)) }
+}
+
+extension TopicMessage {
+    /// The job's ID, if the message is from a ``Queue``.
+    public var jobID: String? { headers["Wiber-Job-Id"] }
+}

@@ -1,0 +1,52 @@
+import Testing
+import WiberClient
+
+@Suite("The jobs of a queue")
+struct JobTests {
+    /// Creates a queue as `wiber queue add mail --key subject:2 --retry 1h` does.
+    private static func makeQueue(_ jetStream: JetStream) async throws -> Queue {
+        let topic: Payload = """
+            {"name":"mail","subjects":["mail.>"],"retention":"workqueue","discard":"new",
+            "metadata":{"wiber.queue":"jobs","wiber.queue.key":"subject:2"}}
+            """
+        let consumer: Payload = """
+            {"stream_name":"mail","config":{"durable_name":"workers","ack_policy":"explicit",
+            "max_deliver":20,
+            "metadata":{"wiber.key":"subject:2","wiber.retry":"1h","wiber.dlq":"DEAD_mail"}}}
+            """
+        try await jetStream.request("STREAM.CREATE.mail", topic, isRepeatable: true)
+        try await jetStream.request("CONSUMER.CREATE.mail.workers", consumer, isRepeatable: true)
+        return try jetStream.queue("mail")
+    }
+
+    @Test func `a job is found, retried and canceled by its ID`() async throws {
+        try await withClient(.wiber) { client in
+            let queue = try await Self.makeQueue(client.jetStream)
+            let workers = try await queue.workers()
+            let receipt = try await client.jetStream.publish("mail.acme.send", "hello")
+            let id = receipt.jobID
+            let job = try queue.job(id, key: "acme")
+            #expect(try await queue.job(id, key: "initech").cancel().state == .unknown)
+
+            let first = try await workers.take()
+            #expect(first.jobID == id)
+            try await first.nak(reason: "no \"route\"\n", confirmed: true)
+            let status = try await job.status()
+            #expect(status.state == .retrying)
+            #expect(status.attempts == 1)
+            #expect(status.lastError == "no \"route\"\n")
+            #expect(status.next != nil)
+
+            try await job.retry()
+            let second = try await workers.take()
+            await expectError(.refused) { try await job.retry() }
+            #expect(try await job.cancel().state == .canceling)
+            try await second.nak(confirmed: true)
+            try await eventually("The job's end") { try await job.status().state == .canceled }
+
+            for key in ["", "*", ">", "acme.x", "a b"] {
+                await expectError(.invalidArgument) { try queue.job(id, key: key) }
+            }
+        }
+    }
+}

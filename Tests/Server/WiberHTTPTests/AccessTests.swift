@@ -1,5 +1,6 @@
 import Testing
 import WiberAuth
+import WiberManagementAPI
 
 @testable import WiberHTTP
 
@@ -8,9 +9,9 @@ struct AccessTests {
     private let now = ContinuousClock.now
 
     @Test func `an unlisted route needs an admin, and is audited`() {
-        #expect(RouteRule("GET /api/new").role == .admin)
-        #expect(RouteRule("GET /api/new").isAudited)
-        #expect(RouteRule.scope(of: "GET /api/new") == .cluster)
+        #expect(MatchedRoute("GET /api/new").access.role == .admin)
+        #expect(MatchedRoute("GET /api/new").access.isAudited)
+        #expect(MatchedRoute("GET /api/new").access.scope == .cluster)
     }
 
     @Test func `a session expires, and only its own user can displace it`() {

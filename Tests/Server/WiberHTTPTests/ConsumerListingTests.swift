@@ -1,9 +1,9 @@
-import Hummingbird
 import Synchronization
 import Testing
-import WiberAdminClient
 import WiberBase
+import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
 import WiberMonitoring
 import WiberShardContext
 
@@ -24,7 +24,7 @@ struct ConsumerListingTests {
             let topic = subject.split(separator: ".").last ?? ""
             let errors: [Substring: APIError] = ["gone": .streamNotFound, "slow": .unavailable]
             if let error = errors[topic] { return .message(APIResponse.failure(nil, error)) }
-            let offset = Int(EncodedObject(payload)?.number("offset") ?? 0)
+            let offset = Int(JSONObject(payload)?.number("offset") ?? 0)
             let page = (0..<5).dropFirst(offset).prefix(2).map { #""\#(topic)\#($0)""# }
             let json = #"{"total":5,"consumers":[\#(page.joined(separator: ","))]}"#
             return .message(Array(json.utf8))
@@ -35,8 +35,8 @@ struct ConsumerListingTests {
 
     private func list(
         _ topics: [String],
-        offset: Substring? = nil,
-        limit: Substring? = nil,
+        offset: String? = nil,
+        limit: String? = nil,
         timeMax: Duration = .seconds(600),
         bytesMax: Int = .max
     ) async throws -> String {
@@ -44,7 +44,8 @@ struct ConsumerListingTests {
         let counts = topics.map {
             ConsumerCount(topic: ByteString($0), consumers: 5, hasLeader: $0 != "down")
         }
-        let json = try await ConsumerListing(offset: offset, limit: limit).json(of: counts, api)
+        let json = try await ConsumerListing(offset: offset, limit: limit).page(of: counts, api)
+            .json
         return String(decoding: json, as: UTF8.self)
     }
 
@@ -88,8 +89,8 @@ struct ConsumerListingTests {
         }
         api.withLock { $0 = calls }
         defer { api.withLock { $0 = nil } }
-        let failure = await #expect(throws: JetStreamFailure.self) { try await calls.streams() }
-        #expect(failure?.status == .tooManyRequests)
+        let failure = await #expect(throws: APIFailure.self) { try await calls.streams() }
+        #expect(failure?.code == .overloaded)
         let started = depth.load(ordering: .relaxed)
         #expect(started == JetStreamCalls.listingsMax)
     }

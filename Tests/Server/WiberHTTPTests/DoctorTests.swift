@@ -1,10 +1,12 @@
 import Synchronization
 import Testing
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberJSON
+import WiberManagementAPI
 import WiberNode
+import WiberNodeClient
 import WiberPeerProtocol
 import WiberShardContext
 import WiberTime
@@ -77,11 +79,17 @@ struct DoctorTests {
         diagnosis.findings.map { "\($0.severity) \($0.kind.rawValue)" }
     }
 
-    func usage(_ budget: String, percent: Int, impaired: Int = 0) throws -> UsageReport {
+    func usage(
+        _ budget: String,
+        percent: Int,
+        cached: Int = 0,
+        impaired: Int = 0
+    ) throws -> UsageReport {
         try UsageReport(
             json: """
-                {"node":"n1","disk":{"data_bytes":1},"hubs_disconnected":0,
-                "budgets":[{"name":"\(budget)","unit":"bytes","used":\(percent),"limit":100,"exhausted":false}],
+                {"node":"n1","disk":{"total_bytes":null,"free_bytes":null,"data_bytes":1},
+                "hubs_disconnected":0,
+                "budgets":[{"name":"\(budget)","unit":"bytes","used":\(percent),"cached":\(cached),"limit":100,"exhausted":false}],
                 "corruption":{"found":0,"repairing":0,"impaired_replicas":\(impaired),"diverged_replicas":0}}
                 """
         )
@@ -111,7 +119,7 @@ struct DoctorTests {
             diagnosis.summary
                 == "Degraded: 2 of 3 nodes up, 1 topic without a leader, 1 stopped copy, 2,000 topics under-replicated."
         )
-        #expect(EncodedObject(diagnosis.json)?.number("omitted") == 1_990)
+        #expect(diagnosis.report.omitted == 1_990)
     }
 
     @Test(
@@ -208,10 +216,17 @@ struct DoctorTests {
         )
     }
 
+    @Test(arguments: [(100, [String]()), (1, ["warning budget_low"])])
+    func `a full cache is no finding`(cached: Int, expected: [String]) throws {
+        let report = try usage("subject_memory", percent: 100, cached: cached)
+        #expect(kinds(Diagnosis(snapshot(), scan(), .known(["n1": report]))) == expected)
+    }
+
     @Test func `a check that fails or is still running is a finding`() async {
         let topics = [topic("orders"), topic("blue/orders")]
         let scan = await ConsumerScan.run(topics.map { ($0.name, 1) }) { account, _, _ in
-            account.isGlobal ? .message(Array(#"{"total":0,"consumers":[]}"#.utf8)) : .late("")
+            account.isGlobal
+                ? .message(Array(#"{"total":0,"consumers":[]}"#.utf8)) : .failed(.unknown, "")
         }
         let failed = Diagnosis(snapshot(topics), .init(scan: scan), .known(["n2": nil]))
         #expect(
@@ -221,9 +236,8 @@ struct DoctorTests {
             ]
         )
         let running = Diagnosis(snapshot(topics), .init(), .pending)
-        #expect(
-            running.status == "degraded" && EncodedObject(running.json)?.flag("checking") == true
-        )
+        #expect(running.status == "degraded")
+        #expect(running.report.checking)
     }
 
     @Test func `readers share one check, and do not wait for a slow one`() async {

@@ -1,11 +1,12 @@
 import Testing
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
 import WiberJetStream
+import WiberManagementAPI
 import WiberMeta
 import WiberNode
+import WiberNodeClient
 import WiberPeerProtocol
 import WiberShardContext
 import WiberTime
@@ -46,10 +47,15 @@ struct FindingKindTests {
             scan.add([make.consumer(activity, rest)], of: "orders")
         }
 
-        mutating func report(disk: String = "", _ more: String = #""hubs_disconnected":0"#) throws {
+        mutating func report(
+            disk: String = "",
+            budgets: String = "",
+            _ more: String = #""hubs_disconnected":0"#
+        ) throws {
             usage["n1"] = try UsageReport(
                 json: """
-                    {"node":"n1","disk":{\(disk)"data_bytes":1},"budgets":[],\(more),
+                    {"node":"n1","disk":{\(disk)"total_bytes":null,"free_bytes":null,
+                    "data_bytes":1},"budgets":[\(budgets)],\(more),
                     "corruption":{"found":0,"repairing":0,"impaired_replicas":0,"diverged_replicas":0}}
                     """
             )
@@ -81,6 +87,17 @@ struct FindingKindTests {
             state.notes = meta.notes
         }
 
+        mutating func makeQueue(dead: UInt64 = 0, missed: [(name: String, time: Timestamp)] = []) {
+            orders.queuePart = .jobs
+            for part in [JobQueue.Part.delayed, .dead] {
+                var topic = HealthSnapshot.Topic(orders.name.queuePart(part), .healthy)
+                topic.queuePart = part
+                topic.messages = dead
+                state.topics.append(topic)
+            }
+            scan.jobs.queues["orders"] = QueueScan.Queue(info: QueueInfo(), missed: missed)
+        }
+
         /// The switch is exhaustive, so a new kind needs a case here.
         mutating func cause(_ kind: Finding.Kind) throws {
             switch kind {
@@ -106,6 +123,7 @@ struct FindingKindTests {
             case .failoverUnfinished: setRole { $0.state = .promoting }
             case .oldPrimaryOpen: setRole { $0.owesNotice = true }
             case .messagesSaved: orders.standby = .saved
+            case .topicSingleReplica: orders.replicas = 1
             case .topicInert: orders.standby = .parked
             case .copyStopped: copy { $0.problem = .missing }
             case .copyLagging: copy { $0.lag = 20_000 }
@@ -117,8 +135,16 @@ struct FindingKindTests {
             case .deadLetters: addConsumer("", #","wiber_dead_letters":{"copied":3}"#)
             case .consumerStuck: addConsumer(#""is_stuck":true"#)
             case .keysFull: addConsumer(#""is_stuck":false"#, #","wiber_unscheduled":5"#)
+            case .keysMissing: addConsumer(#""is_stuck":false"#, #","wiber_keyless":5"#)
             case .backlogGrowing: addConsumer(#""trend":"growing","ack_rate":5.000"#)
             case .backlogSlow: addConsumer(#""trend":"shrinking","ack_rate":1.000"#)
+            case .backlogHeld:
+                addConsumer(#""trend":"growing","ack_rate":1.000,"held_by_rate":999"#)
+            case .retriesFull:
+                addConsumer(#""is_stuck":false"#, #","wiber_retries_lack_memory":true"#)
+            case .queueIncomplete: orders.queuePart = .jobs
+            case .runsMissed: makeQueue(missed: [("nightly", FindingKindTests.now)])
+            case .jobsDead: makeQueue(dead: 2)
             case .zoneMajority: (state.criticalZone, state.zoneCount) = ("a", 3)
             case .backupOld: backupAgeMax = second
             case .archiveBehind:
@@ -132,6 +158,8 @@ struct FindingKindTests {
             case .diskSlow: try report(disk: #""sync_ms":700,"#)
             case .loopBusy: try report(#""hubs_disconnected":0,"loop_busy_percent":70"#)
             case .diskLow: usage["n1"] = try make.usage("disk_reserve", percent: 95)
+            case .memoryLow:
+                try report(#""hubs_disconnected":0,"memory":{"total_bytes":1,"needed_bytes":2}"#)
             case .budgetLow: usage["n1"] = try make.usage("ttl_memory", percent: 95)
             case .consumersUnchecked: scan.add(nil, of: "orders")
             case .nodeUnchecked: usage.updateValue(nil, forKey: "n2")
@@ -159,6 +187,81 @@ struct FindingKindTests {
         )
     }
 
+    @Test(
+        arguments: [
+            (#""held_by_rate":999,"trend":"shrinking","ack_rate":1.000"#, ["notice backlog_held"]),
+            (#""held_by_rate":500,"trend":"shrinking","ack_rate":1.000"#, ["warning backlog_slow"]),
+            (#""held_by_rate":999,"trend":"shrinking","ack_rate":100.000"#, []),
+            (#""held_by_pause":1"#, ["notice backlog_held"]),
+            (#""held_by_retry":1000"#, ["notice backlog_held"]),
+            (#""held_by_retry":1"#, []),
+        ] as [(String, [String])]
+    )
+    func `only the backlog that waits for workers is a fault`(activity: String, kinds: [String]) {
+        var situation = Situation()
+        situation.addConsumer(activity)
+        #expect(situation.kinds == kinds)
+    }
+
+    @Test func `dead jobs and old missed runs leave a cluster healthy`() {
+        var situation = Situation()
+        let past = Timestamp(Self.now.rawValue - 3_600 * Self.second)
+        situation.makeQueue(dead: 2, missed: [("nightly", past), ("old", .zero)])
+        let source =
+            #""wiber_dead_letters":{"copied":2},"config":{"metadata":{"wiber.dlq":"DEAD_orders"}}"#
+        let consumer = situation.make.consumer("", source)
+        situation.scan.add([consumer], of: "orders")
+        #expect(situation.kinds == ["notice runs_missed", "notice jobs_dead"])
+        #expect(situation.diagnosis.status == "healthy")
+    }
+
+    @Test func `a queue that is being created is not incomplete`() throws {
+        var situation = Situation()
+        try situation.cause(.queueIncomplete)
+        situation.orders.created = Self.now
+        #expect(situation.kinds.isEmpty)
+    }
+
+    @Test func `a queue has metrics for its counts and its oldest job`() async {
+        var situation = Situation()
+        situation.makeQueue()
+        var info = QueueInfo()
+        info.jobs.retrying = 4
+        info.oldest = Timestamp(Self.now.rawValue - 90 * Self.second)
+        let reply = QueueInfo.table.encode(info)
+        let scan = await QueueScan.run(in: situation.state, chosen: \.hasLeader) { _, subject, _ in
+            #expect(subject == "QUEUE.INFO.orders")
+            return .message(reply)
+        }
+        let metrics = scan.metrics(at: Self.now)
+        #expect(metrics.map(\.value) == [0, 0, 0, 4, 0, 90])
+        let line = #"wiber_queue_jobs{queue="orders",state="retrying"} 4"#
+        #expect(MetricsText.render(metrics).contains(line))
+    }
+
+    @Test func `too little memory names the largest budget`() throws {
+        var situation = Situation()
+        let budgets = [("ttl_memory", 1), ("dedup_memory", 2), ("disk_quota", 3)].map {
+            #"{"name":"\#($0.0)","unit":"bytes","used":0,"limit":\#($0.1 << 20),"exhausted":false}"#
+        }
+        try situation.report(
+            budgets: budgets.joined(separator: ","),
+            #""hubs_disconnected":0,"memory":{"total_bytes":1,"needed_bytes":2}"#
+        )
+        let text = try #require(situation.diagnosis.findings.first).text()
+        #expect(text.remedy.contains("The largest is dedup_memory, with 2 MiB."))
+    }
+
+    @Test func `one replica is named in a cluster, which stays healthy`() throws {
+        var situation = Situation()
+        try situation.cause(.topicSingleReplica)
+        #expect(
+            situation.diagnosis.summary == "Healthy: 3 of 3 nodes up, 1 topic with one replica."
+        )
+        situation.state.cluster.nodes.removeLast(2)
+        #expect(situation.kinds.isEmpty)
+    }
+
     @Test func `a former primary is healthy only while it follows`() throws {
         var situation = Situation()
         try situation.cause(.accountClosed)
@@ -177,7 +280,7 @@ struct FindingKindTests {
         situation.orders.availability = .lagging
         for index in 0..<2 { situation.state.topics[index].downNodes = ["n3"] }
         #expect(situation.kinds == ["critical node_down"])
-        let json = String(decoding: situation.diagnosis.json, as: UTF8.self)
+        let json = String(decoding: situation.diagnosis.report.json, as: UTF8.self)
         #expect(
             json.contains("1 topic without a leader (single), 1 topic under-replicated (orders).")
         )
@@ -215,6 +318,14 @@ struct FindingKindTests {
         #expect(situation.kinds == ["warning messages_given_up"])
     }
 
+    @Test func `the advice for one account does not stop the standbys of the others`() throws {
+        var situation = Situation()
+        let account = try #require(AccountName("shop"))
+        situation.state.roles[account, default: AccountRole(site: 1)].owesNotice = true
+        let text = String(decoding: situation.diagnosis.report.json, as: UTF8.self)
+        #expect(text.contains("`wiber standby stop --account shop`"))
+    }
+
     @Test func `a few bad publishes are no warning`() throws {
         var situation = Situation()
         situation.orders.trouble.refusal = .init(.wrongTopic, at: Self.now)
@@ -239,7 +350,7 @@ struct FindingKindTests {
     func `the doctor asks for a backup only if it would be recorded`(level: FeatureLevel) {
         var situation = Situation()
         (situation.state.cluster.level, situation.backupAgeMax) = (level, Self.second)
-        let text = String(decoding: situation.diagnosis.json, as: UTF8.self)
+        let text = String(decoding: situation.diagnosis.report.json, as: UTF8.self)
         #expect(text.contains("wiber backup --all") == (level == .second))
         #expect(text.contains("only from feature level 2") == (level == .base))
     }

@@ -1,5 +1,5 @@
 import Testing
-import WiberAdminClient
+import WiberManagementAPI
 
 @testable import WiberHTTP
 
@@ -52,6 +52,6 @@ struct HistoryQueryTests {
         ["form": "1"], ["from": "1", "before": "2"],
     ])
     func `an invalid query is refused`(query: [String: String]) {
-        #expect(throws: HistoryQuery.Invalid.self) { try page(query, replyMax: 1) }
+        #expect(throws: APIFailure.self) { try page(query, replyMax: 1) }
     }
 }

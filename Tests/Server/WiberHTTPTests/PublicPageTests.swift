@@ -1,6 +1,7 @@
 import Hummingbird
 import Synchronization
 import Testing
+import WiberManagementAPI
 
 @testable import WiberHTTP
 
@@ -67,11 +68,11 @@ struct PublicPageTests {
 
     @Test func `a request is refused if too many wait`() async {
         let queue = PacedQueue(runningMax: 1, waitingMax: 0)
-        var failure: JetStreamFailure?
+        var failure: APIFailure?
         do {
             _ = try await queue.run { try await queue.run { 1 } }
         } catch {
-            failure = error as? JetStreamFailure
+            failure = error as? APIFailure
         }
         #expect(failure == PacedQueue.busy)
     }

@@ -1,6 +1,9 @@
 import Foundation
 import Testing
-import WiberAdminClient
+import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 
 @testable import WiberHTTP
 
@@ -12,9 +15,10 @@ struct SearchTests {
         Array(1_000_000_000_000...1_000_000_000_060),
     ].flatMap(\.self)
 
-    private static func message(_ fields: [String: Any]) throws -> StoredMessage {
-        let defaults: [String: Any] = ["sequence": 1, "time": "", "subject": "a"]
-        return try StoredMessage(json: encodeJSON(defaults.merging(fields) { $1 }))
+    private static func message(_ fields: [String: any JSONWritable]) throws -> StoredMessage {
+        var object = JSONObject(StoredMessage().json) ?? JSONObject()
+        for (name, value) in fields { object[name] = value.encodedJSON }
+        return try StoredMessage(json: object.bytes)
     }
 
     /// Every third message contains `needle`, and each is a nanosecond later than the one before.
@@ -100,7 +104,7 @@ struct SearchTests {
     ])
     func `an invalid parameter is refused`(parameter: String) {
         let parts = parameter.components(separatedBy: "=")
-        #expect(throws: SearchQuery.Invalid.self) {
+        #expect(throws: APIFailure.self) {
             try SearchQuery([("text", "a"), (parts[0], parts[1])])
         }
     }
@@ -108,7 +112,7 @@ struct SearchTests {
     /// The excerpt, with the match in brackets.
     private func find(
         _ text: String,
-        in fields: [String: Any],
+        in fields: [String: any JSONWritable],
         scope: TextMatcher.Scope = .all,
         ignoresCase: Bool = true
     ) throws -> String? {
@@ -125,7 +129,9 @@ struct SearchTests {
     }
 
     @Test func `headers match by name, by value, or by both`() throws {
-        let fields: [String: Any] = ["data": "x", "id": "m7", "headers": ["Trace": ["a", "b4"]]]
+        let fields: [String: any JSONWritable] = [
+            "data": "x", "id": "m7", "headers": ["Trace": ["a", "b4"]],
+        ]
         #expect(try find("trace", in: fields) == "header [Trace]: a")
         #expect(try find("e: b", in: fields) == "header Trac[e: b]4")
         #expect(try find("m7", in: fields) == "header Nats-Msg-Id: [m7]")

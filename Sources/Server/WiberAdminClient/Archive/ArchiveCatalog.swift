@@ -27,6 +27,12 @@ package struct ArchiveScope: Sendable {
     fileprivate func mayInclude(_ folder: String) -> Bool {
         guard topicFolder == nil || topicFolder == folder else { return false }
         guard let topic else { return true }
+        // A saved topic keeps the folder of its former name, and has its group at the end of the new one.
+        if topic.contains("SAVED_"), let group = ArchiveName.group(ofFolder: folder),
+            topic.hasSuffix("_\(group)")
+        {
+            return true
+        }
         let wanted = TopicConfiguration.pathComponent(for: TopicName(qualified: topic).name)
         return label(of: folder).prefix { $0 != "@" }.prefix(100) == wanted.prefix(100)
     }

@@ -1,5 +1,6 @@
 import WiberBackup
 import WiberBase
+import WiberNodeClient
 
 /// The topics that a restore takes from an archive, which all come from one cluster.
 package struct ArchiveChoice {

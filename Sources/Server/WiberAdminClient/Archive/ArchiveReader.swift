@@ -1,5 +1,6 @@
 import WiberBackup
 import WiberBase
+import WiberNodeClient
 
 /// Reads a topic's messages from an archive, in which a running cluster may replace objects.
 struct ArchiveReader {
@@ -18,7 +19,8 @@ struct ArchiveReader {
 
     /// The error for messages that the first manifest had, and a later one lacks.
     var changed: ClientError {
-        .refused(
+        .failed(
+            .badState,
             "Cannot restore topic \(topic.name), because its cluster has deleted messages from the"
                 + " archive meanwhile. Stop that cluster, or use `wiber backup` on it. Then delete"
                 + " the incomplete topic with `wiber topic rm`, and restore it again."

@@ -1,6 +1,8 @@
 import Foundation
 package import WiberBackup
 import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 
 extension RestoreOperation {
     /// The outcome of a restore from an archive.
@@ -25,7 +27,7 @@ extension RestoreOperation {
         let catalog = try await ArchiveCatalog(scope)
         let cluster = try await describeTarget()
         let choice = try ArchiveChoice(catalog, changes.selection, into: cluster)
-        refused += choice.unreadable.map(\.description)
+        refused += choice.unreadable.map { APIFailure(.corrupt, $0.description) }
         var marked: Set<String> = []
         for topic in choice.topics where try await choice.keep(topic) {
             marked.insert(topic.folder)
@@ -44,9 +46,9 @@ extension RestoreOperation {
                 )
             } catch let error as ArchiveError {
                 if case .failed = error { throw error }
-                refused.append("Cannot restore topic \(topic.name). \(error)")
-            } catch ClientError.refused(let text) {
-                refused.append(text)
+                refused.append(APIFailure(.corrupt, "Cannot restore topic \(topic.name). \(error)"))
+            } catch ClientError.failed(let code, let text) {
+                refused.append(APIFailure(code, text))
             }
             outcome.topics += done[doneCount...].map { ($0, topic) }
             // After a failure, the next attempt needs the folder, unless the topic still exists.
@@ -84,10 +86,10 @@ extension RestoreOperation {
         guard let target else { return }
         do {
             try await conversion.borrow(before: borrowed.end) { block in
-                try await post("import", block.encoded[...], target)
+                try await importBlock(block.encoded[...], target)
                 progress.add(block.totals)
             }
-        } catch ClientError.refused(let text) where inPlace {
+        } catch ClientError.failed(_, let text) where inPlace {
             onWait("\(text) The cluster cannot read the old objects in place, so they are copied.")
             try await delete(target)
             return try await restore(topic, from: access, requiresEncryption, inPlace: false)
@@ -106,9 +108,9 @@ extension RestoreOperation {
         var own = self
         own.servers.account = nil
         try await own.withRetries { client in
-            let cluster = try ClusterReport(json: try await client.read("/api/cluster"))
-            let path = cluster.account == nil ? ManagementClient.topicsOfAllAccounts : "/api/topics"
-            let topics = try [TopicReport](json: try await client.read(path))
+            let cluster = try await client.call(API.cluster.status).value
+            let query: [String: String?] = ["account": cluster.account == nil ? "*" : nil]
+            let topics = try await client.call(API.topics.list, query: query).value
                 .filter { $0.restoring == nil && $0.lost == nil }
             target = .init(cluster: cluster.clusterId, topics: Set(topics.map(\.qualifiedName)))
             target.mayBorrow = cluster.account == nil && cluster.featureLevel >= 2

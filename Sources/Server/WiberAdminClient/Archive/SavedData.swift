@@ -1,6 +1,7 @@
 import Foundation
 import WiberBackup
 import WiberBase
+package import WiberNodeClient
 
 /// The contents of a location that a user has named: a backup, an archive, or neither.
 package enum SavedData {
@@ -59,7 +60,8 @@ package enum SavedData {
 extension ClientError {
     /// The refusal of data that anybody with access to the store could have written.
     package static func notEncrypted(_ what: String) -> ClientError {
-        .refused(
+        .failed(
+            .badState,
             "\(what) is not fully encrypted, so the key cannot prove that it is authentic. To use"
                 + " it anyway, add --allow-unencrypted."
         )

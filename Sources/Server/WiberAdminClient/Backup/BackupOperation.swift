@@ -2,6 +2,8 @@ import Foundation
 package import WiberBackup
 package import WiberBase
 import WiberClient
+package import WiberManagementAPI
+import WiberNodeClient
 
 /// Reads topics from a node, verifies each block, and writes the backup.
 package struct BackupOperation {
@@ -19,7 +21,13 @@ package struct BackupOperation {
 
         /// The topic that would hold this one's delayed messages.
         package var queue: Topic { Topic(DelayQueue.name(for: name).text, in: account) }
+
+        /// The topic that would hold this one's dead jobs.
+        var dead: Topic { Topic(JobQueue.Part.dead.topic(of: name).text, in: account) }
     }
+
+    /// The time for which the backup of a job queue repeats captures that may have missed a job.
+    private static let recaptureTime = Duration.seconds(20)
 
     private let client: ManagementClient
     private let target: BackupTarget
@@ -28,6 +36,8 @@ package struct BackupOperation {
     private var saved: Set<Topic> = []
     /// The optional topics that were deleted before the backup reached them.
     package private(set) var deleted: [Topic] = []
+    /// The job queues that may lack a job which both died and was retried between two captures.
+    package private(set) var unsettled: [Topic] = []
 
     /// Creates a backup that writes to `target`.
     package init(
@@ -47,8 +57,9 @@ package struct BackupOperation {
         _ client: ManagementClient,
         ofAllAccounts: Bool
     ) async throws -> [(topic: Topic, report: TopicReport)] {
-        let path = ofAllAccounts ? ManagementClient.topicsOfAllAccounts : "/api/topics"
-        return try await [TopicReport](json: client.readAll(path)).map {
+        let query: [String: String?] = ["account": ofAllAccounts ? "*" : nil]
+        let list = try await client.call(API.topics.list, query: query, retrying: .untilConfirmed)
+        return try list.value.map {
             (Topic($0.name, in: ofAllAccounts ? $0.qualifiedName.account : nil), $0)
         }
     }
@@ -64,7 +75,10 @@ package struct BackupOperation {
         areOptional: Bool = false
     ) async throws -> [ContentsBlock.Entry] {
         let (all, queues) = (Set(topics), Set(topics.map(\.queue)))
-        for topic in topics where !queues.contains(topic) {
+        // A job queue saves its own dead jobs, so those topics come last and are then skipped.
+        let dead = Set(topics.map(\.dead))
+        let ordered = topics.filter { !dead.contains($0) } + topics.filter(dead.contains)
+        for topic in ordered where !queues.contains(topic) && !saved.contains(topic) {
             // Saved after its topic, a queue would lack the messages that became due in between.
             var parts = [topic]
             while all.contains(parts[0].queue) { parts.insert(parts[0].queue, at: 0) }
@@ -75,66 +89,125 @@ package struct BackupOperation {
     }
 
     private mutating func save(_ topic: Topic, isOptional: Bool) async throws {
-        var http = try client.http(timeout: ManagementClient.readWait)
-        http.account = topic.account ?? client.servers.account
-        let stream = try await http.follow("/api/topics/\(topic.name.text.inURL)/backup")
-        guard stream.status == 200 else {
-            let body = try await stream.text()
-            let text = NodeResponse.errorMessage(in: body) ?? String(body.prefix(200))
-            guard isOptional,
-                try await !Self.list(client, ofAllAccounts: topic.account != nil)
-                    .contains(where: { $0.topic == topic })
-            else { throw ClientError.refused("Cannot back up topic \(topic). " + text) }
+        guard let stream = try await open(topic, isOptional: isOptional) else {
             return deleted.append(topic)
         }
-        do {
-            try await read(topic, from: stream)
-        } catch is QueueMissing {
+        let settings = stream.head.configuration
+        if settings.stream.hasDelayQueue, !saved.contains(topic.queue) {
+            // The delay queue was not named, or has just been created.
+            stream.close()
             try await save(topic.queue, isOptional: false)
-            return try await save(topic, isOptional: isOptional)
+            try await save(topic, isOptional: isOptional)
+        } else if settings.isJobQueue {
+            stream.close()
+            try await saveJobs(of: topic, isOptional: isOptional)
+        } else {
+            try await write(stream)
         }
-        try target.end()
-        saved.insert(topic)
     }
 
-    /// The topic has a delay queue, which was not named or has just been created.
-    private struct QueueMissing: Error {}
-
-    private mutating func read(_ topic: Topic, from stream: NodeResponse) async throws {
-        var splitter = BlockSplitter()
-        var progress = BackupProgress(topic: topic.description)
-        let count = check.topics.count
-        do {
-            while let piece = try await stream.next() {
-                splitter.append(piece[...])
-                while let (block, bytes) = try splitter.next() {
-                    if block.kind == .topic, !saved.contains(topic.queue),
-                        try TopicBlock(block).configuration.stream.hasDelayQueue
-                    {
-                        throw QueueMissing()
-                    }
-                    let item = try check.take(block)
-                    if case .topic(let first) = item {
-                        try target.begin(first.configuration.qualifiedName.description)
-                    }
-                    observe(item, &progress)
-                    try target.write(bytes)
+    /// Saves a job queue and its dead jobs, so that each job is in at least one of them.
+    ///
+    /// The dead jobs are captured before the queue, for those that are being retried, and after it,
+    /// for those that are dying. After any deletion, the backup has the union of the two captures.
+    private mutating func saveJobs(of queue: Topic, isOptional: Bool) async throws {
+        let deadline = ContinuousClock.now + Self.recaptureTime
+        while true {
+            let before = try await open(queue.dead, isOptional: true)
+            guard let jobs = try await open(queue, isOptional: isOptional) else {
+                return deleted.append(queue)
+            }
+            guard let after = try await open(queue.dead, isOptional: true) else {
+                return try await write(jobs)
+            }
+            // A restore needs the parts of a topic before the topic.
+            guard let before, before.removedCount != after.removedCount else {
+                before?.close()
+                try await write(after, keepingOpen: [jobs])
+                return try await write(jobs)
+            }
+            var union = BackupUnion(before.head, after.head)
+            if union.hasGap {
+                var check = BackupCheck()
+                try await after.forEachBlock(keepingOpen: [before, jobs]) { block, _ in
+                    try union.add(later: check.take(block))
                 }
             }
-            guard check.isBetweenTopics, check.topics.count > count, !splitter.hasRest else {
-                throw ClientError.refused(
-                    "The backup of topic \(topic) is incomplete, because the node stopped or the"
-                        + " topic was deleted. Run the backup again, into a new directory."
-                )
+            after.close()
+            // The remnant of a cancel is a gap too, and steady cancels must not prevent a backup.
+            if !union.hasGap || ContinuousClock.now >= deadline {
+                if union.hasGap { unsettled.append(queue) }
+                try await write(before, extendedBy: &union, keepingOpen: jobs)
+                return try await write(jobs)
             }
-        } catch let error as BackupError {
-            throw ClientError.backup(path: "Topic \(topic), as received from the node", error)
+            before.close()
+            jobs.close()
+            try await Task.sleep(for: .milliseconds(250))
         }
     }
 
-    private func observe(_ item: BackupItem, _ progress: inout BackupProgress) {
+    /// Captures a topic; `nil` if it is optional and does not exist.
+    private func open(_ topic: Topic, isOptional: Bool) async throws -> BackupStream? {
+        var http = try client.http(timeout: ManagementClient.readWait)
+        http.account = topic.account ?? client.servers.account
+        let response = try await http.follow(API.backups.read.row.target([topic.name.text]))
+        guard response.status != 200 else { return try await BackupStream(topic, response) }
+        let failure = try await response.failure()
+        guard isOptional,
+            try await !Self.list(client, ofAllAccounts: topic.account != nil)
+                .contains(where: { $0.topic == topic })
+        else {
+            throw ClientError.failed(failure.code, "Cannot back up topic \(topic). \(failure)")
+        }
+        return nil
+    }
+
+    private mutating func write(
+        _ stream: BackupStream,
+        keepingOpen others: [BackupStream] = []
+    ) async throws {
+        var progress = BackupProgress(topic: stream.topic.description)
+        try await stream.forEachBlock(keepingOpen: others) { try write($0, $1, &progress) }
+        try target.end()
+        saved.insert(stream.topic)
+    }
+
+    private mutating func write(
+        _ stream: BackupStream,
+        extendedBy union: inout BackupUnion,
+        keepingOpen other: BackupStream
+    ) async throws {
+        var progress = BackupProgress(topic: stream.topic.description)
+        var original = BackupCheck()
+        var output = BlockSplitter()
+        try await stream.forEachBlock(keepingOpen: [other]) { given, _ in
+            output.append(union.convert(earlier: try original.take(given), given)[...])
+            while let (block, bytes) = try output.next() { try write(block, bytes, &progress) }
+        }
+        try target.end()
+        saved.insert(stream.topic)
+    }
+
+    private mutating func write(
+        _ block: Block,
+        _ bytes: ArraySlice<UInt8>,
+        _ progress: inout BackupProgress
+    ) throws {
+        let item = try check.take(block)
+        if case .topic(let first) = item {
+            try target.begin(first.configuration.qualifiedName.description)
+        }
         progress.add(item)
         observer(progress)
+        try target.write(bytes)
+    }
+}
+
+extension NodeResponse {
+    /// Reads the body of an error response.
+    func failure() async throws -> APIFailure {
+        APIFailure(status: status, body: try await bytes())
+            ?? APIFailure(.badReply, "HTTP \(status)")
     }
 }
 
@@ -153,13 +226,5 @@ extension BackupProgress {
     mutating func add(_ totals: BackupTotals) {
         messages.done += totals.messages
         bytes.done += totals.bytes
-    }
-}
-
-extension String {
-    /// The text, percent-encoded for use in a URL's path or query.
-    package var inURL: String {
-        let allowed = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
-        return addingPercentEncoding(withAllowedCharacters: allowed) ?? ""
     }
 }

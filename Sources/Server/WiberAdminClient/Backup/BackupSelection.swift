@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberNodeClient
 
 /// Chooses the topics of a backup that a restore uses.
 package struct BackupSelection: CustomStringConvertible {
@@ -18,14 +19,15 @@ package struct BackupSelection: CustomStringConvertible {
         (topic.map { "topic \($0)" } ?? "any topics") + (account.map { " of account \($0)" } ?? "")
     }
 
-    /// Returns whether a topic of the backup is wanted, or may be the delay queue of one that is.
+    /// Returns whether a topic of the backup is wanted, or may be a part of one that is.
     package func includes(_ name: TopicName) -> Bool {
         guard account == nil || account == name.account else { return false }
         guard let wanted = topic.map({ TopicName(qualified: $0, default: name.account) }) else {
             return true
         }
-        return wanted == name
-            || TopicName(DelayQueue.name(for: wanted.name), in: wanted.account) == name
+        return JobQueue.Part.allCases.contains {
+            TopicName($0.topic(of: wanted.name), in: wanted.account) == name
+        }
     }
 
     /// Returns whether the user has asked for a topic by its name.
@@ -35,13 +37,14 @@ package struct BackupSelection: CustomStringConvertible {
 
     /// Like ``includes(_:)``, for each topic of the backup in turn.
     ///
-    /// - Throws: ``ClientError/refused(_:)`` if topics of two accounts would end up in one.
+    /// - Throws: ``ClientError`` if topics of two accounts would end up in one.
     package mutating func admit(_ name: TopicName) throws -> Bool {
         guard includes(name) else { return false }
         let first = firstAccount ?? name.account
         firstAccount = first
         guard keepsAccounts || first == name.account else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badArguments,
                 "The backup has topics of the accounts \(first) and \(name.account). Choose one with"
                     + " --from-account, or restore each into its own with --all-accounts."
             )

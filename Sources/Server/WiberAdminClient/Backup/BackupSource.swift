@@ -2,6 +2,7 @@ import Foundation
 import Glibc
 package import WiberBackup
 import WiberBase
+import WiberNodeClient
 
 /// A backup to read: a directory, the objects in a store, a single file, or standard input.
 package struct BackupSource {

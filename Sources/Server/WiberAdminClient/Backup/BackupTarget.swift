@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 package import WiberBackup
+import WiberNodeClient
 
 /// A file of a backup that is being written.
 protocol BackupOutput {

@@ -1,5 +1,6 @@
 import Foundation
 import Glibc
+package import WiberNodeClient
 
 /// A file that gets its final name only after it is complete and synced.
 package final class OutputFile {

@@ -1,6 +1,9 @@
 package import WiberBackup
 package import WiberBase
 import WiberConfig
+import WiberJSON
+package import WiberManagementAPI
+package import WiberNodeClient
 
 /// Restores topics from a backup, or from an archive that it converts into one.
 ///
@@ -49,23 +52,23 @@ package struct RestoreOperation {
     private(set) var restored: UInt64 = 0
     /// The objects that the topic reads in place.
     var borrowed = TopicConfiguration.BorrowedArchive()
-    /// The delay queues that the backup has had so far, by the name of their topic.
-    private var queues: Set<TopicName> = []
+    /// The parts of topics that the backup has had so far, and whether the cluster accepted each.
+    private var parts: [TopicName: Bool] = [:]
     /// Whether the current topic is restored without its consumers.
     private var omitsConsumers = false
-    /// The topic from which its settings follow, if it is a delay queue.
-    private var queueOwner: TopicName?
-    private var isQueue: Bool { queueOwner != nil }
-    /// The retention policy that the topic has in the backup.
-    private var policy = TopicConfiguration.RetentionPolicy.limits
+    /// The settings that the current topic has in the backup.
+    private var current = TopicConfiguration(name: "", replicas: 1)
+    private var isPart: Bool { current.owner != nil }
 
     private(set) var done: [ContentsBlock.Entry] = []
     /// The topics that were skipped because they were already restored from this backup.
     package private(set) var alreadyRestored: [String] = []
     /// The restored topics that wait for `wiber topic activate`.
     package private(set) var parked: [TopicName] = []
-    /// One error message for each topic that the cluster refused, or that the archive cannot supply.
-    package internal(set) var refused: [String] = []
+    /// The restored job queues that lack their consumer or one of their topics.
+    package private(set) var incompleteQueues: [TopicName] = []
+    /// One failure for each topic that the cluster refused, or that the archive cannot supply.
+    package internal(set) var refused: [APIFailure] = []
     /// The folders of the archive that topics now read in place, each up to a sequence.
     package internal(set) var lenders: [String: Sequence] = [:]
     /// Called every few seconds with the reason why the restore is waiting.
@@ -101,14 +104,13 @@ package struct RestoreOperation {
         progress.add(item)
         do {
             try await restore(item, bytes)
-        } catch ClientError.refused(let text) where changes.selection.topic == nil {
-            if case .topic = item { throw ClientError.refused(text) }
+        } catch ClientError.failed(let code, let text) where changes.selection.topic == nil {
+            if case .topic = item { throw ClientError.failed(code, text) }
             // One tenant's data or limits must not keep the other topics from being restored.
-            if let owner = queueOwner { queues.remove(owner) }
+            if isPart { parts[current.qualifiedName] = false }
             target = nil
-            refused.append(
-                text + " The topic stays closed until you restore it again or delete it."
-            )
+            let state = "The topic stays closed until you restore it again or delete it."
+            refused.append(APIFailure(code, "\(text) \(state)"))
         }
     }
 
@@ -117,20 +119,23 @@ package struct RestoreOperation {
         case .topic(let topic): try await begin(topic, bytes)
         case .messages(let block):
             guard let target else { return }
-            if block.last.rawValue > restored { try await post("import", bytes, target) }
+            if block.last.rawValue > restored { try await importBlock(bytes, target) }
             observer(progress)
         case .consumers(let block):
             guard let target, !omitsConsumers || block.hasPositions else { return }
-            try await post("import", bytes, target)
+            try await importBlock(bytes, target)
         case .end(var end, var entry):
             guard let target else { return }
             if omitsConsumers { (end.consumers, entry.consumers) = (0, 0) }
             var writer = BlockWriter()
-            try await post("import", writer.block(.end, end.payload)[...], target)
+            try await importBlock(writer.block(.end, end.payload)[...], target)
             try await finish(target)
             entry.name = ByteString(TopicName(target, in: account))
             done.append(entry)
-            if !isQueue, try await status(of: target)?.inert == "parked" {
+            if current.isJobQueue, try await isIncomplete(queue: target, entry) {
+                incompleteQueues.append(TopicName(target, in: account))
+            }
+            if !isPart, try await status(of: target)?.inert == "parked" {
                 parked.append(TopicName(target, in: account))
             }
         case .contents: break
@@ -144,11 +149,9 @@ package struct RestoreOperation {
         target = isWanted ? try await name(for: settings) : nil
         // A topic creates the consumer with which it copies from its queue.
         omitsConsumers = changes.omitsConsumers || settings.delayTarget != nil
-        queueOwner = settings.delayTarget.map { TopicName($0, in: settings.account) }
+        current = settings
         progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         progress.add(.topic(topic))
-        policy = topic.configuration.stream.retentionPolicy
-
         guard let name = target else { return }
         if let existing = try await status(of: name),
             existing.restoredFrom == topic.backup.description
@@ -160,26 +163,16 @@ package struct RestoreOperation {
             }
         }
         do {
-            try requireQueue(of: settings)
-            try await post("restore" + query, bytes, name)
-        } catch ClientError.refused(var text) {
-            if text.hasSuffix("Choose another subject.") {
-                text += " Use --subject or --no-subjects."
-            }
-            if text.hasSuffix("request fewer replicas.") { text += " Use --replicas." }
-            if changes.parks, text.contains("feature level 3") || text.contains("parameter 'inert'")
-            {
-                text =
-                    "Cannot restore topic \(name) as an inert copy, because the cluster lacks feature level 3."
-                    + " Finish the upgrade. Or add --active, and the copy runs its schedules, republishing,"
-                    + " sources and consumers."
-            }
-            try await discardQueue(of: name, settings)
-            guard changes.selection.topic == nil else { throw ClientError.refused(text) }
+            try requireParts(of: settings)
+            try await post(API.backups.beginRestore.row.target([name]) + query, bytes, name)
+        } catch ClientError.failed(let code, let reason) {
+            let text = try await advice(code, reason, topic: name)
+            try await discardParts(of: name, settings)
+            guard changes.selection.topic == nil else { throw ClientError.failed(code, text) }
             // Usually another topic has this name. Continue with the remaining topics.
-            if let owner = queueOwner { queues.remove(owner) }
+            if isPart { parts[current.qualifiedName] = false }
             target = nil
-            return refused.append(text)
+            return refused.append(APIFailure(code, text))
         }
         let created = try await status(of: name)
         borrowed.end = Sequence(created?.borrowedBefore ?? 0)
@@ -187,65 +180,104 @@ package struct RestoreOperation {
         account = created?.qualifiedName.account ?? .global
     }
 
+    /// Completes the reason why a topic was not created with the option that helps.
+    private func advice(_ code: ErrorCode, _ reason: String, topic: String) async throws -> String {
+        if code == .overlap { return reason + " Use --subject or --no-subjects." }
+        if code == .placement { return reason + " Use --replicas." }
+        // Below level 3, the code of this refusal depends on the node and its release.
+        guard changes.parks, [.unsupported, .badState, .badArguments].contains(code) else {
+            return reason
+        }
+        let cluster = try await withRetries { try await $0.call(API.cluster.status).value }
+        guard cluster.featureLevel < 3 else { return reason }
+        return
+            "Cannot restore topic \(topic) as an inert copy, because the cluster lacks feature level 3."
+            + " Finish the upgrade. Or add --active, and the copy runs its schedules, republishing,"
+            + " sources and consumers."
+    }
+
     /// Returns the name under which a topic is restored, or `nil` if it is not.
     private mutating func name(for topic: TopicConfiguration) async throws -> String? {
         let isNamed = changes.selection.names(topic.qualifiedName)
-        guard let owner = topic.delayTarget, !isNamed else {
+        guard let owner = topic.owner, !isNamed else {
             return isNamed || changes.selection.topic == nil ? changes.name ?? topic.name.text : nil
         }
-        queues.insert(TopicName(owner, in: topic.account))
+        parts[topic.qualifiedName] = true
+        let part = topic.stream.queue?.part ?? .delayed
         let name = changes.name ?? owner.text
         // Old delayed messages must not arrive in a topic that the restore leaves as it is.
         let existing = try await status(of: name)
         guard existing == nil || existing?.lost == true || existing?.restoring == true,
-            !changes.omissions.contains(.delayedMessages)
+            part == .dead || !changes.omissions.contains(.delayedMessages)
         else { return nil }
-        return DelayQueue.name(for: ByteString(name)).text
+        return part.topic(of: ByteString(name)).text
     }
 
     /// Refuses to resume a restore that would end active instead of inert, or the other way round.
     private func requireSameMode(as existing: TopicReport, _ settings: TopicConfiguration) throws {
         let wasParked = existing.inert == "parked"
-        guard existing.restoring == true || isQueue,
+        guard existing.restoring == true || isPart,
             wasParked != (changes.parks || settings.isParked)
         else { return }
-        throw ClientError.refused(
+        throw ClientError.failed(
+            .badState,
             "An earlier command has begun to restore \(existing.qualifiedName) as an"
                 + " \(wasParked ? "inert" : "active") topic. Repeat that command, or delete the topic with"
                 + " `wiber topic rm`."
         )
     }
 
-    private func requireQueue(of topic: TopicConfiguration) throws {
-        guard topic.stream.hasDelayQueue, !queues.contains(topic.qualifiedName),
+    private func requireParts(of topic: TopicConfiguration) throws {
+        func isAccepted(_ part: JobQueue.Part) -> Bool? {
+            parts[TopicName(part.topic(of: topic.name), in: topic.account)]
+        }
+        guard isAccepted(.dead) != false else {
+            throw ClientError.failed(
+                .badState,
+                "Queue \(topic.qualifiedName) was skipped, because its dead jobs were refused."
+            )
+        }
+        guard topic.stream.hasDelayQueue, isAccepted(.delayed) != true,
             !changes.omissions.contains(.delayedMessages)
         else { return }
-        throw ClientError.refused(
-            "Topic \(topic.qualifiedName) had delayed messages, which would be missing. An archive"
+        let missing = topic.isJobQueue ? "delayed jobs, dead jobs or schedules" : "delayed messages"
+        throw ClientError.failed(
+            .badArguments,
+            "Topic \(topic.qualifiedName) had \(missing), which would be missing. An archive"
                 + " lacks them, and so does one file of a backup directory. "
                 + Omission.delayedMessages.advice
         )
     }
 
-    /// Deletes the queue that was restored for a topic which the cluster then refused.
-    private mutating func discardQueue(of name: String, _ topic: TopicConfiguration) async throws {
-        let queue = DelayQueue.name(for: ByteString(name)).text
-        let restored = ByteString(TopicName(queue, in: account))
-        guard topic.stream.hasDelayQueue, done.contains(where: { $0.name == restored }) else {
-            return
+    private func isIncomplete(queue: String, _ entry: ContentsBlock.Entry) async throws -> Bool {
+        for part in [JobQueue.Part.delayed, .dead] {
+            let name = part.topic(of: ByteString(queue)).text
+            if try await status(of: name) == nil { return true }
         }
-        try await delete(queue)
-        done.removeAll { $0.name == restored }
+        return entry.consumers == 0
+    }
+
+    /// Deletes the parts that were restored for a topic which the cluster then refused.
+    private mutating func discardParts(of name: String, _ topic: TopicConfiguration) async throws {
+        guard topic.stream.hasDelayQueue || topic.isJobQueue else { return }
+        var renamed = topic
+        renamed.name = ByteString(name)
+        for part in renamed.partNames {
+            let restored = ByteString(TopicName(part, in: account))
+            guard done.contains(where: { $0.name == restored }) else { continue }
+            try await delete(part.text)
+            done.removeAll { $0.name == restored }
+        }
     }
 
     func delete(_ topic: String) async throws {
-        try await withRetries { try await $0.post("/api/topics/\(topic.inURL)", method: "DELETE") }
+        try await withRetries { try await $0.call(API.topics.delete, topic) }
     }
 
     private var query: String {
         var fields = borrowed.folders.map { "borrow=" + $0.inURL }
         if !fields.isEmpty { fields.append("borrowed_before=\(borrowed.end)") }
-        if let subjects = changes.subjects, !isQueue {
+        if let subjects = changes.subjects, !isPart {
             fields += subjects.isEmpty ? ["no_subjects=1"] : []
             fields += subjects.map { "subject=" + $0.inURL }
         }
@@ -255,68 +287,90 @@ package struct RestoreOperation {
         return fields.isEmpty ? "" : "?" + fields.joined(separator: "&")
     }
 
+    /// The edit that keeps the current topic from deleting messages, if it needs one.
+    private var retentionChange: JSONObject? {
+        var body = JSONObject()
+        var block = JSONObject()
+        if let queue = current.stream.queue {
+            // Only dead jobs expire.
+            guard changes.keepsAll, queue.part != .delayed else { return nil }
+            block[isPart ? "max_age" : "dead_max_age"] =
+                isPart ? JSONObject.null : "none".encodedJSON
+            body.set(isPart ? "retention" : "queue", block)
+            return body
+        }
+        // Without its consumers, an interest topic would delete all messages.
+        let losesInterest = omitsConsumers && current.stream.retentionPolicy == .interest
+        guard !isPart, changes.keepsAll || losesInterest else { return nil }
+        block.set("policy", "limits")
+        body.set("retention", block)
+        if changes.keepsAll { body.set("keep_from", UInt64(1)) }
+        return body
+    }
+
     /// Ends the restore and opens the topic to clients.
     private func finish(_ topic: String) async throws {
-        // Retention deletes messages as soon as the restore ends, so change it first. Without its
-        // consumers, an interest topic would delete all of them.
-        if !isQueue, changes.keepsAll || omitsConsumers && policy == .interest {
-            var body: [String: Any] = ["retention": ["policy": "limits"]]
-            if changes.keepsAll { body["keep_from"] = 1 }
-            try await withRetries { client in
-                try await client.post("/api/topics/\(topic.inURL)", body, method: "PATCH")
+        // Retention deletes messages as soon as the restore ends, so change it first.
+        if let body = retentionChange {
+            try await withRetries {
+                try await $0.call(API.topics.update, topic, body: TopicEdit(body))
             }
         }
         do {
             try await withRetries { client in
-                try await client.post("/api/topics/\(topic.inURL)/restored")
+                try await client.call(API.backups.finishRestore, topic, body: EmptyRequest())
             }
-        } catch ClientError.refused(let text) {
+        } catch ClientError.failed(let code, let text) {
             // The refusal may answer a retry of a request whose reply was lost.
             guard let status = try await status(of: topic), status.restoring == nil else {
-                throw ClientError.refused(text)
+                throw ClientError.failed(code, text)
             }
         }
     }
 
-    /// A topic's status on one node; `nil` if the topic does not exist.
+    /// A topic's status on one node; `nil` if that node does not know the topic.
     private func status(of topic: String) async throws -> TopicReport? {
-        var found: TopicReport?
-        try await withRetries { client in
-            let json = try await client.get("/api/topics/\(topic.inURL)")
-            if NodeResponse.errorMessage(in: json) == nil { found = try TopicReport(json: json) }
+        do {
+            return try await withRetries { try await $0.call(API.topics.info, topic).value }
+        } catch ClientError.failed(let code, _)
+            where ![.unauthorized, .forbidden, .tls].contains(code)
+        {
+            return nil
         }
-        return found
+    }
+
+    func importBlock(_ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
+        try await post(API.backups.importBlock.row.target([topic]), bytes, topic)
     }
 
     /// Sends a block, and waits without a limit for a leader that is uploading earlier ones.
-    func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
+    private func post(_ path: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
         while true {
             do {
-                return try await send(what, bytes, topic)
+                return try await send(path, bytes, topic)
             } catch let lag as UploadsLag {
                 onWait(lag.text)
             }
         }
     }
 
-    private func send(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
+    private func send(_ path: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
         try await withRetries { client in
-            let path = "/api/topics/\(topic.inURL)/\(what)"
             let answer = try await client.http()
                 .send("POST", path, body: Array(bytes), type: "application/octet-stream")
-            let body = try await answer.text()
             guard answer.status != 200 else { return }
-            let text = NodeResponse.errorMessage(in: body)
+            let failure = try await answer.failure()
             if answer.status == 504, let lag = try await status(of: topic).flatMap(UploadsLag.init)
             {
                 throw lag
             }
             guard answer.status == 400 || answer.status == 404 else {
-                throw ClientError.unexpected(text ?? "HTTP \(answer.status)")
+                throw ClientError.unexpected(failure.error)
             }
-            throw ClientError.refused(
+            throw ClientError.failed(
+                failure.code,
                 "Cannot restore topic \(TopicName(topic, in: servers.account ?? .global)). "
-                    + (text ?? "HTTP \(answer.status)")
+                    + failure.error
             )
         }
     }
@@ -324,13 +378,15 @@ package struct RestoreOperation {
     /// Retries `body` until a node answers.
     ///
     /// Every request of a restore is idempotent.
-    func withRetries(_ body: (ManagementClient) async throws -> Void) async throws {
+    @discardableResult
+    func withRetries<Value>(_ body: (ManagementClient) async throws -> Value) async throws -> Value
+    {
         let start = ContinuousClock.now
         while true {
             do {
                 return try await body(try ManagementClient(servers: servers))
             } catch let error as ClientError {
-                if case .refused = error { throw error }
+                if case .failed = error { throw error }
                 guard (ContinuousClock.now - start) / .seconds(1) < Self.retrySeconds else {
                     throw error
                 }

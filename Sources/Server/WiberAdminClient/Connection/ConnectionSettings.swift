@@ -1,5 +1,6 @@
 import WiberBase
 import WiberClient
+package import WiberNodeClient
 
 /// The connection options of a command, before they are combined with variables and contexts.
 ///
@@ -59,7 +60,8 @@ package struct ConnectionSettings {
 
     private func resolve(_ context: NATSContext?) throws -> Servers {
         guard context?.jetStreamDomain == nil else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badArguments,
                 "The context sets 'jetstream_domain', which the commands do not support. Pass"
                     + " another --context, or --server."
             )
@@ -79,7 +81,10 @@ package struct ConnectionSettings {
         servers.httpCAFile = self[.httpAuthority]
         servers.account = try self[.account].map { text in
             guard let name = AccountName(text) else {
-                throw ClientError.refused("Invalid account name: \(AccountName.rule).")
+                throw ClientError.failed(
+                    .badArguments,
+                    "Invalid account name: \(AccountName.rule)."
+                )
             }
             return name
         }
@@ -96,7 +101,10 @@ package struct ConnectionSettings {
                 || saved?.handshakeFirst == true
         )
         guard (tls.certificateFile == nil) == (tls.keyFile == nil) else {
-            throw ClientError.refused("A client certificate needs both --tlscert and --tlskey.")
+            throw ClientError.failed(
+                .badArguments,
+                "A client certificate needs both --tlscert and --tlskey."
+            )
         }
         return tls == TLSOptions() ? saved : tls
     }
@@ -106,7 +114,8 @@ package struct ConnectionSettings {
             source[.user] ?? source[.password], source[.token], source[.nkey], source[.credentials],
         ]
         guard mechanisms.count(where: { $0 != nil }) <= 1 else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badArguments,
                 "Use only one of --user, --token, --nkey and --creds, or of WIBER_USER, WIBER_TOKEN,"
                     + " WIBER_NKEY and WIBER_CREDS."
             )
@@ -116,7 +125,8 @@ package struct ConnectionSettings {
         if let path = source[.credentials] { return try .file(path) }
         guard mechanisms[0] != nil else { return nil }
         guard let user = self[.user], let password = self[.password] else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badArguments,
                 "A login needs both a user and a password. Pass --user and --password, or set"
                     + " WIBER_USER and WIBER_PASSWORD."
             )

@@ -1,4 +1,5 @@
 import WiberClient
+import WiberNodeClient
 
 /// Chooses the servers for a client command that was run without `--server`.
 enum DefaultServers {

@@ -1,4 +1,5 @@
 import Foundation
+package import WiberNodeClient
 
 /// A record that tells client commands where the cluster of `wiber cluster up` listens.
 ///

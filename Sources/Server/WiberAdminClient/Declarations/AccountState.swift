@@ -1,7 +1,10 @@
 package import WiberBase
 package import WiberConfig
 import WiberConsumer
-import WiberJetStream
+import WiberJSON
+package import WiberJetStream
+import WiberManagementAPI
+import WiberNodeClient
 
 /// The topics and the durable consumers that one account has now.
 package struct AccountState {
@@ -13,6 +16,8 @@ package struct AccountState {
         package var obstacle: String?
         /// Its consumers, with every field that the API reports.
         package var consumers: [DeclaredConsumer]
+        /// Its schedules by name, if it is a job queue.
+        package var schedules: [String: ScheduleRequest] = [:]
 
         /// Creates a topic without an obstacle.
         package init(settings: TopicConfiguration, consumers: [DeclaredConsumer] = []) {
@@ -44,8 +49,9 @@ package struct AccountState {
         ackPendingMax = account.object("limits")?.number("max_ack_pending").map {
             Int(clamping: $0)
         }
-        let list = try Self.object(#"{"all":\#(await client.readAll("/api/topics"))}"#)
-        for report in list.elements("all").compactMap(EncodedObject.init) {
+        let topicList = try await client.call(API.topics.list, retrying: .untilConfirmed)
+        let list = try Self.object(#"{"all":\#(topicList.text)}"#)
+        for report in list.elements("all").compactMap(JSONObject.init) {
             guard report["internal"] == nil, let settings = TopicConfiguration(report: report)
             else { continue }
             let obstacles = [
@@ -61,6 +67,9 @@ package struct AccountState {
             }
             if topic.obstacle == nil, wanted(settings.name) {
                 topic.consumers = try await Self.consumers(of: settings.name, client)
+                if settings.isJobQueue {
+                    topic.schedules = try await Self.schedules(of: settings.name, client)
+                }
             }
             topics.append(topic)
         }
@@ -71,19 +80,20 @@ package struct AccountState {
         try await account(at: client).text("name").flatMap { AccountName($0) } ?? .global
     }
 
-    private static func account(at client: ManagementClient) async throws -> EncodedObject {
+    private static func account(at client: ManagementClient) async throws -> JSONObject {
         // Its reports lack many settings, which would silently look like their defaults.
         if let version = client.info.wiberVersion, version.hasPrefix("0.1.") {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .unsupported,
                 "The node at \(client.address) runs Wiber \(version), and this command needs 0.2."
                     + " Upgrade the node, or name an upgraded one with --server."
             )
         }
-        return try object(await client.read("/api/account"))
+        return try object(await client.call(API.cluster.account).text)
     }
 
-    private static func object(_ json: String) throws -> EncodedObject {
-        guard let object = EncodedObject(Array(json.utf8)) else {
+    private static func object(_ json: String) throws -> JSONObject {
+        guard let object = JSONObject(Array(json.utf8)) else {
             throw ClientError.unexpected(json)
         }
         return object
@@ -93,22 +103,60 @@ package struct AccountState {
         of topic: ByteString,
         _ client: ManagementClient
     ) async throws -> [DeclaredConsumer] {
-        var all: [EncodedObject] = []
+        var all: [JSONObject] = []
         while true {
-            let path = "/api/topics/\(topic.text.inURL)/consumers?offset=\(all.count)"
-            let page = try object(await client.readWhenAdmitted(path))
-            let found = page.elements("consumers").compactMap(EncodedObject.init)
+            let reply = try await client.call(
+                API.consumers.list,
+                topic.text,
+                query: ["offset": "\(all.count)"],
+                retrying: .whileBusy
+            )
+            let page = try object(reply.text)
+            let found = page.elements("consumers").compactMap(JSONObject.init)
             all += found
             if found.isEmpty || all.count >= page.number("total") ?? 0 { break }
         }
         return all.compactMap { $0.object("config") }.compactMap(DeclaredConsumer.init(settings:))
     }
 
+    private static func schedules(
+        of queue: ByteString,
+        _ client: ManagementClient
+    ) async throws -> [String: ScheduleRequest] {
+        var all: [String: ScheduleRequest] = [:]
+        var position = ""
+        do {
+            while true {
+                let reply = try await client.call(
+                    API.queues.schedules,
+                    queue.text,
+                    query: ["after": position],
+                    retrying: .whileBusy
+                )
+                guard let page = try? SchedulePage.table.decode(reply.bytes) else {
+                    throw ClientError.unexpected(reply.text)
+                }
+                for info in page.schedules { all[info.name] = info.settings }
+                guard page.next > position else { return all }
+                position = page.next
+            }
+        } catch ClientError.failed(.badArguments, _) where all.isEmpty {
+            return [:]  // The creation of the queue was interrupted, and a plan completes it.
+        }
+    }
+
     /// Returns a consumer with all its defaults; `nil` if the topic would not accept it.
-    func completed(_ consumer: DeclaredConsumer, in topic: TopicConfiguration) -> DeclaredConsumer?
-    {
-        let resolved = try? consumer.resolved(in: topic, ackPendingMax: ackPendingMax)
-        return resolved.flatMap { EncodedObject($0.json(stream: topic.name))?.object("config") }
+    func completed(
+        _ consumer: DeclaredConsumer,
+        in topic: TopicConfiguration,
+        replacing current: DeclaredConsumer
+    ) -> DeclaredConsumer? {
+        let resolved = try? consumer.resolved(
+            in: topic,
+            ackPendingMax: ackPendingMax,
+            replacing: current
+        )
+        return resolved.flatMap { JSONObject($0.json(stream: topic.name))?.object("config") }
             .flatMap(DeclaredConsumer.init(settings:))
     }
 
@@ -121,18 +169,23 @@ package struct AccountState {
                 replicas: topic.settings.replicas
             )
             entry.consumers = topic.consumers.map { shortened($0, in: topic.settings) }
+            entry.schedules = topic.schedules
             return entry
         }
     }
 
     /// Returns a consumer without the fields that make no difference.
     func shortened(_ consumer: DeclaredConsumer, in topic: TopicConfiguration) -> DeclaredConsumer {
-        guard var short = completed(consumer, in: topic) else { return consumer }
+        guard var short = completed(consumer, in: topic, replacing: consumer) else {
+            return consumer
+        }
         let whole = short.fields
         for key in DeclaredConsumer.keys where short.fields[key] != nil {
             var shorter = short
             shorter.fields[key] = nil
-            if completed(shorter, in: topic)?.fields == whole { short = shorter }
+            if completed(shorter, in: topic, replacing: consumer)?.fields == whole {
+                short = shorter
+            }
         }
         return short
     }
@@ -140,13 +193,13 @@ package struct AccountState {
 
 extension DeclaredConsumer {
     /// Reads the `config` of a consumer; `nil` unless it is durable, and a user has created it.
-    fileprivate init?(settings: EncodedObject) {
+    fileprivate init?(settings: JSONObject) {
         guard let name = settings.text("durable_name"),
             !ByteString(name).starts(with: ConsumerConfiguration.copyPrefix)
         else { return nil }
         var fields: [String: [UInt8]] = [:]
         for key in Self.keys { fields[key] = settings[key] }
-        var metadata = JSONFields(settings.object("metadata"))
+        var metadata = settings.object("metadata") ?? JSONObject()
         for key in metadata.names where key.hasPrefix("_nats.") { metadata[key] = nil }
         fields["metadata"] = metadata.names.isEmpty ? nil : metadata.bytes
         self.init(name: name, fields: fields)

@@ -1,7 +1,9 @@
 import WiberBase
 import WiberConfig
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
 import WiberSettings
 
 /// The part of a ``Plan`` for the consumers of one topic.
@@ -22,9 +24,7 @@ struct ConsumerPlan {
         self.state = state
         guard current?.obstacle == nil else { return }
         let (topic, existing) = (entry.topic, current?.consumers ?? [])
-        let (path, isQueue) = (
-            Plan.path(topic.name) + "/consumers", topic.stream.retentionPolicy == .workQueue
-        )
+        let isQueue = topic.stream.retentionPolicy == .workQueue
         var unlisted = Dictionary(existing.map { (ByteString($0.name), $0) }) { $1 }
         for new in entry.consumers {
             let old = unlisted.removeValue(forKey: ByteString(new.name))
@@ -34,23 +34,19 @@ struct ConsumerPlan {
             )
             if let old {
                 let body = compare(old, in: current?.settings ?? topic, new, in: topic, &step)
-                let (phase, own) = (
-                    isQueue ? Plan.Phase.releaseFilters : .changeConsumers,
-                    "\(path)/\(new.name.inURL)"
-                )
-                step.requests = [.init(phase: phase, method: "PATCH", path: own, body: body)]
-            } else {
-                step.details = DeclaredConsumer.keys.compactMap { key in
-                    new.fields[key].map { "\(key): \(DeclaredConsumer.text(of: key, $0))" }
-                }
+                let phase: Plan.Phase = isQueue ? .releaseFilters : .changeConsumers
                 step.requests = [
-                    .init(phase: .addConsumers, method: "POST", path: path, body: new.json)
+                    .init(.updateConsumer, topic.name, consumer: new.name, body: body, in: phase)
+                ]
+            } else {
+                step.details = new.settingLines
+                step.requests = [
+                    .init(.createConsumer, topic.name, body: new.json, in: .addConsumers)
                 ]
             }
-            if old == nil || !step.details.isEmpty,
-                let target = (try? new.resolved(in: topic, ackPendingMax: nil))?.deadLetterTopic,
-                !topics.contains(target)
-            {
+            let target = try? new.resolved(in: topic, ackPendingMax: nil, replacing: old)
+                .deadLetterTopic
+            if old == nil || !step.details.isEmpty, let target, !topics.contains(target) {
                 step.details.append(
                     "Warning: the topic \(target) does not exist. Dead letters wait until it does."
                 )
@@ -63,10 +59,8 @@ struct ConsumerPlan {
             if topic.stream.retentionPolicy == .interest {
                 step.details = ["The messages that only this consumer needs are deleted with it."]
             }
-            let own = "\(path)/\(old.name.inURL)"
-            step.requests = [
-                .init(phase: isQueue ? .releaseFilters : .delete, method: "DELETE", path: own)
-            ]
+            let phase: Plan.Phase = isQueue ? .releaseFilters : .delete
+            step.requests = [.init(.deleteConsumer, topic.name, consumer: old.name, in: phase)]
             return step
         }
         steps = isQueue ? deletions + steps : steps + deletions
@@ -80,17 +74,17 @@ struct ConsumerPlan {
         in topic: TopicConfiguration,
         _ step: inout Plan.Step
     ) -> [UInt8] {
-        guard let new = state.completed(declared, in: topic) else {
-            step.refusal = "Its `max_ack_pending` exceeds the limit of the account. Lower it."
-            return []
-        }
-        let old = state.completed(current, in: oldTopic) ?? current
-        var body = JSONFields()
+        let new = completed(declared, in: topic, replacing: current)
+        let old = state.completed(current, in: oldTopic, replacing: current) ?? current
+        var body = JSONObject()
         let changed = DeclaredConsumer.keys.filter { old.fields[$0] != new.fields[$0] }
-        for key in changed {
-            let texts = [old, new].map { $0.fields[key].map { DeclaredConsumer.text(of: key, $0) } }
-            let shrinks = Self.shrinks(key, old, new, in: topic)
-            step.note(key, texts[0] ?? "none", texts[1] ?? "none", shrinks: shrinks)
+        let configs = [old.config, new.config]
+        for setting in ConsumerSetting.all {
+            let texts = configs.map { setting.value(in: $0)?.yaml ?? setting.standard }
+            guard ByteString(texts[0]) != ByteString(texts[1]) else { continue }
+            let shown = texts.map { $0.isEmpty ? ConsumerSetting.removal : $0 }
+            let shrinks = setting.shrinks(from: configs[0], to: configs[1])
+            step.note(setting.name, shown[0], shown[1], shrinks: shrinks)
         }
         // An edit of one field of such a pair resets the other one.
         let pairs = [["ack_wait", "backoff"], ["filter_subject", "filter_subjects"]]
@@ -98,42 +92,29 @@ struct ConsumerPlan {
             body[key] = new.fields[key] ?? Array("null".utf8)
         }
         if changed.contains("metadata") {
-            var metadata = JSONFields(new.fields["metadata"].flatMap(EncodedObject.init))
-            for key in JSONFields(old.fields["metadata"].flatMap(EncodedObject.init)).names
+            var metadata = new.fields["metadata"].flatMap(JSONObject.init) ?? JSONObject()
+            for key in (old.fields["metadata"].flatMap(JSONObject.init) ?? JSONObject()).names
             where metadata[key] == nil {
                 metadata[key] = Array("null".utf8)
             }
             body["metadata"] = metadata.bytes
         }
-        if let before = try? old.resolved(in: oldTopic, ackPendingMax: nil),
-            let after = try? new.resolved(in: topic, ackPendingMax: nil),
-            let error = before.refusal(ofUpdateTo: after)
-        {
-            step.refusal =
-                "The change is impossible: \(error.text). Give the consumer another name, or delete"
-                + " it first with `wiber consumer rm`."
-        }
         return body.bytes
     }
 
-    /// Whether a change can make a consumer miss messages, give them up sooner, or disappear.
-    private static func shrinks(
-        _ key: String,
-        _ old: DeclaredConsumer,
-        _ new: DeclaredConsumer,
-        in topic: TopicConfiguration
-    ) -> Bool {
-        func limit(_ consumer: DeclaredConsumer) -> UInt64 {
-            consumer.fields[key].flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } ?? .max
-        }
-        if key == "max_deliver" || key == "inactive_threshold" { return limit(new) < limit(old) }
-        let both = [old, new].compactMap { try? $0.resolved(in: topic, ackPendingMax: nil) }
-        guard both.count == 2 else { return true }
-        if key == "metadata", let target = both[0].deadLetterTopic {
-            // The letters that wait for space in their topic would be dropped.
-            return both[1].deadLetterTopic != target
-        }
-        let filters = both.map { $0.filters.isEmpty ? [">"] : $0.filters }
-        return key.hasPrefix("filter_subject") && !TopicSetting.covers(filters[1], filters[0])
+    /// Returns a consumer with its defaults, even if it exceeds a limit, which the node reports.
+    private func completed(
+        _ declared: DeclaredConsumer,
+        in topic: TopicConfiguration,
+        replacing current: DeclaredConsumer
+    ) -> DeclaredConsumer {
+        if let whole = state.completed(declared, in: topic, replacing: current) { return whole }
+        var unlimited = TopicConfiguration(topic.qualifiedName, replicas: Int(UInt8.max))
+        unlimited.subjects = []
+        return AccountState(state.name, topics: []).completed(
+            declared,
+            in: unlimited,
+            replacing: current
+        ) ?? declared
     }
 }

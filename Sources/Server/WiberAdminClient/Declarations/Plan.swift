@@ -1,11 +1,15 @@
 import WiberBase
 package import WiberConfig
 import WiberJSON
+import WiberJetStream
+package import WiberManagementAPI
+import WiberNodeClient
 import WiberSettings
 
 /// The requests that make one account match a declaration.
 ///
-/// It is computed without I/O, so that `--dry-run` shows exactly the changes of a real run.
+/// It is computed without I/O, so that `--dry-run` shows exactly the changes of a real run. The
+/// node decides whether they are valid (decision 115).
 package struct Plan {
     /// The order of requests, in which nothing is taken away before its replacement exists.
     package enum Phase: Comparable, Sendable {
@@ -21,6 +25,8 @@ package struct Plan {
         case releaseSubjects
         /// Topics get their subjects, their sources and interest retention.
         case open
+        /// Schedules are set, now that their queues have their subjects.
+        case schedule
         /// The remaining deletions.
         case delete
     }
@@ -29,10 +35,26 @@ package struct Plan {
     package struct Request {
         /// Its place among the requests of all steps.
         package let phase: Phase
-        /// The method and the path.
-        package let method, path: String
-        /// A JSON object.
-        package var body = Array("{}".utf8)
+        /// The route, its arguments and its body.
+        package let call: PlanStep
+
+        init(
+            _ action: PlanStep.Action,
+            _ topic: ByteString,
+            consumer: String? = nil,
+            schedule: String? = nil,
+            body: [UInt8]? = nil,
+            in phase: Phase
+        ) {
+            self.phase = phase
+            call = PlanStep(
+                action,
+                topic: topic.text,
+                consumer: consumer,
+                schedule: schedule,
+                body: body.flatMap { JSONObject($0) }
+            )
+        }
     }
 
     /// The change of one topic, bucket or consumer.
@@ -48,7 +70,7 @@ package struct Plan {
         package var details: [String] = []
         /// Whether the cluster keeps or accepts less afterwards, unless the step is a deletion.
         package var shrinks = false
-        /// The reason why the change is impossible.
+        /// The reason why no request can make the change, or why the node would refuse one.
         package var refusal: String?
         /// The requests, in their order.
         package var requests: [Request] = []
@@ -72,18 +94,12 @@ package struct Plan {
         (captured, wanted) = (.init(state.topics.map(\.settings)), .init(entries.map(\.topic)))
         var unlisted = Dictionary(state.topics.map { ($0.settings.name, $0) }) { $1 }
         let names = Set(entries.map(\.topic.name)).union(unlisted.keys)
+            .union(entries.flatMap(\.topic.queueParts).map(\.name))
         for entry in entries {
             let current = unlisted.removeValue(forKey: entry.topic.name)
-            var step = current.map { update($0, to: entry) } ?? create(entry)
-            let added = entry.topic.subjects.filter {
-                current?.settings.subjects.contains($0) != true
-            }
-            if let other = wanted.owner(ofAny: added, besides: entry.topic.name) {
-                step.refusal =
-                    "Its subjects overlap those of \(Self.title(other)). Change one of them."
-            }
+            let step = current.map { update($0, to: entry) } ?? create(entry)
             let consumers = ConsumerPlan(entry, current, state, topics: names).steps
-            for step in [step] + consumers {
+            for step in [step] + consumers + Self.scheduleSteps(entry, current) {
                 let matches = step.action == .update && step.details.isEmpty && step.refusal == nil
                 if matches { matchCount += 1 } else { steps.append(step) }
             }
@@ -92,16 +108,15 @@ package struct Plan {
         where unlisted[topic.name] != nil {
             let isInTheWay = wanted.owner(ofAny: topic.subjects, besides: topic.name) != nil
             let phase: Phase = isInTheWay ? .releaseSubjects : .delete
-            let request = Request(phase: phase, method: "DELETE", path: Self.path(topic.name))
-            steps.append(Step(action: .delete, target: Self.title(topic.name), requests: [request]))
+            let request = Request(.deleteTopic, topic.name, in: phase)
+            steps.append(Step(action: .delete, target: Self.title(topic), requests: [request]))
         }
     }
 
-    private static func title(_ topic: ByteString) -> String {
-        BucketKind.bucket(of: topic).map { "bucket \($0.name)" } ?? "topic \(topic)"
+    private static func title(_ topic: TopicConfiguration) -> String {
+        guard !topic.isJobQueue else { return "queue \(topic.name)" }
+        return TopicKind.bucket(of: topic.name).map { "bucket \($0.name)" } ?? "topic \(topic.name)"
     }
-
-    static func path(_ topic: ByteString) -> String { "/api/topics/\(topic.text.inURL)" }
 
     private static func object(_ write: (inout JSONWriter) -> Void) -> [UInt8] {
         var json = JSONWriter()
@@ -122,16 +137,17 @@ package struct Plan {
                 json.array("sources", sources) { $0.rawValue($1.json) }
             }
         }
-        return [Request(phase: phase, method: "PATCH", path: path(topic), body: body)]
+        return [Request(.updateTopic, topic, body: body, in: phase)]
     }
 
     private func create(_ entry: Declaration.Entry) -> Step {
         let topic = entry.topic
-        var step = Step(action: .create, target: Self.title(topic.name))
+        var step = Step(action: .create, target: Self.title(topic))
         step.details = entry.replicas.map { ["replicas: \($0)"] } ?? []
-        step.details += entry.changes(fromBucket: true).entries.map {
+        let lines = entry.changes(fromBucket: true).entries.map {
             "\($0.path): \($0.spelled($1).yaml)"
         }
+        step.details += topic.isJobQueue ? entry.queueLines : lines
         step.details += topic.stream.copying.origins.map {
             "\(topic.isMirror ? "mirror" : "source"): \($0.yaml)"
         }
@@ -146,6 +162,12 @@ package struct Plan {
             json.field("name", topic.name)
             if let replicas = entry.replicas { json.field("replicas", UInt64(replicas)) }
             first.changes(fromBucket: false).write(into: &json)
+            if let queue = topic.stream.queue {
+                json.object("queue") { json in
+                    json.field("key", queue.keyText)
+                    json.field("dead_max_age", queue.deadMaxAgeText)
+                }
+            }
             if let mirror = topic.stream.copying.mirror {
                 json.key("mirror")
                 json.rawValue(mirror.json)
@@ -154,14 +176,14 @@ package struct Plan {
             json.array("sources", topic.stream.copying.sources) { $0.rawValue($1.json) }
         }
         step.requests =
-            [Request(phase: .prepare, method: "POST", path: "/api/topics", body: body)]
+            [Request(.createTopic, topic.name, body: body, in: .prepare)]
             + Self.patch(topic.name, TopicChanges(from: first.topic, to: topic), in: .open)
         return step
     }
 
     private func update(_ current: AccountState.Topic, to entry: Declaration.Entry) -> Step {
         let (old, new) = (current.settings, entry.topic)
-        var step = Step(action: .update, target: Self.title(old.name))
+        var step = Step(action: .update, target: Self.title(old))
         if let obstacle = current.obstacle {
             step.refusal = "It cannot be changed, because \(obstacle)."
             return step
@@ -179,7 +201,6 @@ package struct Plan {
             }
             let shrinks = setting.shrinks(from: old[setting], to: value)
             step.note(setting.path, texts[0], texts[1], shrinks: shrinks)
-            step.refusal = step.refusal ?? setting.refusal(from: old[setting], to: value)
             let isLast = setting.kind == .subjects || setting.path == "retention.policy" && shrinks
             if isLast { last[setting.path] = value } else { first[setting.path] = value }
         }
@@ -189,16 +210,41 @@ package struct Plan {
         }
         last.sources = compareOrigins(old.stream.copying, new.stream.copying, &step)
         step.requests = Self.patch(old.name, first, in: .prepare)
+        compareQueues(old, new, &step)
         if let count = entry.replicas, count != old.replicas {
             step.note("replicas", "\(old.replicas)", "\(count)", shrinks: count < old.replicas)
             let body = Self.object { $0.field("replicas", UInt64(count)) }
-            let path = Self.path(old.name) + "/replicas"
-            step.requests.append(Request(phase: .prepare, method: "POST", path: path, body: body))
+            step.requests.append(Request(.setReplicas, old.name, body: body, in: .prepare))
         }
         step.requests +=
             Self.patch(old.name, release, in: .releaseSubjects)
             + Self.patch(old.name, last, in: .open)
         return step
+    }
+
+    /// Notes the differences in the settings that make a topic a job queue.
+    private func compareQueues(
+        _ current: TopicConfiguration,
+        _ declared: TopicConfiguration,
+        _ step: inout Step
+    ) {
+        guard current.stream.queue != declared.stream.queue else { return }
+        guard let old = current.stream.queue, let new = declared.stream.queue else {
+            let list = current.isJobQueue ? "queues" : "topics"
+            step.refusal = "Topics and queues cannot be converted. List it under `\(list)`."
+            return
+        }
+        guard old.keyToken == new.keyToken else {
+            step.note("key", old.keyText, new.keyText, shrinks: false)
+            step.refusal = "The key of a queue cannot be changed. Create a new queue instead."
+            return
+        }
+        let shrinks = new.deadMaxAge > 0 && (old.deadMaxAge == 0 || new.deadMaxAge < old.deadMaxAge)
+        step.note("dead_max_age", old.deadMaxAgeText, new.deadMaxAgeText, shrinks: shrinks)
+        let body = Self.object { json in
+            json.object("queue") { $0.field("dead_max_age", new.deadMaxAgeText) }
+        }
+        step.requests.append(Request(.updateTopic, current.name, body: body, in: .prepare))
     }
 
     /// Notes the differences between the origins, and returns the new sources if those differ.

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberConfig
+package import WiberManagementAPI
 
 /// One node's view of the nodes and the topics, from which scripted changes take their decisions.
 package struct ClusterView: Sendable {
@@ -9,7 +10,7 @@ package struct ClusterView: Sendable {
 
     /// Decodes the JSON of `/api/cluster` and `/api/topics`.
     ///
-    /// - Throws: ``ClientError/unexpected(_:)``
+    /// - Throws: `APIFailure`
     package init(cluster: String, topics: String) throws {
         self.cluster = try ClusterReport(json: cluster)
         self.topics = try [TopicReport](json: topics)
@@ -20,8 +21,8 @@ package struct ClusterView: Sendable {
     /// - Throws: ``ClientError``
     package init(of api: ManagementClient) async throws {
         try self.init(
-            cluster: try await api.readAll("/api/cluster"),
-            topics: try await api.readAll(ManagementClient.topicsOfAllAccounts)
+            cluster: try await api.confirmedCluster().text,
+            topics: try await api.confirmedTopics().text
         )
     }
 
@@ -60,5 +61,17 @@ package struct ClusterView: Sendable {
             "\(Plural.of(tooLarge.count, "topic")) would have more replicas than there are nodes."
             + " Lower their counts first, as in `wiber topic replicas \(topic.name)"
             + " \(staying.count)\(account)`."
+    }
+}
+
+extension ManagementClient {
+    /// Returns the nodes, once the answering node has confirmed that its metadata is current.
+    package func confirmedCluster() async throws -> Received<ClusterReport> {
+        try await call(API.cluster.status, retrying: .untilConfirmed)
+    }
+
+    /// Returns the topics of all accounts, with the same confirmation.
+    package func confirmedTopics() async throws -> Received<[TopicReport]> {
+        try await call(API.topics.list, query: ["account": "*"], retrying: .untilConfirmed)
     }
 }

@@ -1,5 +1,7 @@
 package import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 
 /// Checks whether a running cluster can switch to this binary in a rolling restart.
 package struct UpgradeCheck: Sendable {
@@ -7,8 +9,12 @@ package struct UpgradeCheck: Sendable {
     package private(set) var problems: [String] = []
     /// Consequences of the switch that the operator should know.
     package private(set) var notes: [String] = []
+    /// The topics that have too few replicas to stay available, sorted by name.
+    package private(set) var interruptedTopics: [String] = []
     /// A one-line description of the cluster.
     package private(set) var summary = ""
+
+    private static let namedTopicsMax = 20
 
     private let levels: LevelRange
     private let wire: WireVersions
@@ -19,7 +25,7 @@ package struct UpgradeCheck: Sendable {
     ///
     /// The node `first` is restarted first, so it may be down or behind.
     ///
-    /// - Throws: ``ClientError/unexpected(_:)`` if either document cannot be decoded.
+    /// - Throws: `APIFailure` if either document cannot be decoded.
     package init(
         cluster: String,
         topics: String,
@@ -39,6 +45,7 @@ package struct UpgradeCheck: Sendable {
             + " \(report.featureLevel)"
         check(report)
         check(list)
+        noteInterruptions(list)
     }
 
     /// Whether there are no problems.
@@ -49,6 +56,13 @@ package struct UpgradeCheck: Sendable {
             problems.append(
                 "Node \(node.id) is \(node.state). Start it before you stop another node."
             )
+        }
+        if let first, report.nodes.contains(where: { $0.id == first }) {
+            notes.append(
+                "Restart \(first) first. The check has not required it to be up or current."
+            )
+        } else if let first {
+            notes.append("--first has no effect, because the cluster has no node \(first).")
         }
         for node in report.nodes where node.leaving {
             problems.append("Node \(node.id) is leaving the cluster. Wait until it has left.")
@@ -106,6 +120,25 @@ package struct UpgradeCheck: Sendable {
                     + " \(range.upperBound) or below."
             )
         }
+    }
+
+    /// Names the topics that need all of their replicas for a majority.
+    private mutating func noteInterruptions(_ topics: [TopicReport]) {
+        let affected = topics.filter { (1...2).contains($0.replicas.count) }
+            .sorted { $0.qualifiedName < $1.qualifiedName }
+        guard !affected.isEmpty else { return }
+        interruptedTopics = affected.map { "\($0.qualifiedName)" }
+        var names = affected.prefix(Self.namedTopicsMax).map { topic in
+            "\(topic.qualifiedName) (\(topic.replicas.map(\.node).joined(separator: ", ")))"
+        }
+        if affected.count > names.count {
+            names.append("and \(affected.count - names.count) more, which --json lists")
+        }
+        notes.append(
+            "Topics with fewer than 3 replicas stop while one of their nodes restarts:"
+                + " \(names.joined(separator: ", ")). With 3 or more nodes, `wiber topic replicas"
+                + " TOPIC 3` prevents that."
+        )
     }
 
     private mutating func check(_ topics: [TopicReport]) {

@@ -2,8 +2,10 @@ import HTTPTypes
 import Hummingbird
 import Synchronization
 import WiberAuth
+import WiberBase
 import WiberConfig
 import WiberCredentials
+import WiberManagementAPI
 
 /// Authenticates each request before its body is read, checks its role and account, and audits.
 ///
@@ -25,13 +27,13 @@ struct AccessControl: RouterMiddleware {
         context: BasicRequestContext,
         next: (Request, BasicRequestContext) async throws -> Response
     ) async throws -> Response {
-        let method = request.method == .head ? .get : request.method
-        let route = context.endpointPath.map { "\(method.rawValue) \($0)" } ?? RouteRule.notFound
+        let route = MatchedRoute(request, context)
         let connection = HTTPConnection.current
+        connection?.findClient(in: request.headers, behind: settings.trustedProxies)
         guard logins.authenticator.policy.protectsData else {
             connection?.admit()
-            if settings.isMonitoringOnlyWithoutUsers, !RouteRule.isMonitoring(route) {
-                return .error(
+            if settings.isMonitoringOnlyWithoutUsers, !route.options.contains(.monitoring) {
+                return .failure(
                     .forbidden,
                     "This port serves only monitoring, like that of nats-server. To open the whole"
                         + " HTTP API, configure users, or start the server with --http_api."
@@ -61,10 +63,9 @@ struct AccessControl: RouterMiddleware {
     }
 
     /// Whether another node asks for one of the documents that it fetches for its own readers.
-    private func isFromNode(_ request: Request, _ route: String) async -> Bool {
+    private func isFromNode(_ request: Request, _ route: MatchedRoute) async -> Bool {
         guard let ticket = request.credentials("bearer"), ticket.hasPrefix(NodeTickets.prefix),
-            RemoteDocuments.paths.values.contains(where: { route == "GET \($0)" })
-                || route == "GET \(SeriesRoutes.partPath)"
+            route.options.contains(.betweenNodes)
         else { return false }
         return await tickets.accepts(ticket)
     }
@@ -72,19 +73,23 @@ struct AccessControl: RouterMiddleware {
     /// The page for a request that has not tried to log in, if the route has one.
     ///
     /// A wrong password or an ended session must get 401, or its owner would not notice.
-    private func publicPage(for request: Request, _ route: String) -> PublicPage? {
+    private func publicPage(for request: Request, _ route: MatchedRoute) -> PublicPage? {
         guard settings.hasPublicMonitoring, request.headers[.authorization] == nil,
             logins.session(of: request) == nil, !request.isFromConsole
         else { return nil }
-        return PublicPage.serving(route, request.parameters)
+        return PublicPage.serving(route.name, request.parameters)
     }
 
-    private func refusal(of request: Request, _ route: String, _ verdict: Verdict) -> Response? {
-        guard let needed = RouteRule(route).role else { return nil }
+    private func refusal(
+        of request: Request,
+        _ route: MatchedRoute,
+        _ verdict: Verdict
+    ) -> Response? {
+        guard let needed = route.access.role else { return nil }
         switch verdict {
         case .accepted(let user):
             if let role = user.role, role >= needed { return nil }
-            logins.record(route, target: request.uri.path, user, AuditRecord.forbidden)
+            logins.record(route.name, target: request.uri.path, user, AuditRecord.forbidden)
             return .forbidden(user, needs: needed)
         case .busy: return .tooManyLogins
         case .rejected where request.headers[.authorization] != nil:
@@ -93,7 +98,9 @@ struct AccessControl: RouterMiddleware {
                 "The credentials are wrong, or the session has ended. Check them, or log in again."
             )
         case .rejected:
-            if settings.treatsVarzAsProbe, route == "GET /varz" { return .json(Array("{}".utf8)) }
+            if settings.treatsVarzAsProbe, route.name == API.monitoring.varz.row.name {
+                return .json(Array("{}".utf8))
+            }
             return .unauthorized(
                 request,
                 "This request needs authentication. Send a user and password, a bearer token or a"
@@ -104,24 +111,24 @@ struct AccessControl: RouterMiddleware {
 
     private func perform(
         _ request: Request,
-        _ route: String,
+        _ route: MatchedRoute,
         as user: User?,
         limitedTo page: PublicPage? = nil,
         _ answer: (Request) async throws -> Response
     ) async throws -> Response {
         let choice = AccountChoice(request, route, user, logins.authenticator.policy)
-        let address = HTTPConnection.current?.address ?? ""
+        let address = HTTPConnection.current?.client.description ?? ""
         let caller = Caller(user: user, address: address, choice, publicPage: page)
         let response = try await Caller.$current.withValue(caller) {
             if let refusal = choice.refusal { return refusal }
             return try await answer(choice.request)
         }
-        if RouteRule(route).isAudited || caller.startsSearch.load(ordering: .relaxed)
+        if route.access.isAudited || caller.startsSearch.load(ordering: .relaxed)
             || response.status == .forbidden && user != nil
         {
             let target = request.uri.path + (caller.created.withLock { $0 }.map { "/" + $0 } ?? "")
             logins.record(
-                route,
+                route.name,
                 target: target,
                 in: choice.account,
                 user,

@@ -4,6 +4,7 @@ import Hummingbird
 import WiberAuth
 import WiberBase
 import WiberCredentials
+import WiberManagementAPI
 import WiberNIO
 import WiberNode
 
@@ -24,14 +25,14 @@ struct AccountChoice {
     private(set) var refusal: Response?
 
     /// `user` is `nil` if authentication is off, if the route is open, or if another node asks.
-    init(_ request: Request, _ route: String, _ user: User?, _ policy: AccessPolicy) {
+    init(_ request: Request, _ route: MatchedRoute, _ user: User?, _ policy: AccessPolicy) {
         self.request = request
         overseesCluster = user.map(policy.overseesCluster) ?? !policy.protectsData
         account = user?.account ?? .global
-        switch RouteRule.scope(of: route) {
+        switch route.access.scope {
         case .shared: break
         case .account:
-            choose(for: user, mayCoverAll: route == "GET /api/topics" || route == "GET /api/users")
+            choose(for: user, mayCoverAll: route.options.contains(.allAccounts))
         case .cluster where overseesCluster: account = .global
         case .cluster: refusal = user.map { Self.confined($0, "concerns the whole cluster") }
         }
@@ -43,7 +44,7 @@ struct AccountChoice {
         let named = AccountName(value)
         guard values.count == 1, named != nil || value == Self.all && mayCoverAll else {
             let text = "Invalid `account`: give one name, and \(AccountName.rule)."
-            refusal = .error(.badRequest, text)
+            refusal = .failure(.badArguments, text)
             return
         }
         guard named != account else { return }
@@ -69,7 +70,7 @@ struct AccountChoice {
     }
 
     private static func confined(_ user: User, _ reason: String) -> Response {
-        .error(
+        .failure(
             .forbidden,
             "User \(user.name) is confined to the account \(user.account), and this request"
                 + " \(reason). Log in as a user of the system account, or as an admin of $G."
@@ -90,10 +91,10 @@ struct UnknownAccountGuard: RouterMiddleware {
     ) async throws -> Response {
         let account = Caller.current.account
         if Caller.current.isVisiting, host.authenticator.policy.accounts[account] == nil,
-            try await !host.inspect({ $0.accountListing().contains(account) })
+            try await !host.scan({ $0.accountListing() }).contains(account)
         {
             let text = "Account \(account) does not exist. `wiber account ls` lists the accounts."
-            return .error(.notFound, text)
+            return .failure(.noAccount, text)
         }
         return try await next(request, context)
     }

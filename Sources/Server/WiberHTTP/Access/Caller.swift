@@ -1,11 +1,12 @@
 import Foundation
 import Synchronization
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClient
 import WiberCredentials
+import WiberJetStream
 import WiberNIO
+import WiberNodeClient
 import WiberShardContext
 
 /// The sender of an HTTP request, with whose account and permissions a route uses the shard.
@@ -53,7 +54,7 @@ final class Caller: Sendable {
     func topic(_ name: String) -> TopicName { TopicName(name, in: account) }
 
     func administer(_ command: AdminCommand, on host: ShardHost) async throws -> AdminOutcome {
-        guard isCurrent(on: host) else { return .forbidden(Self.outdated) }
+        guard isCurrent(on: host) else { return .failed(.forbidden, Self.outdated) }
         guard let permissions = user?.permissions, !permissions.isUnrestricted else {
             return try await host.administer(command, in: account)
         }
@@ -62,12 +63,17 @@ final class Caller: Sendable {
 
     /// Runs `body` with a connection that reads the messages of topics.
     ///
-    /// That client blocks, and a search takes long, so `body` gets a thread of its own.
+    /// That client blocks, and a search takes long, so `body` gets a thread of its own. With
+    /// `isGranted`, another request has shown that the user may get the messages, so that only its
+    /// `deny` rules apply.
     func withReader<Value: Sendable>(
         of host: ShardHost,
+        isGranted: Bool = false,
         _ body: @escaping @Sendable (TopicClient) throws -> Value
     ) async throws -> Value {
-        let client = try client(of: host, as: actingUser)
+        var user = actingUser
+        if isGranted { user?.permissions.subscribe.allow = nil }
+        let client = try client(of: host, as: user)
         return try await withCheckedThrowingContinuation { continuation in
             Thread.detachNewThread {
                 continuation.resume(
@@ -123,9 +129,10 @@ final class Caller: Sendable {
         }
         var user = user
         user.permissions.subscribe.allow? += ["_INBOX.>"].compactMap { SubjectRule($0) }
-        if let topic, user.permissions.mayPublish(to: "$JS.API.STREAM.MSG.GET.\(topic)") {
-            user.permissions.publish.allow? += ["CREATE", "INFO", "MSG.NEXT", "DELETE"].compactMap {
-                SubjectRule("$JS.API.CONSUMER.\($0).\(topic).>")
+        if let topic, user.permissions.mayPublish(to: Endpoint.messageGet.subject(topic)) {
+            let needed: [Endpoint] = [.consumerCreate, .consumerInfo, .pull, .consumerDelete]
+            user.permissions.publish.allow? += needed.compactMap {
+                SubjectRule($0.subject(topic, ">"))
             }
         }
         return user
@@ -139,7 +146,7 @@ final class Caller: Sendable {
         return !isVisiting || policy.overseesCluster(user)
     }
 
-    private static func refusal(_ text: String) -> ClientError { .refused("ERR FORBIDDEN " + text) }
+    private static func refusal(_ text: String) -> ClientError { .failed(.forbidden, text) }
 }
 
 extension ShardHost {

@@ -36,7 +36,8 @@ struct Logins: Sendable {
     }
 
     func verify(_ login: Login) async -> Verdict {
-        let verdict = await authenticator.verify(login, from: HTTPConnection.current?.ip ?? "")
+        let source = HTTPConnection.current?.client.host ?? ""
+        let verdict = await authenticator.verify(login, from: source)
         // A certificate that names no user may only be there to satisfy `verify`.
         if verdict == .rejected, !login.isAnonymous || login.jwt != nil {
             record(
@@ -73,7 +74,7 @@ struct Logins: Sendable {
             AuditRecord(
                 user: user?.name,
                 account: account ?? user?.account ?? .global,
-                address: HTTPConnection.current?.address ?? "",
+                address: HTTPConnection.current?.client.description ?? "",
                 action: action,
                 target: target,
                 outcome: outcome
@@ -94,7 +95,7 @@ extension Request {
 
 extension Response {
     static func unauthorized(_ request: Request, _ text: String) -> Response {
-        var response = error(.unauthorized, text)
+        var response = failure(.unauthorized, text)
         // A Basic challenge would open the browser's own dialog over the login page.
         let scheme = request.isFromConsole ? "Bearer" : "Basic"
         response.headers[.wwwAuthenticate] = scheme + #" realm="Wiber""#
@@ -103,7 +104,7 @@ extension Response {
 
     static func forbidden(_ user: User, needs role: Role) -> Response {
         let has = user.role.map { "the role \($0.name)" } ?? "no role"
-        return error(
+        return failure(
             .forbidden,
             "User \(user.name) has \(has), but this request needs the role \(role.name). Log in as"
                 + " another user, or set the user's `role` in the configuration."
@@ -111,6 +112,6 @@ extension Response {
     }
 
     static var tooManyLogins: Response {
-        error(.tooManyRequests, "Too many logins are in progress. Try again in a moment.")
+        failure(.overloaded, "Too many logins are in progress. Try again in a moment.")
     }
 }

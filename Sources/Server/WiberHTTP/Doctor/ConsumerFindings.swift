@@ -1,5 +1,7 @@
-import WiberAdminClient
 import WiberBase
+import WiberConsumer
+import WiberJSON
+import WiberJetStream
 import WiberNode
 import WiberPeerProtocol
 
@@ -9,12 +11,16 @@ enum ConsumerFindings {
     private static let growingSeconds = 10.0
     /// The work in any other backlog from which its consumer counts as slow, in seconds.
     private static let slowSeconds = 300.0
+    /// The number of waiting retries from which a consumer without acknowledgements gets a notice.
+    private static let failingMin: UInt64 = 10
 
     static func all(in snapshot: HealthSnapshot, _ consumers: Diagnosis.Consumers) -> [Finding] {
         var all: [Finding] = []
         var unchecked: [TopicName] = []
         for topic in snapshot.topics where topic.hasLeader {
-            if topic.messages > 0, let sources = consumers.scan?.deadLetterSources[topic.name] {
+            if topic.messages > 0, topic.queuePart == nil,
+                let sources = consumers.scan?.deadLetterSources[topic.name]
+            {
                 all += deadLetters(
                     in: topic,
                     from: sources.filter { consumers.isVisible($0.topic) }
@@ -25,7 +31,9 @@ enum ConsumerFindings {
             guard topic.consumers > 0 else { continue }
             all += consumers.scan?.findings[topic.name] ?? []
             all += consumers.scan?.losses[topic.name]?.flatMap { $0.all(in: topic) } ?? []
-            if consumers.scan?.unchecked.contains(topic.name) ?? true {
+            let queue = consumers.scan?.jobs.queues[topic.name]
+            let isQueueUnchecked = queue.map { $0.info == nil && !$0.lacksConsumer } ?? false
+            if isQueueUnchecked || consumers.scan?.unchecked.contains(topic.name) ?? true {
                 unchecked.append(topic.name)
             }
         }
@@ -42,10 +50,10 @@ enum ConsumerFindings {
     }
 
     /// Whether a topic's consumers are MQTT sessions, which queue messages for absent clients.
-    static func isExempt(_ topic: TopicName) -> Bool { topic.name.utf8.starts(with: "$MQTT_".utf8) }
+    static func isExempt(_ topic: TopicName) -> Bool { TopicKind(name: topic.name) == .mqtt }
 
     /// The worst finding about one consumer, from its explained info.
-    static func finding(about info: EncodedObject, of topic: TopicName) -> Finding? {
+    static func finding(about info: JSONObject, of topic: TopicName) -> Finding? {
         let backlog = (info.number("num_pending") ?? 0) &+ (info.number("num_ack_pending") ?? 0)
 
         guard backlog > 0, info.flag("paused") != true,
@@ -57,13 +65,56 @@ enum ConsumerFindings {
             causes.append(.init(kind: .messagesExpired, topic: topic, consumer: name))
         }
         return Finding(
-            severity: .warning,
+            severity: kind == .backlogHeld ? .notice : .warning,
             kind: kind,
             topic: topic,
             consumer: name,
             weight: backlog,
             causes: kind == .deadLettersBlocked ? [] : causes
         ) { text }
+    }
+
+    /// The finding about messages without a key, which also applies if the workers keep up.
+    static func missingKeys(in info: JSONObject, of topic: TopicName) -> Finding? {
+        guard let count = info.number("wiber_keyless"), count > 0, let name = info.text("name")
+        else { return nil }
+        let source = info.object("config")?.object("metadata")?.text("wiber.key") ?? ""
+        return Finding(
+            severity: .warning,
+            kind: .keysMissing,
+            topic: topic,
+            consumer: name,
+            weight: count
+        ) {
+            .init(
+                title: "Consumer \(name) of \(topic) gets messages without a key",
+                cause: "Its newest \(Wording.count(count, "message")) lack the key \(source), so"
+                    + " they keep no order, and no limit for keys applies to them.",
+                remedy: source.hasPrefix("header:")
+                    ? "Make the publishers set this header. Over HTTP, they must send it as"
+                        + " Wiber-Header-NAME, and each proxy must pass it on."
+                    : "Publish to subjects with this token, or use a consumer with another key."
+            )
+        }
+    }
+
+    /// The finding about failed messages that still count towards `max_ack_pending`.
+    static func fullRetryTable(in info: JSONObject, of topic: TopicName) -> Finding? {
+        guard info.flag("wiber_retries_lack_memory") == true, let name = info.text("name")
+        else { return nil }
+        return Finding(
+            severity: .warning,
+            kind: .retriesFull,
+            topic: topic,
+            consumer: name
+        ) {
+            .init(
+                title: "Consumer \(name) of \(topic) has no memory for further retries",
+                cause: "Further failed messages count"
+                    + " towards max_ack_pending until the next attempt, which can hold back others.",
+                remedy: "Fix the cause of the failures, or raise consumer_memory."
+            )
+        }
     }
 
     private static func unmatched(in topic: HealthSnapshot.Topic) -> [Finding] {
@@ -74,7 +125,8 @@ enum ConsumerFindings {
             severity: .warning,
             kind: .jobsUnmatched,
             topic: topic.name,
-            weight: count
+            weight: count,
+            causes: [.init(kind: .queueIncomplete, topic: topic.name)]
         ) {
             .init(
                 title:
@@ -90,7 +142,7 @@ enum ConsumerFindings {
     }
 
     private static func problem(
-        _ info: EncodedObject,
+        _ info: JSONObject,
         backlog: UInt64,
         _ subject: String
     ) -> (Finding.Kind, Finding.Text)? {
@@ -114,7 +166,15 @@ enum ConsumerFindings {
             return (.consumerStuck, text)
         }
         guard activity.flag("is_stuck") == true else {
-            return keysFull(info, subject) ?? pace(info, activity, backlog: backlog, subject)
+            let waits = PlannedWaits(info)
+            var rest = backlog - min(backlog, waits.total)
+            // At a low rate, even the running messages would look like minutes of work.
+            let running =
+                (info.number("num_ack_pending") ?? 0) &- (info.number("wiber_retrying") ?? 0)
+            if waits.limited > 0 { rest -= min(rest, running) }
+            let isBehind = pace(info, activity, backlog: backlog, subject) != nil
+            return keysFull(info, subject) ?? pace(info, activity, backlog: rest, subject)
+                ?? held(waits, isBehind: isBehind, activity, subject)
         }
         // The server deletes an ephemeral consumer whose client has gone.
         let isAbandoned = ["no_subscriber", "no_pull_request"].contains(
@@ -133,7 +193,7 @@ enum ConsumerFindings {
     }
 
     private static func keysFull(
-        _ info: EncodedObject,
+        _ info: JSONObject,
         _ subject: String
     ) -> (Finding.Kind, Finding.Text)? {
         guard let count = info.number("wiber_unscheduled"), count > 0 else { return nil }
@@ -148,13 +208,37 @@ enum ConsumerFindings {
         return (.keysFull, text)
     }
 
+    /// Names the planned waits that an operator may have forgotten or underestimated.
+    private static func held(
+        _ waits: PlannedWaits,
+        isBehind: Bool,
+        _ activity: JSONObject,
+        _ subject: String
+    ) -> (Finding.Kind, Finding.Text)? {
+        let isFailing = waits.retrying >= failingMin && activity.rate("ack_rate") == 0
+        guard isBehind || isFailing || waits.paused > 0 else { return nil }
+        let advice: [(count: UInt64, text: String)] = [
+            (waits.paused, "`wiber consumer keys` shows the paused keys."),
+            (waits.limited, "Raise the rate to deliver faster."),
+            (waits.retrying, "Check why the workers report failures."),
+        ]
+        let text = Finding.Text(
+            title: "\(subject) holds back \(Wording.count(waits.total, "message"))",
+            cause: waits.explanation,
+            remedy: "No action is needed if that is intended. "
+                + advice.filter { $0.count > 0 }.map(\.text).joined(separator: " ")
+        )
+        return (.backlogHeld, text)
+    }
+
     /// Judges a consumer that makes progress, by the time that its workers need for the backlog.
     private static func pace(
-        _ info: EncodedObject,
-        _ activity: EncodedObject,
+        _ info: JSONObject,
+        _ activity: JSONObject,
         backlog: UInt64,
         _ subject: String
     ) -> (Finding.Kind, Finding.Text)? {
+        guard backlog > 0 else { return nil }
         let acks = max(activity.rate("ack_rate"), activity.rate("done_rate"))
         let arrivals = activity.rate("arrival_rate")
         guard acks > 0 else { return standstill(activity, backlog: backlog, subject) }
@@ -182,7 +266,7 @@ enum ConsumerFindings {
     }
 
     /// More workers do not help a consumer that its own limits hold back.
-    private static func remedy(for info: EncodedObject) -> String {
+    private static func remedy(for info: JSONObject) -> String {
         let hasKey = info.object("config")?.object("metadata")?.text("wiber.key") != nil
         switch info.text("wiber_condition") {
         case "throttled" where !hasKey: return "Raise its rate limit with `wiber consumer edit`."
@@ -195,7 +279,7 @@ enum ConsumerFindings {
 
     /// Judges a consumer whose oldest message is with a worker that may be slow or dead.
     private static func standstill(
-        _ activity: EncodedObject,
+        _ activity: JSONObject,
         backlog: UInt64,
         _ subject: String
     ) -> (Finding.Kind, Finding.Text)? {
@@ -237,5 +321,16 @@ enum ConsumerFindings {
             )
         }
         return [finding]
+    }
+}
+
+extension PlannedWaits {
+    /// Reads a consumer's explained info.
+    fileprivate init(_ info: JSONObject) {
+        self.init()
+        guard let activity = info.object("wiber_activity") else { return }
+        paused = activity.number("held_by_pause") ?? 0
+        limited = activity.number("held_by_rate") ?? 0
+        retrying = activity.number("held_by_retry") ?? 0
     }
 }

@@ -1,5 +1,5 @@
-import WiberAdminClient
 import WiberBase
+import WiberJSON
 import WiberJetStream
 import WiberShardContext
 
@@ -22,8 +22,12 @@ struct ConsumerScan: Sendable {
     private(set) var losses: [TopicName: [LossFindings]] = [:]
     /// The state of each account's standby, or `nil` if its supervisor did not answer.
     var standbys: [AccountName: StandbyStatus?] = [:]
+    /// The jobs and the schedules of the queues.
+    var jobs = QueueScan()
     /// The consumers that have used each dead-letter topic.
     private(set) var deadLetterSources: [TopicName: [DeadLetterSource]] = [:]
+    /// The topics with a durable consumer that acknowledges, and lacks dead letters or a delivery limit.
+    private(set) var withoutDeadLetters: Set<TopicName> = []
     /// The topics whose leaders did not answer, or were not asked in time.
     private(set) var unchecked: Set<TopicName> = []
 
@@ -55,11 +59,24 @@ struct ConsumerScan: Sendable {
     /// Adds the encoded consumers of a topic; `nil` if they could not be read.
     mutating func add(_ consumers: [[UInt8]]?, of topic: TopicName) {
         if consumers == nil { unchecked.insert(topic) }
-        for info in (consumers ?? []).lazy.compactMap(EncodedObject.init) {
+        for info in (consumers ?? []).lazy.compactMap(JSONObject.init) {
             if let finding = ConsumerFindings.finding(about: info, of: topic) {
                 findings[topic, default: []].append(finding)
             }
+            if let finding = ConsumerFindings.missingKeys(in: info, of: topic) {
+                findings[topic, default: []].append(finding)
+            }
+            if let finding = ConsumerFindings.fullRetryTable(in: info, of: topic) {
+                findings[topic, default: []].append(finding)
+            }
             if let loss = LossFindings(info) { losses[topic, default: []].append(loss) }
+            if let config = info.object("config"), config.text("durable_name") != nil,
+                config.text("ack_policy") == "explicit",
+                config.object("metadata")?.text("wiber.dlq") == nil
+                    || config.number("max_deliver") ?? 0 == 0
+            {
+                withoutDeadLetters.insert(topic)
+            }
             guard info.object("wiber_dead_letters")?.number("copied") ?? 0 > 0,
                 let target = info.object("config")?.object("metadata")?.text("wiber.dlq")
             else { continue }

@@ -1,7 +1,6 @@
-import WiberAdminClient
 import WiberBase
 import WiberClientProtocols
-import WiberJSON
+import WiberManagementAPI
 import WiberMeta
 import WiberNode
 import WiberShardContext
@@ -38,7 +37,7 @@ struct Diagnosis {
     /// The findings that a silence covers.
     let silenced: [Finding]
     /// All findings, including consequences and silenced ones.
-    private let all: [Finding]
+    let all: [Finding]
     private let silences: [Silence]
     private let snapshot: HealthSnapshot
     private let consumerAge: Duration?
@@ -57,6 +56,7 @@ struct Diagnosis {
         var found = NodeFindings.all(in: snapshot, usage)
         found += snapshot.topics.flatMap { TopicFindings.all(of: $0, now: snapshot.clusterTime) }
         found += ConsumerFindings.all(in: snapshot, consumers)
+        found += QueueFindings.all(in: snapshot, consumers)
         found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)
         found += FailoverFindings.all(in: snapshot)
         all = Self.sorted(found)
@@ -124,7 +124,10 @@ struct Diagnosis {
         }
         var details = ["\(nodesUp) of \(Wording.count(snapshot.cluster.nodes.count, "node")) up"]
         let isReplicated = snapshot.topics.allSatisfy { $0.availability == .healthy }
-        if status == "healthy", isReplicated, !snapshot.topics.isEmpty {
+        let singles = all.count { $0.kind == .topicSingleReplica }
+        if status == "healthy", singles > 0 {
+            details += [Finding.Kind.topicSingleReplica.phrase(singles)].compactMap(\.self)
+        } else if status == "healthy", isReplicated, !snapshot.topics.isEmpty {
             details.append("all topics fully replicated")
         }
         // An expiry needs an operator even if nothing else happens, so it is never left out.
@@ -170,43 +173,36 @@ struct Diagnosis {
         }
     }
 
-    var json: [UInt8] {
-        let listed = listed
-        var json = JSONWriter()
-        json.object { json in
-            json.field("status", status)
-            json.field("summary", summary)
-            json.field("node", snapshot.cluster.node)
-            json.field("time", snapshot.time)
-            json.field("nodes_up", UInt64(nodesUp))
-            json.field("consumers_age_ms", consumerAge.map { UInt64($0 / .milliseconds(1)) })
-            json.field("checking", isChecking)
-            json.array("findings", listed) { json, finding in json.object(finding.write) }
-            json.field("omitted", UInt64(findings.count - listed.count))
-            json.array("silenced", silenced.prefix(5 * Self.listedMax)) { json, finding in
-                json.object(finding.write)
-            }
-            json.array("silences", silences) { json, silence in json.object(silence.write) }
-            json.object("counts") { json in
-                for (kind, count) in Finding.Kind.counts(in: all) {
-                    json.field(kind.rawValue, UInt64(count))
-                }
-            }
-        }
-        return json.bytes
+    var report: DoctorReport {
+        var report = DoctorReport()
+        report.status = status
+        report.summary = summary
+        report.node = snapshot.cluster.node
+        report.time = snapshot.time.rfc3339
+        report.nodesUp = nodesUp
+        report.consumersAgeMs = consumerAge.map { UInt64($0 / .milliseconds(1)) }
+        report.checking = isChecking
+        report.findings = listed.map(\.entry)
+        report.omitted = findings.count - report.findings.count
+        report.silenced = silenced.prefix(5 * Self.listedMax).map(\.entry)
+        report.silences = silences.map(\.entry)
+        for finding in all { report.counts[finding.kind.rawValue, default: 0] += 1 }
+        return report
     }
 
     private var nodesUp: Int { snapshot.cluster.nodes.count(where: \.isUp) }
 }
 
 extension Silence {
-    fileprivate func write(into json: inout JSONWriter) {
-        let fields = [
-            ("kind", scope.kind), ("node", scope.node), ("account", scope.account),
-            ("topic", scope.topic), ("consumer", scope.consumer), ("reason", reason),
-        ]
-        for (name, value) in fields where !value.isEmpty { json.field(name, value) }
-        json.field("until", until)
+    fileprivate var entry: DoctorReport.Silence {
+        func given(_ value: ByteString) -> String? { value.isEmpty ? nil : value.text }
+        var entry = DoctorReport.Silence(kind: scope.kind.text, until: until.rfc3339)
+        entry.node = given(scope.node)
+        entry.account = given(scope.account)
+        entry.topic = given(scope.topic)
+        entry.consumer = given(scope.consumer)
+        entry.reason = given(reason)
+        return entry
     }
 }
 

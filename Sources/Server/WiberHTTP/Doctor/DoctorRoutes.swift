@@ -1,5 +1,4 @@
 import Hummingbird
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
@@ -7,6 +6,7 @@ import WiberCredentials
 import WiberIdentity
 import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
 import WiberNIO
 import WiberNode
 import WiberShardContext
@@ -31,37 +31,50 @@ struct DoctorRoutes: Sendable {
         usage = Survey { (try? await Self.collectUsage(host, remote)) ?? [:] }
     }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/usage") { _, _ in
-            Response.json(host.completed(try await host.inspect { $0.usageJSON() }))
+    func add(to router: APIRouter) {
+        router.respond(to: API.monitoring.usage) { _ in
+            .json(host.completed(try await host.inspect { $0.usageJSON() }))
         }
-        router.get("/api/doctor") { _, _ in Response.json(try await diagnose(for: Caller.current)) }
+        router.on(API.cluster.doctor) { call in
+            try await diagnose(
+                for: Caller.current,
+                withChecklist: call.query("production") == "true"
+            )
+        }
     }
 
     /// The findings that this node knows without asking others, which together export all.
+    ///
+    /// The counts of the queues that it leads come from the same survey.
     func metrics() async throws -> [Metric] {
         let scan = await ownConsumers.result()?.value
-        let (snapshot, usage) = try await host.inspect {
-            ($0.healthSnapshot(of: nil, withNodeDetails: true), $0.usageJSON())
-        }
-        let report = try UsageReport(json: String(decoding: host.completed(usage), as: UTF8.self))
+        let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: true) }
+        let usage = try await host.inspect { $0.usageJSON() }
+        let report = try UsageReport(json: host.completed(usage))
         return Diagnosis(
             snapshot,
             // A scan that is still running would count the topics of other nodes as unchecked.
             Diagnosis.Consumers(scan: scan ?? ConsumerScan()),
             .known([report.node: report]),
             backupAgeMax: backupAgeMax
-        ).metrics
+        ).metrics + (scan?.jobs.metrics(at: snapshot.clusterTime) ?? [])
     }
 
-    private func diagnose(for caller: Caller) async throws -> [UInt8] {
+    private func diagnose(for caller: Caller, withChecklist: Bool) async throws -> DoctorReport {
         let isOverseer = caller.overseesCluster
         let account = isOverseer && !caller.isVisiting ? nil : caller.account
+        if withChecklist, account != nil {
+            throw APIFailure(
+                .forbidden,
+                "The production checklist covers all accounts. Log in as a user who oversees the"
+                    + " cluster, and do not select an account."
+            )
+        }
         async let scanning = consumers.result()
         let reports = isOverseer ? await usage.result() : nil
         let scan = await scanning
         // The snapshot comes last, so that no wait makes it old.
-        let snapshot = try await host.inspect {
+        let snapshot = try await host.scan {
             $0.healthSnapshot(of: account, withNodeDetails: isOverseer)
         }
         let permissions = caller.user?.permissions ?? Permissions()
@@ -70,27 +83,34 @@ struct DoctorRoutes: Sendable {
             age: scan.map { .now - $0.started } ?? .zero
         ) {
             permissions.isUnrestricted
-                || permissions.mayPublish(to: "$JS.API.CONSUMER.LIST.\($0.name)")
+                || permissions.mayPublish(to: Endpoint.consumerList.subject($0.name))
         }
-        return Diagnosis(
+        let diagnosis = Diagnosis(
             snapshot,
             visible,
             isOverseer ? reports.map { .known($0.value) } ?? .pending : .hidden,
             backupAgeMax: backupAgeMax
-        ).json
+        )
+        var report = diagnosis.report
+        guard withChecklist else { return report }
+        report.checklist =
+            ProductionCheck(
+                snapshot: snapshot,
+                consumers: visible,
+                setups: reports?.value.compactMapValues { $0?.setup } ?? [:],
+                findings: diagnosis.all,
+                hasBackupAgeMax: backupAgeMax != nil
+            ).results
+        return report
     }
 
     private static func scanConsumers(_ host: ShardHost) async throws -> ConsumerScan {
-        let snapshot = try await host.inspect { $0.healthSnapshot(of: nil, withNodeDetails: false) }
+        let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: false) }
         let topics = snapshot.topics.filter {
             $0.consumers > 0 && $0.hasLeader && !ConsumerFindings.isExempt($0.name)
         }
-        var scan = await ConsumerScan.run(topics.map { ($0.name, $0.consumers) }) {
-            account,
-            subject,
-            payload in
-            try await host.administer(.jetStream(subject: subject, payload: payload), in: account)
-        }
+        var scan = await ConsumerScan.run(topics.map { ($0.name, $0.consumers) }, send: host.ask)
+        scan.jobs = await QueueScan.run(in: snapshot, chosen: { _ in true }, send: host.ask)
         scan.standbys = await standbys(among: snapshot.topics, host)
         return scan
     }
@@ -102,7 +122,8 @@ struct DoctorRoutes: Sendable {
             for (topic, json) in slice.consumers { scan.add([json], of: topic) }
             next = slice.next
         }
-        let snapshot = try await host.inspect { $0.healthSnapshot(of: nil, withNodeDetails: false) }
+        let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: false) }
+        scan.jobs = await QueueScan.run(in: snapshot, chosen: \.isLedHere, send: host.ask)
         scan.standbys = await standbys(among: snapshot.topics.filter(\.isLedHere), host)
         return scan
     }
@@ -114,7 +135,7 @@ struct DoctorRoutes: Sendable {
         var standbys: [AccountName: StandbyStatus?] = [:]
         for topic in topics where topic.standby == .supervisor && topic.hasLeader {
             let request = AdminCommand.jetStream(
-                subject: "STREAM.INFO.\(topic.name.name)",
+                subject: Endpoint.streamInfo.path(topic.name.name),
                 payload: []
             )
             var status: StandbyStatus?
@@ -133,23 +154,22 @@ struct DoctorRoutes: Sendable {
         _ host: ShardHost,
         _ remote: RemoteDocuments
     ) async throws -> [String: UsageReport?] {
-        let (cluster, own) = try await host.inspect {
-            ($0.healthSnapshot(of: nil, withNodeDetails: false).cluster, $0.usageJSON())
-        }
+        let cluster = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: false) }
+            .cluster
+        let own = try await host.inspect { $0.usageJSON() }
         return await withTaskGroup(of: (String, [UInt8]?).self) { group in
             for name in cluster.nodes.filter(\.isUp).map(\.id) {
                 group.addTask {
                     (
                         name,
                         name == cluster.node
-                            ? host.completed(own) : await remote.document("/api/usage", from: name)
+                            ? host.completed(own)
+                            : await remote.document(API.monitoring.usage.row.path, from: name)
                     )
                 }
             }
             return await group.reduce(into: [:]) { reports, answer in
-                let report = answer.1.flatMap {
-                    try? UsageReport(json: String(decoding: $0, as: UTF8.self))
-                }
+                let report = answer.1.flatMap { try? UsageReport(json: $0) }
                 reports.updateValue(report, forKey: answer.0)
             }
         }
@@ -157,18 +177,24 @@ struct DoctorRoutes: Sendable {
 }
 
 extension ShardHost {
+    /// Sends a JetStream request in an account.
+    fileprivate func ask(
+        _ account: AccountName,
+        _ subject: String,
+        _ payload: [UInt8]
+    ) async throws -> AdminOutcome {
+        try await administer(.jetStream(subject: subject, payload: payload), in: account)
+    }
+
     /// Adds the facts that only the host knows to the shard's document for `/api/usage`.
     fileprivate func completed(_ usage: [UInt8]) -> [UInt8] {
         let problems = authenticator.providers.problems
-        guard !problems.isEmpty else { return usage }
-        var json = JSONWriter()
-        json.array("unreachable_providers", problems) { json, problem in
-            json.object { json in
-                json.field("issuer", problem.issuer)
-                json.field("reason", problem.reason)
-                json.field("has_keys", problem.hasKeys)
-            }
+        guard var document = JSONObject(usage) else { return usage }
+        document["setup"] = UsageReport.Setup(tls.settings, authenticator.policy).json
+        let providers = problems.map {
+            UsageReport.Provider(issuer: $0.issuer, reason: $0.reason, hasKeys: $0.hasKeys)
         }
-        return usage.dropLast() + ",".utf8 + json.bytes + "}".utf8
+        if !providers.isEmpty { document["unreachable_providers"] = providers.json }
+        return document.bytes
     }
 }

@@ -27,7 +27,8 @@ enum FailoverFindings {
             let text = Finding.Text(
                 title: "\(account.isGlobal ? "The global account" : "Account \(account)") \(state)",
                 cause: role.note.isEmpty ? cause : "\(cause) \(role.note)",
-                remedy: role.advice ?? "Its standby is stopped. Run `wiber standby start`."
+                remedy: role.advice.map { scoped($0, to: account) }
+                    ?? "Its standby is stopped. Run `wiber standby start`."
             )
             return Finding(severity: severity, kind: kind, account: account) { text }
         }
@@ -51,6 +52,14 @@ enum FailoverFindings {
                 "Both clusters may take writes."
             )
         case .primary, .standby: nil
+        }
+    }
+
+    /// Limits the commands in a text to one account, because they would stop or promote all.
+    private static func scoped(_ text: String, to account: AccountName) -> String {
+        guard !account.isGlobal else { return text }
+        return text.replacing(/`(wiber standby (?:stop|promote)[a-z -]*)`/) {
+            "`\($0.1) --account \(account)`"
         }
     }
 

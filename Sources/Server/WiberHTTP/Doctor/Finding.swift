@@ -1,5 +1,5 @@
 import WiberBase
-import WiberJSON
+import WiberManagementAPI
 import WiberMeta
 
 /// Something that needs an operator's attention.
@@ -35,17 +35,23 @@ struct Finding: Sendable {
         case copyStopped = "copy_stopped"
         case messagesExpired = "messages_expired"
         case messagesGivenUp = "messages_given_up"
+        case queueIncomplete = "queue_incomplete"
+        case runsMissed = "runs_missed"
         case jobsUnmatched = "jobs_unmatched"
         case deadLettersBlocked = "dead_letters_blocked"
         case consumerStuck = "consumer_stuck"
         case keysFull = "keys_full"
+        case retriesFull = "retries_full"
+        case keysMissing = "keys_missing"
         case backlogGrowing = "backlog_growing"
         case backlogSlow = "backlog_slow"
+        case backlogHeld = "backlog_held"
         case topicUnderReplicated = "topic_under_replicated"
         case zoneMajority = "zone_majority"
         case backupOld = "backup_old"
         case archiveBehind = "archive_behind"
         case deadLetters = "dead_letters"
+        case jobsDead = "jobs_dead"
         case hubDisconnected = "hub_disconnected"
         case providerUnreachable = "provider_unreachable"
         case clockWrong = "clock_wrong"
@@ -54,10 +60,12 @@ struct Finding: Sendable {
         case loopBusy = "loop_busy"
         case diskLow = "disk_low"
         case budgetLow = "budget_low"
+        case memoryLow = "memory_low"
         case certificateExpiring = "certificate_expiring"
         case standbyLagging = "standby_lagging"
         case standbyOrphaned = "standby_orphaned"
         case topicInert = "topic_inert"
+        case topicSingleReplica = "topic_single_replica"
         case copyLagging = "copy_lagging"
         case consumersUnchecked = "consumers_unchecked"
         case nodeUnchecked = "node_unchecked"
@@ -115,14 +123,20 @@ struct Finding: Sendable {
             && matches(scope.topic, topic?.name.text) && matches(scope.consumer, consumer)
     }
 
-    func write(into json: inout JSONWriter) {
+    var entry: DoctorReport.Finding {
         let text = text()
-        json.field("severity", "\(severity)")
-        json.field("kind", kind.rawValue)
-        for (name, value) in subject { json.field(name, value) }
-        json.field("title", text.title)
-        json.field("cause", text.cause + result)
-        json.field("remedy", text.remedy)
+        let names = Dictionary(uniqueKeysWithValues: subject)
+        var entry = DoctorReport.Finding()
+        entry.severity = "\(severity)"
+        entry.kind = kind.rawValue
+        entry.node = names["node"]
+        entry.account = names["account"]
+        entry.topic = names["topic"]
+        entry.consumer = names["consumer"]
+        entry.title = text.title
+        entry.cause = text.cause + result
+        entry.remedy = text.remedy
+        return entry
     }
 
     /// A sentence about the consequences, with a leading space; empty if there are none.
@@ -162,11 +176,17 @@ extension Finding.Kind {
         case .failoverUnfinished: of("unfinished failover")
         case .oldPrimaryOpen: of("account", "whose old primary may be open")
         case .messagesSaved: of("topic", "with saved messages")
+        case .topicSingleReplica: of("topic", "with one replica")
         case .topicInert: of("inert topic")
         case .standbyStopped: Wording.count(count, "stopped standby", "stopped standbys")
         case .messagesExpired: of("consumer", "losing messages")
         case .messagesGivenUp: of("consumer", "with given-up messages")
         case .jobsUnmatched: of("work queue", "with unmatched jobs")
+        case .queueIncomplete: of("incomplete queue")
+        case .runsMissed: of("queue", "with missed runs")
+        case .jobsDead: of("queue", "with dead jobs")
+        case .retriesFull: of("consumer", "without memory for retries")
+        case .backlogHeld: of("consumer", "with planned waits")
         case .zoneMajority: "exposed to the loss of a zone"
         case .backupOld: of("account", "without a recent backup")
         case .topicsAhead: of("node", "with timestamps in the future")
@@ -180,6 +200,7 @@ extension Finding.Kind {
         case .deadLettersBlocked: of("consumer", "with blocked dead letters")
         case .consumerStuck: of("stuck consumer")
         case .keysFull: of("consumer", "without space for further keys")
+        case .keysMissing: of("consumer", "whose messages have no key")
         case .backlogGrowing: of("growing backlog")
         case .backlogSlow: of("slow consumer")
         case .topicUnderReplicated: of("topic", "under-replicated")
@@ -190,6 +211,7 @@ extension Finding.Kind {
         case .clockWrong: of("node", "with a wrong clock")
         case .diskLow: of("nearly full disk")
         case .budgetLow: of("nearly exhausted budget")
+        case .memoryLow: of("node", "with too little memory")
         case .certificateExpiring: of("node", "with an expiring certificate")
         case .copyLagging: Wording.count(count, "lagging copy", "lagging copies")
         case .consumersUnchecked: "some consumers not checked"

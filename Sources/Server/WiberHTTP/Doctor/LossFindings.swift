@@ -1,6 +1,6 @@
-import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberJSON
 import WiberNode
 
 /// The findings about messages that have left a consumer's backlog without being processed.
@@ -16,7 +16,7 @@ struct LossFindings: Sendable {
     private let attempts: UInt64
 
     /// Reads a consumer's explained info; `nil` if it has lost nothing that an operator must know.
-    init?(_ info: EncodedObject) {
+    init?(_ info: JSONObject) {
         guard let name = info.text("name"), let activity = info.object("wiber_activity"),
             let outcomes = activity.object("outcomes"), let settings = info.object("config")
         else { return nil }
@@ -122,7 +122,7 @@ struct LossFindings: Sendable {
     }
 }
 
-extension EncodedObject {
+extension JSONObject {
     /// A field with a number that may have decimals; 0 if it is absent.
     func rate(_ name: String) -> Double {
         Double(String(decoding: self[name] ?? [], as: UTF8.self)) ?? 0

@@ -1,8 +1,8 @@
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
 import WiberLog
+import WiberManagementAPI
 import WiberNode
 import WiberPeerProtocol
 import WiberTime
@@ -178,6 +178,7 @@ struct NodeFindings {
 
     private mutating func check(_ report: UsageReport) {
         for use in report.budgets { check(use) }
+        if let memory = report.memory { check(memory, report.budgets) }
         check(report.corruption)
         check(report.unreachableProviders ?? [])
         if let time = report.disk.syncMs, time >= Self.slowSync {
@@ -237,12 +238,13 @@ struct NodeFindings {
     }
 
     private mutating func check(_ use: UsageReport.Budget) {
-        // IDs move to disk when dedup_memory fills up, so a high use of it is normal.
+        // A full cache is normal. Release 0.2 does not say that dedup_memory is one.
         guard let budget = Budget.allCases.first(where: { $0.name == use.name }),
             budget != .dedupMemory,
             !use.exhausted, !node.exhaustedBudgets.contains(BudgetSet(budget)), use.limit > 0
         else { return }
-        let percent = Int(min(100, Double(use.used) * 100 / Double(use.limit)))
+        let used = use.used - min(use.used, use.cached ?? 0)
+        let percent = Int(min(100, Double(used) * 100 / Double(use.limit)))
         guard percent >= Self.noticePercent else { return }
         let isDisk = budget == .diskReserve
         add(
@@ -255,6 +257,21 @@ struct NodeFindings {
                 ? "Publishes are refused once only the reserve is left."
                 : "At the limit: " + budget.effect,
             remedy: budget.remedy
+        )
+    }
+
+    private mutating func check(_ memory: UsageReport.Memory, _ budgets: [UsageReport.Budget]) {
+        guard memory.neededBytes > memory.totalBytes else { return }
+        let largest = budgets.filter { $0.name.hasSuffix("_memory") }.max { $0.limit < $1.limit }
+        let hint = largest.map { " The largest is \($0.name), with \($0.limit >> 20) MiB." } ?? ""
+        add(
+            .notice,
+            .memoryLow,
+            "The budgets of \(node.id) exceed its memory",
+            cause:
+                "It has \(memory.totalBytes >> 20) MiB, and needs about \(memory.neededBytes >> 20) MiB if all of them fill up.",
+            remedy:
+                "Give the node more memory, or lower its budgets.\(hint) See docs/reference/configuration.md#memory."
         )
     }
 

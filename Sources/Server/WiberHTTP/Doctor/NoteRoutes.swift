@@ -3,7 +3,7 @@ import Hummingbird
 import WiberAuth
 import WiberBase
 import WiberConfig
-import WiberJSON
+import WiberManagementAPI
 import WiberMeta
 import WiberNIO
 import WiberNode
@@ -16,39 +16,27 @@ struct NoteRoutes: Sendable {
     /// A silence that is forgotten must end by itself.
     private static let silenceMax = UInt64(90 * 86_400) * 1_000_000_000
 
-    private struct SilenceBody: RequestBody {
-        static let keys = ["kind", "duration", "account", "topic", "consumer", "node", "reason"]
-        let kind, duration: String
-        let account, topic, consumer, node, reason: String?
-    }
-
-    private struct BackupBody: RequestBody {
-        static let keys = ["all"]
-        let all: Bool?
-    }
-
-    func add(to router: Router<BasicRequestContext>) {
-        router.checked(.post, "/api/silences") { request, _ in
-            let example = #"{"kind":"node_down","node":"n2","duration":"2h"}"#
-            let data = try await AdminRoutes.body(of: request)
-            let silence = try await silence(try AdminRoutes.decode(SilenceBody.self, data, example))
-            let outcome = try await host.administerForCaller(.note(.silence(silence)))
-            guard outcome == .done else { return AdminRoutes.response(outcome) }
-            var json = JSONWriter()
-            json.object { $0.field("until", silence.until) }
-            return .json(json.bytes)
+    func add(to router: APIRouter) {
+        router.respond(to: API.cluster.silence) { call in
+            let silence = try await silence(call.body())
+            if silence.until > silence.created,
+                let missing = try await unknownName(in: silence.scope)
+            {
+                return .failure(missing.code, missing.error, status: .notFound)
+            }
+            try await host.administerForCaller(.note(.silence(silence))).reply()
+            return .json(SilenceEnd(until: silence.until.rfc3339).json)
         }
-        router.checked(.post, "/api/backups") { request, _ in
-            let data = try await AdminRoutes.body(of: request)
-            let isAll = try AdminRoutes.decode(BackupBody.self, data, #"{"all":true}"#).all == true
+        router.respond(to: API.backups.record) { call in
+            let isAll = try await call.body().all == true
             let caller = Caller.current
             guard caller.user?.permissions.isUnrestricted ?? true, !isAll || caller.overseesCluster
             else {
                 let text = "Only a user who can reach all of the topics can record their backup."
-                throw JetStreamFailure(.forbidden, text)
+                throw APIFailure(.forbidden, text)
             }
             let note = DoctorNote.backup(isAll ? nil : caller.account, at: try await now())
-            return AdminRoutes.response(try await host.administerForCaller(.note(note)))
+            return try await host.administerForCaller(.note(note)).response()
         }
     }
 
@@ -56,25 +44,20 @@ struct NoteRoutes: Sendable {
         try await host.inspect { LoadReader($0).clusterTime }
     }
 
-    /// Refuses a typo, which the operator would otherwise notice only when an alert fires.
-    private func checkNames(in scope: Silence.Scope) async throws {
+    /// Finds a typo, which the operator would otherwise notice only when an alert fires.
+    private func unknownName(in scope: Silence.Scope) async throws -> APIFailure? {
         let topic = TopicName(scope.topic, in: AccountName(scope.account) ?? .global)
         let (nodes, hasTopic) = try await host.inspect {
             (LoadReader($0).nodeStates().map(\.name), LoadReader($0).groupID(ofTopic: topic) != nil)
         }
         guard scope.node.isEmpty || nodes.contains(scope.node.text) else {
-            throw JetStreamFailure(.notFound, "No such node. The nodes are \(Wording.list(nodes)).")
+            return APIFailure(.noNode, "No such node. The nodes are \(Wording.list(nodes)).")
         }
-        guard scope.topic.isEmpty || hasTopic else {
-            throw JetStreamFailure(.notFound, "Topic \(topic) does not exist. Check the account.")
-        }
-        guard scope.node.isEmpty || scope.topic.isEmpty && scope.consumer.isEmpty else {
-            throw JetStreamFailure(.badRequest, "A finding is about a node or a topic, not both.")
-        }
+        return scope.topic.isEmpty || hasTopic ? nil : .noTopic(topic)
     }
 
-    private func silence(_ body: SilenceBody) async throws -> Silence {
-        func refusal(_ text: String) -> JetStreamFailure { JetStreamFailure(.badRequest, text) }
+    private func silence(_ body: SilenceRequest) async throws -> Silence {
+        func refusal(_ text: String) -> APIFailure { APIFailure(.badArguments, text) }
         let kinds = Finding.Kind.allCases.filter { $0 != .noQuorum }.map(\.rawValue)
         guard kinds.contains(body.kind) else {
             throw refusal("Invalid kind. Use one of: \(kinds.joined(separator: ", ")).")
@@ -96,7 +79,10 @@ struct NoteRoutes: Sendable {
             }
             scope.account = ByteString(name)
         }
-        if span > 0 { try await checkNames(in: scope) }
+        guard span == 0 || scope.node.isEmpty || scope.topic.isEmpty && scope.consumer.isEmpty
+        else {
+            throw refusal("A finding is about a node or a topic, not both.")
+        }
         let now = try await now()
         var silence = Silence(scope, created: now, until: Timestamp(now.rawValue + span))
         silence.reason = texts[3]

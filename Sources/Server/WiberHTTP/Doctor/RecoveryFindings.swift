@@ -4,7 +4,7 @@ import WiberJetStream
 import WiberMeta
 import WiberNode
 
-/// The findings about the means to survive a disaster: zones, backups and standbys.
+/// The findings about the means to survive a disaster: replicas, zones, backups and standbys.
 enum RecoveryFindings {
     /// The lags from which a standby that cannot follow counts as stopped, and any other as lagging.
     private static let (stoppedLag, lagMax): (UInt64, UInt64) = (15_000, 60_000)
@@ -15,7 +15,7 @@ enum RecoveryFindings {
         _ scan: ConsumerScan?,
         backupAgeMax: UInt64?
     ) -> [Finding] {
-        var all = zones(in: snapshot)
+        var all = zones(in: snapshot) + singleReplicas(in: snapshot)
         for (account, topics) in Dictionary(grouping: snapshot.topics, by: \.name.account) {
             if let backupAgeMax { all += backup(of: account, topics, snapshot, backupAgeMax) }
             if topics.contains(where: { $0.standby == .supervisor && $0.hasLeader }),
@@ -31,6 +31,28 @@ enum RecoveryFindings {
     /// ` of account blue`, or nothing for the global account.
     private static func suffix(_ account: AccountName) -> String {
         account.isGlobal ? "" : " of account \(account)"
+    }
+
+    /// One replica can be a deliberate choice, so these findings are only notices.
+    private static func singleReplicas(in snapshot: HealthSnapshot) -> [Finding] {
+        let nodeCount = snapshot.cluster.nodes.count
+        guard nodeCount > 1 else { return [] }
+        let topics = snapshot.topics.filter {
+            $0.replicas == 1 && $0.availability == .healthy && !$0.isInternal
+        }
+        return topics.map { topic in
+            Finding(severity: .notice, kind: .topicSingleReplica, topic: topic.name) {
+                let account = topic.name.account.isGlobal ? "" : " --account \(topic.name.account)"
+                let verb = nodeCount < 3 ? "Add a third node, and run" : "Run"
+                let place = topic.standby == .follower ? " on the primary" : ""
+                return .init(
+                    title: "Topic \(topic.name) has only one replica",
+                    cause: "It stops with its node, and is lost with that node's disk. NATS"
+                        + " clients create streams with one replica by default.",
+                    remedy: "\(verb) `wiber topic replicas \(topic.name.name) 3\(account)`\(place)."
+                )
+            }
+        }
     }
 
     private static func zones(in snapshot: HealthSnapshot) -> [Finding] {

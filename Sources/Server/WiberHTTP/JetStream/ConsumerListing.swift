@@ -1,6 +1,6 @@
-import HTTPTypes
 import WiberBase
 import WiberJSON
+import WiberManagementAPI
 import WiberMonitoring
 
 /// One page of consumers, in the order of their topics and their names.
@@ -11,26 +11,32 @@ struct ConsumerListing {
     let range: Range<Int>
 
     /// Reads the query parameters `offset` and `limit`.
-    init(offset: Substring?, limit: Substring?) throws(JetStreamFailure) {
+    init(offset: String?, limit: String?) throws(APIFailure) {
         guard let start = UInt32(offset ?? "0"), let count = Int(limit ?? "256"),
             (1...Self.limitMax).contains(count)
         else {
             let text =
                 "Invalid `limit` or `offset`: expected whole numbers, and a limit from 1 to"
                 + " \(Self.limitMax)."
-            throw JetStreamFailure(.badRequest, text)
+            throw APIFailure(.badNumber, text)
         }
         range = Int(start)..<Int(start) + count
     }
 
     /// The page of one topic's consumers.
-    func json(ofTopic topic: String, _ api: JetStreamCalls) async throws -> [UInt8] {
+    func page(
+        ofTopic topic: String,
+        _ api: JetStreamCalls
+    ) async throws -> (json: [UInt8], total: Int) {
         let page = try await api.consumers(in: .init(topic: ByteString(topic), range: range))
-        return Self.json(page.consumers, total: page.total, unavailable: [])
+        return Self.page(page.consumers, total: page.total, unavailable: [])
     }
 
     /// The page of all these topics' consumers, for which only the topics on the page are asked.
-    func json(of topics: [ConsumerCount], _ api: JetStreamCalls) async throws -> [UInt8] {
+    func page(
+        of topics: [ConsumerCount],
+        _ api: JetStreamCalls
+    ) async throws -> (json: [UInt8], total: Int) {
         var slices: [JetStreamCalls.Slice] = []
         var unavailable: [ByteString] = []
         var total = 0
@@ -47,20 +53,20 @@ struct ConsumerListing {
         }
         let results = try await api.consumers(in: slices, explains: true)
         unavailable += zip(slices, results).filter { $1 == nil }.map(\.0.topic)
-        return Self.json(results.flatMap { $0 ?? [] }, total: total, unavailable: unavailable)
+        return Self.page(results.flatMap { $0 ?? [] }, total: total, unavailable: unavailable)
     }
 
-    private static func json(
+    private static func page(
         _ consumers: [[UInt8]],
         total: Int,
         unavailable: [ByteString]
-    ) -> [UInt8] {
+    ) -> (json: [UInt8], total: Int) {
         var json = JSONWriter()
         json.object { json in
             json.array("consumers", consumers) { $0.rawValue($1) }
             json.field("total", UInt64(total))
             json.array("unavailable", unavailable.sorted()) { $0.string($1) }
         }
-        return json.bytes
+        return (json.bytes, total)
     }
 }

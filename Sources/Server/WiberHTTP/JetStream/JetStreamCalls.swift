@@ -1,8 +1,9 @@
-import Hummingbird
 import Synchronization
-import WiberAdminClient
 import WiberBase
+import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
+import WiberOperations
 import WiberShardContext
 
 /// Sends the requests of HTTP routes to the node's JetStream API, and bounds their number.
@@ -41,28 +42,29 @@ final class JetStreamCalls: Sendable {
         self.send = send
     }
 
-    /// Returns a successful response, and throws ``JetStreamFailure`` for any other.
-    func call(_ request: ConsumerRequest) async throws -> EncodedObject {
+    /// Returns a successful response, and throws ``APIFailure`` for any other.
+    func call(_ request: ConsumerRequest) async throws -> JSONObject {
         try await call(request.subject, request.payload) { error in
-            let text = request.describe(error) { topic in
-                topic.map { "GET /api/topics/\($0)/consumers lists its consumers." }
-                    ?? "GET /api/topics lists all topics."
-            }
-            return JetStreamFailure(Self.status(of: error, isChange: request.isChange), text)
+            request.failure(error) { "GET /api/topics/\($0)/consumers lists its consumers." }
         }
     }
 
+    /// Makes a change whose response has nothing to report.
+    func change(_ request: ConsumerRequest) async throws -> Done {
+        _ = try await call(request)
+        return Done()
+    }
+
     /// Returns the info of all streams, in the order of their names.
-    func streams() async throws -> [EncodedObject] {
+    func streams() async throws -> [JSONObject] {
         try await listing { _ in
-            var streams: [EncodedObject] = []
+            var streams: [JSONObject] = []
             while true {
                 let payload = Array(#"{"offset":\#(streams.count)}"#.utf8)
                 let page = try await call(Endpoint.streamList.row.prefix, payload) { error in
-                    let status = Self.status(of: error, isChange: false)
-                    return JetStreamFailure(status, "Cannot list the streams: \(error.text).")
+                    APIFailure(error.errorCode, "Cannot list the streams: \(error.text).")
                 }
-                let found = page.elements("streams").compactMap(EncodedObject.init)
+                let found = page.elements("streams").compactMap(JSONObject.init)
                 streams += found
                 if found.isEmpty || streams.count >= page.number("total") ?? 0 { return streams }
             }
@@ -91,9 +93,9 @@ final class JetStreamCalls: Sendable {
                                 budget
                             )
                             return (index, page.consumers)
-                        } catch let failure as JetStreamFailure {
+                        } catch let failure as APIFailure {
                             // The topic may have been deleted since the slices were chosen.
-                            return (index, failure.status == .notFound ? [] : nil)
+                            return (index, failure.code == .noTopic ? [] : nil)
                         }
                     }
                 }
@@ -125,8 +127,8 @@ final class JetStreamCalls: Sendable {
         let count = listings.add(1, ordering: .relaxed).newValue
         defer { listings.subtract(1, ordering: .relaxed) }
         guard count <= Self.listingsMax else {
-            throw JetStreamFailure(
-                .tooManyRequests,
+            throw APIFailure(
+                .overloaded,
                 "Too many listings are in progress. Try again."
             )
         }
@@ -136,28 +138,14 @@ final class JetStreamCalls: Sendable {
     func call(
         _ subject: String,
         _ payload: [UInt8],
-        failure: (APIError) -> JetStreamFailure
-    ) async throws -> EncodedObject {
-        switch try await send(subject, payload) {
-        case .message(let json):
-            if let error = APIError(response: json) { throw failure(error) }
-            if let response = EncodedObject(json) { return response }
-        case .refused(let text): throw JetStreamFailure(.badRequest, text)
-        case .missing(let text): throw JetStreamFailure(.notFound, text)
-        case .late(let text): throw JetStreamFailure(.gatewayTimeout, text)
-        case .forbidden(let text): throw JetStreamFailure(.forbidden, text)
-        case .busy(let text): throw JetStreamFailure(.tooManyRequests, text)
-        case .done, .block, .elsewhere: break
+        failure: (APIError) -> APIFailure = { APIFailure($0.errorCode, $0.text) }
+    ) async throws -> JSONObject {
+        let json = try await send(subject, payload).reply()
+        if let error = APIError(response: json) { throw failure(error) }
+        guard let response = JSONObject(json) else {
+            throw APIFailure(.badReply, "Internal error: unexpected API response.")
         }
-        throw JetStreamFailure(.internalServerError, "Internal error: unexpected API response.")
-    }
-
-    /// The API gives some invalid settings the status 500, so its statuses cannot be passed on.
-    static func status(of error: APIError, isChange: Bool) -> HTTPResponse.Status {
-        if error.code == APIError.unavailable.code { return .gatewayTimeout }
-        if error.status == 403 { return .forbidden }
-        if error.status == 429 { return .tooManyRequests }
-        return error.status == 404 && !isChange ? .notFound : .badRequest
+        return response
     }
 
     /// The time and the memory that one listing has left.
@@ -172,9 +160,9 @@ final class JetStreamCalls: Sendable {
 
         func spend(_ bytes: Int) { bytesLeft.subtract(bytes, ordering: .relaxed) }
 
-        func check() throws(JetStreamFailure) {
+        func check() throws(APIFailure) {
             guard ContinuousClock.now < end, bytesLeft.load(ordering: .relaxed) > 0 else {
-                throw JetStreamFailure(.gatewayTimeout, "The list is too long. Lower `limit`.")
+                throw APIFailure(.unknown, "The list is too long. Lower `limit`.")
             }
         }
     }

@@ -1,8 +1,7 @@
-import HTTPTypes
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberJSON
+import WiberManagementAPI
 import WiberMonitoring
 import WiberNIO
 import WiberShardContext
@@ -44,21 +43,21 @@ struct JetStreamPage {
     }
 
     /// Reads the query parameters, and ignores unknown ones.
-    init(_ parameters: [(name: String, value: String)]) throws(JetStreamFailure) {
+    init(_ parameters: [(name: String, value: String)]) throws(APIFailure) {
         func text(_ name: String) -> String { parameters.first { $0.name == name }?.value ?? "" }
-        func flag(_ name: String) throws(JetStreamFailure) -> Bool {
+        func flag(_ name: String) throws(APIFailure) -> Bool {
             switch text(name).lowercased() {
             case "1", "t", "true": return true
             case "0", "f", "false", "": return false
             default:
                 let text = "Error decoding boolean for '\(name)': use true or false."
-                throw JetStreamFailure(.badRequest, text)
+                throw APIFailure(.badArguments, text)
             }
         }
-        func number(_ name: String) throws(JetStreamFailure) -> Int {
+        func number(_ name: String) throws(APIFailure) -> Int {
             guard let number = text(name).isEmpty ? 0 : Int(text(name)), number >= 0 else {
-                throw JetStreamFailure(
-                    .badRequest,
+                throw APIFailure(
+                    .badNumber,
                     "Error decoding int for '\(name)': use a whole number."
                 )
             }
@@ -101,8 +100,8 @@ struct JetStreamPage {
             var streams: [Stream] = []
             if showsStreams, !usage.topics.isEmpty {
                 guard ContinuousClock.now < end, size < Self.bytesMax else {
-                    throw JetStreamFailure(
-                        .gatewayTimeout,
+                    throw APIFailure(
+                        .unknown,
                         "The list is too long. Name one account, or lower `limit`."
                     )
                 }
@@ -126,7 +125,7 @@ struct JetStreamPage {
 
     private struct Stream {
         let name: ByteString
-        let info: EncodedObject
+        let info: JSONObject
         /// `nil` if the leader did not answer.
         var consumers: [[UInt8]]? = []
     }
@@ -140,7 +139,7 @@ struct JetStreamPage {
             guard let name = info.object("config")?.text("name").map({ ByteString($0) }),
                 let topic = local[name], !showsOnlyLedStreams || usage.ledTopics.contains(name)
             else { return nil }
-            let isHidden = !showsMQTTSessions && name.utf8.starts(with: "$MQTT_".utf8)
+            let isHidden = !showsMQTTSessions && TopicKind(name: name) == .mqtt
             let needsConsumers = showsConsumers && topic.consumers > 0 && !isHidden
             return Stream(name: name, info: info, consumers: needsConsumers ? nil : [])
         }
@@ -166,7 +165,7 @@ struct JetStreamPage {
         guard !consumers.isEmpty else { return }
         if showsGroups {
             // A consumer's state is in the log of its stream.
-            let consumerNames = consumers.compactMap { EncodedObject($0)?.text("name") }
+            let consumerNames = consumers.compactMap { JSONObject($0)?.text("name") }
             json.array("consumer_raft_groups", consumerNames) { json, name in
                 json.object { json in
                     json.field("name", name)
@@ -175,7 +174,7 @@ struct JetStreamPage {
             }
         }
         json.array("consumer_detail", consumers) { json, consumer in
-            guard !showsSettings, let info = EncodedObject(consumer) else {
+            guard !showsSettings, let info = JSONObject(consumer) else {
                 return json.rawValue(consumer)
             }
             json.object { json in Self.copy(info, into: &json) { $0 != "config" } }
@@ -183,7 +182,7 @@ struct JetStreamPage {
     }
 
     private static func copy(
-        _ object: EncodedObject,
+        _ object: JSONObject,
         into json: inout JSONWriter,
         where isWanted: (String) -> Bool
     ) {

@@ -1,4 +1,4 @@
-import HTTPTypes
+import WiberManagementAPI
 package import WiberMonitoring
 package import WiberNIO
 import WiberNode
@@ -32,8 +32,8 @@ package struct HostQueryService: Sendable {
     private func answer(_ query: HostQuery) async -> SystemAnswer {
         do {
             return try await perform(query)
-        } catch let failure as JetStreamFailure {
-            return .failure(code: failure.status.code, failure.text)
+        } catch let failure as APIFailure {
+            return .failure(code: failure.status(isChange: false), failure.error)
         } catch {
             return .failure(code: 503, "The node is shutting down. Try another node.")
         }
@@ -43,21 +43,21 @@ package struct HostQueryService: Sendable {
         switch query.kind {
         case .varz:
             let facts = ProcessFacts(of: host, requests)
-            return .data(try await host.inspect { $0.reports.varzJSON(facts) })
+            return .data(try await host.scan { $0.varzJSON(facts) })
         case .statsz:
             let facts = ProcessFacts(of: host, requests)
-            return .data(try await host.inspect { $0.reports.statszJSON(facts) })
+            return .data(try await host.scan { $0.statszJSON(facts) })
         case .healthz:
             let problem = await Health(of: host).problem(try HealthCheck(query.parameters))
             return .data(HealthReport.json(status: problem == nil ? 200 : 503, problem: problem))
         case .jsz:
             let page = try JetStreamPage(query.parameters)
-            let summary = try await host.inspect { $0.reports.jetStreamSummary() }
+            let summary = try await host.scan { $0.jetStreamSummary() }
             guard summary.isMetaLeader || !page.isOnlyForLeader else { return .silence }
             return .data(try await page.json(summary, api))
         case .accountJsz:
             let page = try JetStreamPage(query.parameters)
-            let summary = try await host.inspect { $0.reports.jetStreamSummary() }
+            let summary = try await host.scan { $0.jetStreamSummary() }
             guard let detail = try await page.details(summary, api).first else {
                 return .failure(
                     code: 404,

@@ -1,7 +1,7 @@
 import CWiber
 import Synchronization
 import WiberBase
-import WiberJSON
+package import WiberManagementAPI
 
 /// The latest lines of a node's log, for the console.
 package final class RecentLines: Sendable {
@@ -31,18 +31,16 @@ package final class RecentLines: Sendable {
         }
     }
 
-    /// `{"lines":[…],"next":N}`, where `N` is the value of `after` for the next request.
-    func json(after: UInt64) -> [UInt8] {
+    /// The lines after the one that the request's parameter `after` names.
+    package func page(for call: APICall<NoBody>) throws(APIFailure) -> LogPage {
+        guard let after = UInt64(call.query("after") ?? "0") else {
+            throw APIFailure(.badNumber, "Invalid `after`: expected the `next` of the last reply.")
+        }
         let (lines, last) = state.withLock { state in
             let new = after > state.last ? .max : state.last - after
             let start = state.lines.count - Int(min(UInt64(state.lines.count), new))
             return ((start..<state.lines.count).map { state.lines[$0] }, state.last)
         }
-        var json = JSONWriter()
-        json.object { json in
-            json.array("lines", lines) { $0.string($1) }
-            json.field("next", last)
-        }
-        return json.bytes
+        return LogPage(lines: lines, next: last)
     }
 }

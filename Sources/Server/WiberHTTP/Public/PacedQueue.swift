@@ -1,13 +1,15 @@
 import HTTPTypes
 import Synchronization
+import WiberBase
+import WiberManagementAPI
 
 /// Runs a few requests at a time, and pauses after each for three times as long as it took.
 ///
 /// Requests wait instead of being refused, because an exporter asks for all its pages at once.
 final class PacedQueue: Sendable {
     /// The error for a request that cannot wait any longer.
-    static let busy = JetStreamFailure(
-        .tooManyRequests,
+    static let busy = APIFailure(
+        .overloaded,
         "Too many requests without credentials are in progress. Try again, or log in."
     )
 

@@ -1,4 +1,3 @@
-import WiberAdminClient
 import WiberJSON
 
 /// The fields of a JSON object that a caller without credentials may see.
@@ -20,7 +19,7 @@ struct PublicFields: Sendable {
     }
 
     /// Copies the listed fields into an object that the caller has opened.
-    func copy(_ object: EncodedObject, into json: inout JSONWriter) {
+    func copy(_ object: JSONObject, into json: inout JSONWriter) {
         for (name, value) in object.fields {
             let isArray = value.first == UInt8(ascii: "[")
             guard let inner = nested[name] else {
@@ -32,10 +31,10 @@ struct PublicFields: Sendable {
             }
             if isArray {
                 json.array(name, object.elements(name)) { json, element in
-                    guard let child = EncodedObject(element) else { return }
+                    guard let child = JSONObject(element) else { return }
                     json.object { inner.copy(child, into: &$0) }
                 }
-            } else if let child = EncodedObject(value) {
+            } else if let child = JSONObject(value) {
                 json.object(name) { inner.copy(child, into: &$0) }
             }
         }

@@ -1,6 +1,8 @@
 import HTTPTypes
 import Hummingbird
 import Synchronization
+import WiberBase
+import WiberManagementAPI
 
 /// Answers requests for a ``PublicPage``, within limits that no other request shares.
 ///
@@ -31,7 +33,7 @@ final class PublicMonitoring: Sendable {
 
     /// Returns the public part of the page that `answer` makes from the permitted parameters.
     ///
-    /// - Throws: ``JetStreamFailure``, or the error of `answer`.
+    /// - Throws: ``APIFailure``, or the error of `answer`.
     func respond(
         with page: PublicPage,
         to parameters: PublicPage.Parameters,
@@ -44,7 +46,7 @@ final class PublicMonitoring: Sendable {
             return page.reduce(full)
         }
         guard let bytes = reduced else {
-            throw JetStreamFailure(.internalServerError, "Internal error: the page is not JSON.")
+            throw APIFailure(.badReply, "Internal error: the page is not JSON.")
         }
         let size = bytes.count
         var response = Response.json(bytes)

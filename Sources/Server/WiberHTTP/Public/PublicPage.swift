@@ -1,4 +1,3 @@
-import WiberAdminClient
 import WiberJSON
 
 /// The part of a monitoring page that `public_monitoring` serves without a login.
@@ -31,7 +30,7 @@ struct PublicPage: Sendable {
 
     /// Returns the public part of the full page, or `nil` if that is not a JSON object.
     func reduce(_ page: [UInt8]) -> [UInt8]? {
-        guard let object = EncodedObject(page) else { return nil }
+        guard let object = JSONObject(page) else { return nil }
         var json = JSONWriter()
         json.object { json in
             fields.copy(object, into: &json)

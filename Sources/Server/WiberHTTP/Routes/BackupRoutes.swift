@@ -1,10 +1,10 @@
 import Hummingbird
 import NIOCore
-import WiberAdminClient
 import WiberAuth
 import WiberBackup
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
 import WiberNIO
 import WiberShardContext
 import WiberSubject
@@ -21,32 +21,28 @@ struct BackupRoutes: Sendable {
 
     init(host: ShardHost) { self.host = host }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/topics/:name/backup") { request, context in
-            guard request.method == .get else {
-                return Response.error(.methodNotAllowed, "Use GET to read a backup.")
-            }
-            return try await backup(context.name)
-        }
-        block(router, "/api/topics/:name/restore") { name, block, request in
-            let topic = try Self.topic(name, block, request)
-            return AdminRoutes.response(try await host.administerForCaller(.createTopic(topic)))
-        }
-        block(router, "/api/topics/:name/import") { name, block, _ in
-            let outcome = try await host.administerForCaller(.importBlock(topic: name, block))
-            return AdminRoutes.response(outcome)
-        }
-        router.post("/api/topics/:name/restored") { request, context in
-            guard request.headers[.contentType]?.hasPrefix("application/json") == true else {
-                return Response.error(
-                    .badRequest,
-                    "Send Content-Type: application/json and the body {}."
+    func add(to router: APIRouter) {
+        router.respond(to: API.backups.read) { call in
+            guard call.request.method == .get else {
+                return .failure(
+                    .badArguments,
+                    "Use GET to read a backup.",
+                    status: .methodNotAllowed
                 )
             }
-            let name = context.name
-            return AdminRoutes.response(
-                try await host.administerForCaller(.finishRestore(topic: name))
-            )
+            return try await backup(call.name)
+        }
+        router.respond(to: API.backups.beginRestore) { call in
+            try await submit(call.request) {
+                .createTopic(try Self.topic(call.name, $0, call.request))
+            }
+        }
+        router.respond(to: API.backups.importBlock) { call in
+            try await submit(call.request) { .importBlock(topic: call.name, $0) }
+        }
+        router.respond(to: API.backups.finishRestore) { call in
+            _ = try await call.bytes()
+            return try await host.administerForCaller(.finishRestore(topic: call.name)).response()
         }
     }
 
@@ -71,8 +67,10 @@ struct BackupRoutes: Sendable {
                 }
             )
         case .elsewhere(let host, let port):
-            return self.host.redirect(to: host, port, "/api/topics/\(name.inURL)/backup")
-        case let outcome: return AdminRoutes.response(outcome)
+            return self.host.redirect(to: host, port, API.backups.read.row.target([name]))
+        case .failed(let code, let text) where code == .noTopic || code == .limit:
+            return .failure(code, text, status: .badRequest)
+        case let outcome: return try outcome.response()
         }
     }
 
@@ -101,38 +99,30 @@ struct BackupRoutes: Sendable {
 
     // MARK: Restore
 
-    private func block(
-        _ router: Router<BasicRequestContext>,
-        _ path: RouterPath,
-        _ handle: @escaping @Sendable (String, [UInt8], Request) async throws -> Response
-    ) {
-        let imports = imports
-        router.post(path) { request, context in
-            guard request.headers[.contentType]?.hasPrefix("application/octet-stream") == true
-            else {
-                return Response.error(
-                    .badRequest,
-                    "Send Content-Type: application/octet-stream and one backup block as the body."
-                )
+    /// Reads one block of a backup, and submits the command that is made of it.
+    private func submit(
+        _ request: Request,
+        _ command: ([UInt8]) throws -> AdminCommand
+    ) async throws -> Response {
+        guard request.headers[.contentType]?.hasPrefix("application/octet-stream") == true else {
+            throw APIFailure(
+                .badArguments,
+                "Send Content-Type: application/octet-stream and one backup block as the body."
+            )
+        }
+        return try await imports.respond {
+            let most = min(Block.lengthMax + Block.headerSize, BodyBudget.limit(of: request))
+            guard let body = try? await request.body.collect(upTo: most) else {
+                throw APIFailure(.tooLong, "The block exceeds \(most) bytes.")
             }
-            return try await imports.respond {
-                let most = min(Block.lengthMax + Block.headerSize, BodyBudget.limit(of: request))
-                guard let body = try? await request.body.collect(upTo: most) else {
-                    return Response.error(.badRequest, "The block exceeds \(most) bytes.")
-                }
-                let name = context.name
-                do {
-                    return try await handle(name, Array(body.readableBytesView), request)
-                } catch let error as BackupError {
-                    return Response.error(.badRequest, "\(error)")
-                } catch let error as BadParameter {
-                    return Response.error(.badRequest, error.text)
-                }
+            do {
+                let block = Array(body.readableBytesView)
+                return try await host.administerForCaller(command(block)).response()
+            } catch let error as BackupError {
+                throw APIFailure(.corrupt, "\(error)")
             }
         }
     }
-
-    private struct BadParameter: Error { let text: String }
 
     /// Lets a topic read objects of the archive in place (decision 95).
     private static func borrow(
@@ -144,8 +134,9 @@ struct BackupRoutes: Sendable {
         guard Caller.current.overseesCluster,
             Caller.current.user?.permissions.isUnrestricted != false
         else {
-            throw BadParameter(
-                text: "Only a user who oversees the cluster may restore in place. Add --copy."
+            throw APIFailure(
+                .badArguments,
+                "Only a user who oversees the cluster may restore in place. Add --copy."
             )
         }
         let parts = value.split(separator: "/", omittingEmptySubsequences: false)
@@ -158,7 +149,7 @@ struct BackupRoutes: Sendable {
         {
             topic.borrowed.folders.append(value)
         } else {
-            throw BadParameter(text: "Invalid \(key).")
+            throw APIFailure(.badArguments, "Invalid \(key).")
         }
     }
 
@@ -169,8 +160,9 @@ struct BackupRoutes: Sendable {
         _ request: Request
     ) throws -> TopicConfiguration {
         guard TopicConfiguration.isValidName(Array(name.utf8)) else {
-            throw BadParameter(
-                text: "Invalid topic name: \(TopicConfiguration.nameRule)."
+            throw APIFailure(
+                .badName,
+                "Invalid topic name: \(TopicConfiguration.nameRule)."
             )
         }
         var topic = try TopicBlock(try Block.decode(block[...])).restored(as: name)
@@ -186,15 +178,16 @@ struct BackupRoutes: Sendable {
             case "borrow", "borrowed_before": try borrow(String(key), String(value), for: &topic)
             case "replicas":
                 guard let count = Int(value), (1...15).contains(count) else {
-                    throw BadParameter(
-                        text: "Invalid replicas: expected a whole number from 1 to 15."
+                    throw APIFailure(
+                        .badNumber,
+                        "Invalid replicas: expected a whole number from 1 to 15."
                     )
                 }
                 (topic.replicas, topic.replicaGoal) = (count, .current)
             case _:
-                throw BadParameter(
-                    text:
-                        "Unknown parameter '\(key)'. Use subject, no_subjects, inert, no_tiering or"
+                throw APIFailure(
+                    .badArguments,
+                    "Unknown parameter '\(key)'. Use subject, no_subjects, inert, no_tiering or"
                         + " replicas."
                 )
             }
@@ -203,8 +196,9 @@ struct BackupRoutes: Sendable {
         if let subjects { topic.subjects = subjects }
         topic.inheritSubjects(of: original)
         if let subjects, !subjects.allSatisfy(SubjectPattern.isValid) || subjects.count > 64 {
-            throw BadParameter(
-                text: "Invalid subjects: use at most 64, each made of tokens separated by"
+            throw APIFailure(
+                .badName,
+                "Invalid subjects: use at most 64, each made of tokens separated by"
                     + " dots, such as orders.*.paid."
             )
         }

@@ -1,11 +1,13 @@
 import Hummingbird
-import WiberAdminClient
+import WiberBase
 import WiberClient
+import WiberManagementAPI
 import WiberNIO
+import WiberNodeClient
+import WiberOperations
 
 /// The routes that list, cancel and reschedule delayed messages, as in-process clients of the node.
 struct DelayedRoutes: Sendable {
-    private static let example = #"{"delay":"90s"}, or {"delay":"2030-11-23T08:00:00Z"}"#
     private static let limitMax = 100
     /// How long one operation may wait for a topic, such as one without a leader.
     private static let timeout = Duration.seconds(5)
@@ -13,82 +15,96 @@ struct DelayedRoutes: Sendable {
     private let host: ShardHost
     private let calls = CallLimit(8)
 
-    private struct Reschedule: RequestBody {
-        static let keys = ["delay"]
-        let delay: String
-    }
-
     init(host: ShardHost) { self.host = host }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/topics/:name/delayed") { request, context in
-            let query = request.parameters
-            return await withQueue(context) { try await Self.page(of: $0, query) }
+    func add(to router: APIRouter) {
+        router.respond(to: API.messages.delayed) { call in
+            try await withQueue(of: call.name) { try await page(of: $0, call) }
         }
-        router.delete("/api/topics/:name/delayed/:sequence") { _, context in
-            await withQueue(context, isChange: true) { queue in
-                let id = try Self.id(in: context)
+        router.respond(to: API.messages.cancel) { call in
+            let id = try Self.id(call["sequence"])
+            return try await withQueue(of: call.name) { queue in
                 try await queue.cancel(id)
-                return ["id": id]
+                return DelayReceipt(id: id)
             }
         }
-        router.post("/api/topics/:name/delayed/:sequence") { request, context in
-            try await JetStreamFailure.responding {
-                let body = try await AdminRoutes.body(of: request)
-                let text = try AdminRoutes.decode(Reschedule.self, body, Self.example).delay
-                guard let delay = Delay(parsing: text) else {
-                    throw JetStreamFailure(.badRequest, "Invalid delay. \(Delay.rule)")
-                }
-                return await withQueue(context, isChange: true) { queue in
-                    ["id": try await queue.reschedule(try Self.id(in: context), to: delay)]
-                }
+        router.respond(to: API.messages.reschedule) { call in
+            guard let delay = Delay(parsing: try await call.body().delay) else {
+                throw APIFailure(.badTime, "Invalid delay. \(Delay.rule)")
+            }
+            let id = try Self.id(call["sequence"])
+            return try await withQueue(of: call.name) {
+                DelayReceipt(id: try await $0.reschedule(id, to: delay))
             }
         }
     }
 
-    private static func page(
+    private func page(
         of queue: DelayedMessages,
-        _ query: [(name: String, value: String)]
-    ) async throws -> [String: Any] {
-        func value(_ name: String) -> String? { query.first { $0.name == name }?.value }
-        guard let start = UInt64(value("from") ?? "1"), let limit = Int(value("limit") ?? "25"),
-            (1...limitMax).contains(limit)
+        _ call: APICall<NoBody>
+    ) async throws -> DelayedPage {
+        guard let start = UInt64(call.query("from") ?? "1"),
+            let limit = Int(call.query("limit") ?? "25"),
+            (1...Self.limitMax).contains(limit)
         else {
-            throw ClientError.refused(
+            throw APIFailure(
+                .badNumber,
                 "Invalid `limit` or `from`: expected whole numbers, and a limit from 1 to"
-                    + " \(limitMax)."
+                    + " \(Self.limitMax)."
             )
         }
-        let found = try await queue.messages(
-            from: start,
-            limit: limit + 1,
-            truncatedTo: DelayedMessage.previewLength
+        // This request checks the user's permission, and finds the start of the page.
+        guard let first = try await queue.messages(from: start, limit: 1, truncatedTo: 0).first
+        else {
+            return DelayedPage(messages: [], total: try await queue.count(), next: nil)
+        }
+        let name = DelayQueue.namePrefix + call.name
+        let found = try await Caller.current.withReader(of: host, isGranted: true) { reader in
+            try Self.entries(from: first.id, limit: limit, reader.pages(of: name))
+        }
+        return DelayedPage(
+            messages: found.entries,
+            total: try await queue.count(),
+            next: found.next
         )
-        var fields: [String: Any] = [
-            "messages": found.prefix(limit).map(\.fields), "total": try await queue.count(),
-        ]
-        fields["next"] = found.dropFirst(limit).first?.id
-        return fields
     }
 
-    private static func id(in context: BasicRequestContext) throws -> UInt64 {
-        guard let id = context.parameters.get("sequence").flatMap({ UInt64($0) }) else {
-            throw ClientError.refused("Invalid ID of a delayed message: expected a whole number.")
+    /// Reads a page in batches, of which one is enough unless the messages are large or due.
+    private static func entries(
+        from start: UInt64,
+        limit: Int,
+        _ pages: HistoryReader.Pages
+    ) throws -> (entries: [DelayedEntry], next: UInt64?) {
+        var entries: [DelayedEntry] = []
+        var next = start
+        for _ in 0...limitMax {
+            let batch = try pages(next, limit + 1)
+            guard let last = batch.last else { return (entries, nil) }
+            entries += batch.compactMap(DelayedEntry.init(waiting:))
+            if entries.count > limit { return (Array(entries[..<limit]), entries[limit].id) }
+            next = last.sequence + 1
+        }
+        return (entries, next)
+    }
+
+    private static func id(_ text: String) throws -> UInt64 {
+        guard let id = UInt64(text) else {
+            throw APIFailure(
+                .badNumber,
+                "Invalid ID of a delayed message: expected a whole number."
+            )
         }
         return id
     }
 
     private func withQueue(
-        _ context: BasicRequestContext,
-        isChange: Bool = false,
-        _ body: (DelayedMessages) async throws -> [String: Any]
-    ) async -> Response {
-        await calls.respond {
-            await TopicDataRoutes.attempt(isChange: isChange) {
-                try await Caller.current.withClient(of: host) { client in
-                    try await JetStream(client, timeout: Self.timeout).topic(context.name).delayed
-                        .withRemedies(body)
-                }
+        of topic: String,
+        _ body: (DelayedMessages) async throws -> some Document
+    ) async throws -> Response {
+        try await calls.respond {
+            try await Caller.current.withClient(of: host) { client in
+                let queue = try JetStream(client, timeout: Self.timeout).topic(topic).delayed
+                return .json(try await queue.withRemedies(body).json)
             }
         }
     }

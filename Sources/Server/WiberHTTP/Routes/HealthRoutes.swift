@@ -1,7 +1,8 @@
 import Hummingbird
 import WiberAuth
+import WiberBase
 import WiberCredentials
-import WiberJSON
+import WiberManagementAPI
 import WiberNIO
 
 /// The health probes.
@@ -10,43 +11,40 @@ import WiberNIO
 /// the cluster get the reason.
 struct HealthRoutes: Sendable {
     /// The paths of the probes.
-    static let paths = ["/healthz", "/livez", "/readyz"]
+    static let paths = [API.monitoring.healthz, API.monitoring.livez, API.monitoring.readyz].map(
+        \.row.path
+    )
 
     let host: ShardHost
     let requests: RequestCounts
 
-    func add(to router: Router<BasicRequestContext>) {
-        for path in Self.paths {
-            router.get(RouterPath(path)) { request, _ in await respond(to: request, at: path) }
-        }
+    func add(to router: APIRouter) {
+        probe(API.monitoring.healthz, router) { try HealthCheck($0.parameters) }
+        probe(API.monitoring.livez, router) { _ in .live }
+        probe(API.monitoring.readyz, router) { _ in .serving }
     }
 
-    private func respond(to request: Request, at path: String) async -> Response {
-        requests.count(path)
-        var check = path == "/livez" ? HealthCheck.live : .ready
-        if path == "/healthz" {
-            do { check = try HealthCheck(request.parameters) } catch {
-                return .error(error.status, error.text)
+    private func probe(
+        _ route: Route<NoBody, ProbeResult>,
+        _ router: APIRouter,
+        _ check: @escaping @Sendable (Request) throws -> HealthCheck
+    ) {
+        router.respond(to: route) { call in
+            requests.count(route.row.path)
+            guard let problem = await Health(of: host).problem(try check(call.request)) else {
+                return .json(ProbeResult(status: "ok").json)
             }
+            let reason = Caller.current.overseesCluster ? problem : nil
+            let result = ProbeResult(status: "unavailable", error: reason)
+            return .json(result.json, status: .serviceUnavailable)
         }
-        guard let problem = await Health(of: host).problem(check) else {
-            return .json(Array(#"{"status":"ok"}"#.utf8))
-        }
-        var json = JSONWriter()
-        json.object { json in
-            json.field("status", "unavailable")
-            if Caller.current.overseesCluster {
-                json.field("error", problem)
-            }
-        }
-        return .json(json.bytes, status: .serviceUnavailable)
     }
 }
 
 extension HealthCheck {
     /// Selects the check of `/healthz` by its parameters.
-    init(_ parameters: [(name: String, value: String)]) throws(JetStreamFailure) {
-        self = .ready
+    init(_ parameters: [(name: String, value: String)]) throws(APIFailure) {
+        self = .healthy
         // NATS's Helm chart uses js-enabled-only for liveness, and js-server-only for readiness.
         for (name, value) in parameters
         where ["js-enabled-only", "js-enabled", "js-server-only"].contains(name) {
@@ -55,8 +53,8 @@ extension HealthCheck {
                 self = name == "js-server-only" || self == .accepting ? .accepting : .live
             case "0", "f", "false", "": break
             default:
-                throw JetStreamFailure(
-                    .badRequest,
+                throw APIFailure(
+                    .badArguments,
                     "Error decoding boolean for '\(name)': use true or false."
                 )
             }

@@ -1,5 +1,6 @@
-import WiberAdminClient
 import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 
 /// A request for one page of a topic's messages.
 struct HistoryQuery: Sendable {
@@ -18,9 +19,6 @@ struct HistoryQuery: Sendable {
         var scannedTo: UInt64
     }
 
-    /// An invalid query, with a message that says how to correct it.
-    struct Invalid: Error, CustomStringConvertible { let description: String }
-
     static let limitMax = 200
     /// One page reads at most this many batches, so that a search for a rare subject ends soon.
     private static let batchesMax = 20
@@ -32,7 +30,7 @@ struct HistoryQuery: Sendable {
     var limit = 50
     var subject: SubjectFilter?
 
-    init(_ parameters: [(name: String, value: String)]) throws(Invalid) {
+    init(_ parameters: [(name: String, value: String)]) throws(APIFailure) {
         var positions: [Position] = []
         for (name, value) in parameters {
             switch (name, UInt64(value)) {
@@ -50,14 +48,15 @@ struct HistoryQuery: Sendable {
             }
         }
         guard positions.count <= 1 else {
-            throw Invalid(description: "Use only one of from, before and since.")
+            throw APIFailure(.badArguments, "Use only one of from, before and since.")
         }
         position = positions.first ?? position
     }
 
-    private static func invalid(_ name: String) -> Invalid {
-        Invalid(
-            description: "Invalid parameter '\(name)'. Use from=SEQUENCE, before=SEQUENCE or"
+    private static func invalid(_ name: String) -> APIFailure {
+        APIFailure(
+            .badArguments,
+            "Invalid parameter '\(name)'. Use from=SEQUENCE, before=SEQUENCE or"
                 + " since=TIME (RFC 3339), limit=1 to \(limitMax), and subject=FILTER."
         )
     }

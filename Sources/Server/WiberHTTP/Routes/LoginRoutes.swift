@@ -1,11 +1,10 @@
-import Foundation
 import HTTPTypes
 import Hummingbird
 import NIOCore
 import WiberAuth
 import WiberBase
 import WiberCredentials
-import WiberJSON
+import WiberManagementAPI
 
 /// The routes that begin and end a session.
 struct LoginRoutes: Sendable {
@@ -20,79 +19,58 @@ struct LoginRoutes: Sendable {
     /// The links that `wiber console` has printed, each of which opens one session.
     let links = Sessions(lifetime: .seconds(Self.linkSeconds))
 
-    private struct Credentials: Decodable {
-        let user: String?
-        let password: String?
-        let token: String?
-        let nkey: String?
-        let jwt: String?
-        let nonce: String?
-        let sig: String?
-        let link: String?
-
-        var login: Login {
-            var login = Login()
-            login.user = user.map { ByteString($0) }
-            (login.nkey, login.signature) = (nkey, sig)
-            login.password = password.map { Secret($0) }
-            login.token = token.map { Secret($0) }
-            login.jwt = jwt.map { Secret($0) }
-            login.nonce = nonce.map { signaturePrefix + $0 }
-            return login
-        }
-    }
-
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/login") { request, _ in status(request) }
-        router.post("/api/login") { request, _ in await logIn(request) }
-        router.post("/api/login/link") { request, _ in makeLink(request) }
+    func add(to router: APIRouter) {
+        router.on(API.access.status) { status($0.request) }
+        router.respond(to: API.access.login) { try await logIn($0) }
+        router.on(API.access.link) { try makeLink($0.request) }
         SignInRoutes(sessions: self).add(to: router)
-        router.post("/api/logout") { request, _ in logOut(request) }
+        router.respond(to: API.access.logout) { logOut($0.request) }
     }
 
-    private func status(_ request: Request) -> Response {
+    private func status(_ request: Request) -> LoginStatus {
         let policy = logins.authenticator.policy
-        var json = JSONWriter()
-        json.object { json in
-            json.field("auth_required", policy.protectsData)
-            if policy.protectsData { json.field("nonce", nonces.make()) }
-            SignInRoutes.describe(policy.tokens.providers, into: &json)
-            guard let user = Caller.current.user, let role = user.role else { return }
-            json.field("user", user.name)
-            json.field("role", role.name)
-            json.field("account", user.account.description)
-            json.field("oversees_cluster", Caller.current.overseesCluster)
-            let id = logins.session(of: request)
-            json.field(
-                "has_session",
-                id.flatMap { logins.sessions.user(of: $0, in: policy) } != nil
-            )
-        }
-        return .json(json.bytes)
+        var status = LoginStatus(authRequired: policy.protectsData)
+        if policy.protectsData { status.nonce = nonces.make() }
+        status.providers = SignInRoutes.offered(among: policy.tokens.providers)
+        guard let user = Caller.current.user, let role = user.role else { return status }
+        status.user = user.name.text
+        status.role = OneOf(wrappedValue: role.name)
+        status.account = user.account.description
+        status.overseesCluster = Caller.current.overseesCluster
+        let id = logins.session(of: request)
+        status.hasSession = id.flatMap { logins.sessions.user(of: $0, in: policy) } != nil
+        return status
     }
 
-    private func logIn(_ request: Request) async -> Response {
+    private static func login(from given: LoginRequest) -> Login {
+        var login = Login()
+        login.user = given.user.map { ByteString($0) }
+        login.nkey = given.nkey
+        login.signature = given.sig
+        login.password = given.password.map { Secret($0) }
+        login.token = given.token.map { Secret($0) }
+        login.jwt = given.jwt.map { Secret($0) }
+        login.nonce = given.nonce.map { signaturePrefix + $0 }
+        return login
+    }
+
+    private func logIn(_ call: APICall<LoginRequest>) async throws(APIFailure) -> Response {
+        let request = call.request
         guard logins.authenticator.policy.protectsData else {
-            return .error(.badRequest, "This node has no users. Send requests without a login.")
+            throw APIFailure(.badState, "This node has no users. Send requests without a login.")
         }
         // The error never quotes the body, which may contain a password anywhere.
-        guard request.headers[.contentType]?.hasPrefix("application/json") == true,
-            let body = try? await request.body.collect(
-                upTo: logins.authenticator.policy.greetingBytesMax
-            ),
-            let given = try? JSONDecoder().decode(
-                Credentials.self,
-                from: Data(body.readableBytesView)
-            )
+        guard let body = try? await call.bytes(upTo: logins.authenticator.policy.greetingBytesMax),
+            let given = try? LoginRequest(json: body)
         else {
-            return .error(
-                .badRequest,
+            throw APIFailure(
+                .badArguments,
                 "Send Content-Type: application/json and an object of at most 4 KiB with user and"
                     + " password, with token, or with nkey or jwt, nonce and sig."
             )
         }
         if let link = given.link { return redeem(link, request) }
-        switch await logins.verify(given.login) {
+        switch await logins.verify(Self.login(from: given)) {
         case .busy: return .tooManyLogins
         case .rejected:
             return .unauthorized(request, "The credentials are wrong. Check them and try again.")
@@ -106,23 +84,18 @@ struct LoginRoutes: Sendable {
         }
     }
 
-    private func makeLink(_ request: Request) -> Response {
+    private func makeLink(_ request: Request) throws(APIFailure) -> LoginLink {
         guard let user = Caller.current.user else {
-            return .error(.badRequest, "This node has no users. Open the console without a link.")
+            throw APIFailure(.badState, "This node has no users. Open the console without a link.")
         }
         // Otherwise a stolen session could renew itself for ever.
         guard logins.session(of: request).map(logins.sessions.isFromLink) != true else {
-            return .error(
+            throw APIFailure(
                 .forbidden,
                 "A session from a link cannot make another. Use your credentials."
             )
         }
-        var json = JSONWriter()
-        json.object { json in
-            json.field("link", links.open(for: user))
-            json.field("expires_in", Self.linkSeconds)
-        }
-        return .json(json.bytes)
+        return LoginLink(link: links.open(for: user), expiresIn: Self.linkSeconds)
     }
 
     private func redeem(_ link: String, _ request: Request) -> Response {
@@ -143,14 +116,13 @@ struct LoginRoutes: Sendable {
         logins.record("login", user, user.role == nil ? AuditRecord.forbidden : AuditRecord.ok)
         guard let role = user.role else { return .forbidden(user, needs: .reader) }
         let id = logins.sessions.open(for: user, isFromLink: isFromLink)
-        var json = JSONWriter()
-        json.object { json in
-            // The console has the cookie, and its scripts never see the ID.
-            if !request.isFromConsole { json.field("session", id) }
-            json.field("user", user.name)
-            json.field("role", role.name)
-        }
-        var response = Response.json(json.bytes)
+        // The console has the cookie, and its scripts never see the ID.
+        let session = LoginSession(
+            session: request.isFromConsole ? nil : id,
+            user: user.name.text,
+            role: role.name
+        )
+        var response = Response.json(session.json)
         response.headers[.setCookie] = cookie(id, lifetime: Sessions.lifetime)
         return response
     }
@@ -158,7 +130,7 @@ struct LoginRoutes: Sendable {
     private func logOut(_ request: Request) -> Response {
         if let id = logins.session(of: request) { logins.sessions.close(id) }
         if let user = Caller.current.user { logins.record("logout", user, AuditRecord.ok) }
-        var response = Response.json(Array(#"{"status":"done"}"#.utf8))
+        var response = Response.json(Done().json)
         response.headers[.setCookie] = cookie("", lifetime: .zero)
         return response
     }

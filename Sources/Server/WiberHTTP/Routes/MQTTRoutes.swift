@@ -1,4 +1,6 @@
 import Hummingbird
+import WiberBase
+import WiberManagementAPI
 import WiberNIO
 import WiberShardContext
 
@@ -11,31 +13,30 @@ struct MQTTRoutes: Sendable {
 
     init(host: ShardHost) { self.host = host }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/mqtt/sessions") { request, _ in
-            let query = request.parameters
-            func value(_ name: String) -> String? { query.first { $0.name == name }?.value }
-            guard let start = Int64(value("from") ?? "1"), start >= 0,
-                let limit = Int(value("limit") ?? "100"), (1...Self.limitMax).contains(limit)
+    func add(to router: APIRouter) {
+        router.respond(to: API.cluster.mqttSessions) { call in
+            guard let start = Int64(call.query("from") ?? "1"), start >= 0,
+                let limit = Int(call.query("limit") ?? "100"), (1...Self.limitMax).contains(limit)
             else {
-                return Response.error(
-                    .badRequest,
+                throw APIFailure(
+                    .badNumber,
                     "Invalid `limit` or `from`: expected whole numbers, and a limit from 1 to"
                         + " \(Self.limitMax)."
                 )
             }
-            let prefix = Array((value("prefix") ?? "").utf8)
+            let prefix = Array((call.query("prefix") ?? "").utf8)
             return try await perform(
                 .listSessions(prefix: prefix, from: UInt64(max(1, start)), limit: limit)
             )
         }
-        router.delete("/api/mqtt/sessions/:id") { _, context in
+        router.respond(to: API.cluster.removeMQTTSession) { call in
+            let id = call["id"]
             // The ID becomes part of a subject, which must not have a wildcard.
-            guard let id = context.parameters.get("id"), id.utf8.count == 32,
+            guard id.utf8.count == 32,
                 id.utf8.allSatisfy("0123456789abcdef".utf8.contains)
             else {
-                return Response.error(
-                    .badRequest,
+                throw APIFailure(
+                    .badName,
                     "Invalid session ID. Use the `id` from GET /api/mqtt/sessions, not the client ID."
                 )
             }
@@ -45,7 +46,9 @@ struct MQTTRoutes: Sendable {
 
     private func perform(_ command: MQTTCommand) async throws -> Response {
         try await calls.respond {
-            AdminRoutes.response(try await host.administerForCaller(.mqtt(command)))
+            let outcome = try await host.administerForCaller(.mqtt(command))
+            // A missing session has the status 404 for a removal too.
+            do throws(APIFailure) { return try outcome.response() } catch { return .failure(error) }
         }
     }
 }

@@ -2,14 +2,15 @@ import Foundation
 import HTTPTypes
 package import Hummingbird
 import NIOCore
-package import WiberAdminClient
 import WiberAuth
 import WiberBase
 package import WiberConfig
 import WiberCredentials
 import WiberJSON
+import WiberManagementAPI
 package import WiberNIO
 import WiberNode
+package import WiberNodeClient
 package import WiberRemote
 package import WiberSeries
 package import WiberShardContext
@@ -20,12 +21,14 @@ package import WiberShardContext
 /// executable. `isMonitoringOnly` returns whether the port refuses everything but monitoring.
 package typealias ConsoleInstaller =
     @Sendable (
-        _ router: Router<BasicRequestContext>,
+        _ router: APIRouter,
         _ isMonitoringOnly: @escaping @Sendable () -> Bool
     ) -> Void
 
 /// Everything that a node serves on its HTTP port.
 package struct NodeRoutes: Sendable {
+    private static let openAPI = OpenAPIDocument.json(version: Version.current)
+
     let host: ShardHost
     /// This node.
     let node: NodeAddress
@@ -82,6 +85,16 @@ package struct NodeRoutes: Sendable {
         router.add(middleware: UnknownAccountGuard(host: host))
         router.add(middleware: BodyBudget(host: host))
         router.add(middleware: ResponseBudget(host: host))
+        addHandlers(to: APIRouter(router), access, remote)
+        return router
+    }
+
+    private func addHandlers(
+        to router: APIRouter,
+        _ access: AccessControl,
+        _ remote: RemoteDocuments
+    ) {
+        let logins = access.logins
         LoginRoutes(logins: logins, isEncrypted: host.tls.http != nil).add(to: router)
         console?(router) { access.isMonitoringOnly }
         let api = JetStreamCalls {
@@ -90,15 +103,17 @@ package struct NodeRoutes: Sendable {
         MonitoringRoutes(host: host, requests: requests).add(to: router)
         ConsumerRoutes(host: host, api: api).add(to: router)
         UnackedRoutes(api: api).add(to: router)
-        AdminRoutes(host: host).add(to: router)
         let clients = ClientCalls(host: host)
         ConsumerEditRoutes(calls: clients).add(to: router)
+        QueueRoutes(host: host, api: api, clients: clients).add(to: router)
         BucketEditRoutes(calls: clients).add(to: router)
         OriginRoutes(calls: clients, remotes: remotes).add(to: router)
+        PlanRoutes(host: host, api: api).add(to: router)
         StandbyRoutes(api: api).add(to: router)
         ActivationRoutes(host: host, api: api).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
+        TopicRoutes(host: host).add(to: router)
         TopicDataRoutes(host: host).add(to: router)
         SearchRoutes(host: host).add(to: router)
         BucketRoutes(host: host).add(to: router)
@@ -113,15 +128,15 @@ package struct NodeRoutes: Sendable {
         NoteRoutes(host: host).add(to: router)
         SeriesRoutes(host: host, node: node.name, recorder: series, remote: remote, api: api)
             .add(to: router)
+        MembershipRoutes(host: host).add(to: router)
         addStatus(to: router, doctor)
         remote.add(to: router)
         addIndex(to: router)
-        return router
     }
 
-    private func addStatus(to router: Router<BasicRequestContext>, _ doctor: DoctorRoutes) {
-        router.get("/metrics") { _, _ in
-            let metrics = try await doctor.metrics() + host.inspect { $0.metrics() }
+    private func addStatus(to router: APIRouter, _ doctor: DoctorRoutes) {
+        router.respond(to: API.monitoring.metrics) { _ in
+            let metrics = try await doctor.metrics() + host.scan { $0.metrics() }
             return Response(
                 status: .ok,
                 headers: [.contentType: "text/plain; version=0.0.4; charset=utf-8"],
@@ -130,86 +145,24 @@ package struct NodeRoutes: Sendable {
                 )
             )
         }
-        router.get("/api/stats") { _, _ in Response.json(try await host.inspect { $0.statsJSON() })
+        router.respond(to: API.monitoring.stats) { _ in
+            .json(try await host.scan { $0.statsJSON() })
         }
-        router.get("/api/logs") { request, _ in log.response(to: request) }
-        router.get("/api/cluster") { request, _ in
-            if let confirmationFailure = try await confirmationFailure(request) {
-                return confirmationFailure
+        router.on(API.monitoring.logs) { try log.page(for: $0) }
+        router.respond(to: API.cluster.status) { call in
+            if call.query("all") == "true" {
+                try await host.administer(.confirmState, in: Caller.current.account).reply()
             }
             let account = Caller.current.overseesCluster ? nil : Caller.current.account
-            return Response.json(try await host.inspect { $0.clusterJSON(confinedTo: account) })
+            return .json(try await host.scan { $0.clusterJSON(confinedTo: account) })
         }
-        router.get("/api/accounts") { _, _ in
-            Response.json(try await host.inspect { $0.accountListing() }.json)
-        }
-        router.get("/api/topics") { request, _ in
-            if let confirmationFailure = try await confirmationFailure(request) {
-                return confirmationFailure
-            }
-            return try await topics(request)
-        }
-        router.get("/api/topics/:name") { _, context in
-            try await host.withTopic(context.name) { .json($0) }
-        }
-    }
-
-    private func topics(_ request: Request) async throws -> Response {
-        let parameters = request.uri.queryParameters
-        let search = String(parameters["search"] ?? "")
-        guard let offset = UInt32(parameters["offset"] ?? "0"),
-            let limit = parameters["limit"].map({ UInt32($0) }) ?? .max
-        else { return .error(.badRequest, "Invalid `limit` or `offset`: expected a whole number.") }
-        let account = Caller.current.coversAllAccounts ? nil : Caller.current.account
-        let page = try await host.inspect { core in
-            core.topicsPage(in: account, search: search, offset: Int(offset), limit: Int(limit))
-        }
-        var response = Response.json(page.json)
-        if let name = HTTPField.Name("X-Total-Count") { response.headers[name] = "\(page.total)" }
-        return response
     }
 
     /// Adds the list of all routes and their roles, so it must be called last.
-    private func addIndex(to router: Router<BasicRequestContext>) {
-        let routes = router.routes.map(\.description) + ["GET /api/routes"]
-        var json = JSONWriter()
-        json.object { json in
-            json.array("routes", routes.sorted()) { json, route in
-                json.object { json in
-                    json.field("route", route)
-                    json.field("role", RouteRule(route).role?.name)
-                    json.field("scope", RouteRule.scope(of: route).rawValue)
-                }
-            }
-        }
-        router.get("/api/routes") { [bytes = json.bytes] _, _ in Response.json(bytes) }
-    }
-
-    /// The error response if `all=true` is set and the meta leader does not confirm the metadata.
-    private func confirmationFailure(_ request: Request) async throws -> Response? {
-        guard request.uri.queryParameters["all"] == "true" else { return nil }
-        let outcome = try await host.administer(.confirmState, in: Caller.current.account)
-        return outcome == .done ? nil : AdminRoutes.response(outcome)
-    }
-}
-
-extension ShardHost {
-    /// Passes a topic's JSON to `body`, or answers that the topic does not exist.
-    func withTopic(
-        _ name: String,
-        _ body: ([UInt8]) async throws -> Response
-    ) async throws -> Response {
-        let topic = Caller.current.topic(name)
-        if let json = try await inspect({ $0.topicJSON(topic) }) {
-            return try await body(json)
-        }
-        // It may have been created through another node just now.
-        let outcome = try await administer(.confirmState, in: Caller.current.account)
-        guard outcome == .done else { return AdminRoutes.response(outcome) }
-        if let json = try await inspect({ $0.topicJSON(topic) }) {
-            return try await body(json)
-        }
-        return .error(.notFound, "The topic does not exist. GET /api/topics lists all topics.")
+    private func addIndex(to router: APIRouter) {
+        router.respond(to: API.index.openAPI) { _ in .json(Self.openAPI) }
+        let index = RouteIndex(router.rows + [API.index.routes.row])
+        router.on(API.index.routes) { _ in index }
     }
 }
 
@@ -248,16 +201,6 @@ extension Response {
     }
 
     package static func unreachable(_ node: String) -> Response {
-        .error(.badGateway, "Node \(node) is not responding.")
-    }
-}
-
-extension RecentLines {
-    /// The lines after the one that the request's parameter `after` names.
-    package func response(to request: Request) -> Response {
-        guard let after = UInt64(request.uri.queryParameters["after"] ?? "0") else {
-            return .error(.badRequest, "Invalid `after`: expected the `next` of the last reply.")
-        }
-        return .json(json(after: after))
+        .failure(APIFailure(.unreachable, "Node \(node) is not responding."))
     }
 }

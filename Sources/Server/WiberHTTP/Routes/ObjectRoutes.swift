@@ -2,14 +2,16 @@ import Foundation
 import HTTPTypes
 import Hummingbird
 import NIOCore
-import WiberAdminClient
+import WiberBase
 import WiberClient
+import WiberManagementAPI
 import WiberNIO
+import WiberOperations
 import WiberShardContext
 
 /// The routes that upload, download and delete objects of any size, with bounded memory.
 struct ObjectRoutes: Sendable {
-    static let path = "/api/objects/{name}/{object}"
+    static let path = API.buckets.upload.row.path
     /// How long one step may wait for a bucket, which covers an election during a long transfer.
     private static let timeout = Duration.seconds(15)
 
@@ -28,7 +30,10 @@ struct ObjectRoutes: Sendable {
             mutating func next() async throws -> [UInt8]? {
                 guard let part = try? await parts.next() else {
                     if missing == 0 { return nil }
-                    throw ClientError.refused("The upload ended early, so nothing was stored.")
+                    throw APIFailure(
+                        .badArguments,
+                        "The upload ended early, so nothing was stored."
+                    )
                 }
                 missing -= part.readableBytes
                 return Array(buffer: part)
@@ -45,25 +50,18 @@ struct ObjectRoutes: Sendable {
 
     init(host: ShardHost) { self.host = host }
 
-    func add(to router: Router<BasicRequestContext>) {
-        let path = RouterPath(Self.path)
-        router.get(path) { _, context in
-            await Response.reporting { try await download(context.object, from: context.name) }
+    func add(to router: APIRouter) {
+        router.respond(to: API.buckets.download) { try await download($0["object"], from: $0.name) }
+        router.respond(to: API.buckets.upload) {
+            try await upload($0.request, as: $0["object"], to: $0.name)
         }
-        router.put(path) { request, context in
-            await Response.reporting(isChange: true) {
-                try await upload(request, as: context.object, to: context.name)
-            }
-        }
-        router.delete(path) { _, context in
-            await deletions.respond {
-                await Response.reporting(isChange: true) {
-                    try await withStore(context.name, for: .current) { store, _ in
-                        _ = try await store.require(context.object)
-                        try await store.delete(context.object)
-                    }
-                    return AdminRoutes.response(.done)
+        router.respond(to: API.buckets.deleteObject) { call in
+            try await deletions.respond {
+                try await withStore(call.name, for: .current) { store, _ in
+                    _ = try await store.require(call["object"])
+                    try await store.delete(call["object"])
                 }
+                return .json(Done().json)
             }
         }
     }
@@ -87,10 +85,7 @@ struct ObjectRoutes: Sendable {
             let body = CompleteBody(request: request, length: length)
             return try await store.put(name, from: body, options: options)
         }
-        let fields: [String: Any] = [
-            "name": name, "size": info.size, "sha256": info.hexDigest ?? "",
-        ]
-        return .json(Array(encodeJSON(fields).utf8))
+        return .json(UploadReceipt(name: name, size: info.size, sha256: info.hexDigest ?? "").json)
     }
 
     private func download(_ name: String, from bucket: String) async throws -> Response {
@@ -110,7 +105,7 @@ struct ObjectRoutes: Sendable {
                 let contents = try await store.requireContents(name)
                 guard contents.info.revision == info.revision, contents.info.size == info.size
                 else {
-                    throw ClientError.refused("The object was replaced.")
+                    throw APIFailure(.conflict, "The object was replaced.")
                 }
                 for try await chunk in contents where !chunk.isEmpty {
                     if !held.isEmpty { try await writer.write(ByteBuffer(bytes: held)) }
@@ -129,19 +124,14 @@ struct ObjectRoutes: Sendable {
         scans: Bool = false,
         _ body: (ObjectStore, _ payloadMax: Int) async throws -> Value
     ) async throws -> Value {
-        try await caller.withClient(of: host, scanning: scans ? "OBJ_" + bucket : nil) { client in
+        try await caller.withClient(
+            of: host,
+            scanning: scans ? TopicKind.objects.topic(bucket).text : nil
+        ) { client in
             let store = try JetStream(client, timeout: Self.timeout).objectStore(bucket)
             return try await store.bucket.withRemedies {
                 try await body(store, client.server.payloadMax)
             }
         }
-    }
-}
-
-extension BasicRequestContext {
-    /// The path's `object` parameter, percent-decoded.
-    fileprivate var object: String {
-        let part = parameters.get("object") ?? ""
-        return part.removingPercentEncoding ?? part
     }
 }

@@ -1,10 +1,12 @@
 import Foundation
 import Hummingbird
 import Synchronization
-import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberConfig
+import WiberJSON
+import WiberManagementAPI
+import WiberOperations
 import WiberRemote
 
 /// The routes that change a topic's sources, promote a mirror, and list the remotes.
@@ -12,147 +14,67 @@ struct OriginRoutes: Sendable {
     let calls: ClientCalls
     let remotes: RemotePool
 
-    private struct Promotion: RequestBody {
-        static let keys = ["subjects"]
-        let subjects: [String]?
-    }
-
-    /// A source with the keys of the configuration file, in which an empty text removes a value.
-    private struct Source: RequestBody {
-        static let keys = [
-            "name", "remote", "domain", "api", "deliver", "consume", "filter", "start_sequence",
-            "start_time",
-        ]
-        static let example = #"{"name":"orders","remote":"east","filter":"orders.eu.>"}"#
-
-        let name, remote, domain, api, deliver, filter, startTime: String?
-        let consume: Bool?
-        let startSequence: UInt64?
-
-        private enum CodingKeys: String, CodingKey {
-            case name, remote, domain, api, deliver, consume, filter
-            case startSequence = "start_sequence"
-            case startTime = "start_time"
+    func add(to router: APIRouter) {
+        router.respond(to: API.topics.promote) { call in
+            let subjects = try await call.body().subjects
+            return try await change(call.name) { try await $0.promote(subjects: subjects) }
         }
-
-        /// The same source in the JetStream API.
-        func fields() throws -> JSONFields {
-            let place = remote ?? domain ?? ""
-            let rules = [
-                (
-                    [remote, domain, api].count { $0 != nil } > 1,
-                    "Give only one of `remote`, `domain` and `api`."
-                ),
-                (
-                    !place.isEmpty && !TopicConfiguration.isPlainName(place.utf8),
-                    "Invalid remote or domain: use letters, digits, `_` or `-`."
-                ),
-                (
-                    (deliver != nil || consume != nil) && (remote ?? domain ?? api ?? "").isEmpty,
-                    "`deliver` and `consume` need a `remote`, `domain` or `api`."
-                ),
-                (
-                    startTime.map { Timestamp(rfc3339: $0) == nil || startSequence != nil } == true,
-                    "Invalid start_time: use a time such as 2026-11-23T08:00:00Z,"
-                        + " and no start_sequence."
-                ),
-            ]
-            for (isBroken, text) in rules where isBroken {
-                throw JetStreamFailure(.badRequest, text)
-            }
-            var fields = JSONFields()
-            fields.set("name", name)
-            if let filter {
-                fields.set("filter_subject", filter.isEmpty ? NSNull() : filter as Any)
-            }
-            if let given = remote ?? domain ?? api {
-                var external: [String: Any] = ["api": api ?? "$JS.\(given).API"]
-                (external["deliver"], external["wiber_consume"]) = (deliver, consume)
-                fields.set("external", given.isEmpty ? NSNull() : external as Any)
-            }
-            if startSequence != nil || startTime != nil {
-                for key in ["opt_start_seq", "opt_start_time"] { fields.set(key, NSNull()) }
-                fields.set("opt_start_seq", startSequence)
-                fields.set("opt_start_time", startTime)
-            }
-            return fields
-        }
-    }
-
-    func add(to router: Router<BasicRequestContext>) {
-        router.checked(.post, "/api/topics/:name/promote") { request, context in
-            let body = try await AdminRoutes.body(of: request)
-            let subjects = try AdminRoutes.decode(
-                Promotion.self,
-                body,
-                #"{"subjects":["orders.>"]} or {}"#
-            ).subjects
-            return await change(context) { try await $0.promote(subjects: subjects) }
-        }
-        router.checked(.post, "/api/topics/:name/sources") { request, context in
-            let source = try await Self.source(of: request)
+        router.respond(to: API.topics.addSource) { call in
+            let source = try await call.body()
             guard let name = source.name, TopicConfiguration.isValidName(name.utf8) else {
-                throw JetStreamFailure(
-                    .badRequest,
+                throw APIFailure(
+                    .badName,
                     "A source needs a topic's `name`: \(TopicConfiguration.nameRule)."
                 )
             }
             Caller.current.created.withLock { $0 = name }
             let fields = try source.fields()
-            return await change(context) { try await $0.addSource(fields) }
+            return try await change(call.name) { try await $0.addSource(fields) }
         }
-        router.checked(.patch, "/api/topics/:name/sources/:source") { request, context in
-            let source = try await Self.source(of: request)
+        router.respond(to: API.topics.editSource) { call in
+            let source = try await call.body()
             guard source.name == nil else {
-                throw JetStreamFailure(
-                    .badRequest,
+                throw APIFailure(
+                    .badArguments,
                     "A source cannot be renamed. Remove it, and add another one."
                 )
             }
             let fields = try source.fields()
-            return await change(context) {
-                try await $0.editSource(Self.selector(request, context), fields)
+            return try await change(call.name) {
+                try await $0.editSource(Self.selector(call), fields)
             }
         }
-        router.checked(.delete, "/api/topics/:name/sources/:source") { request, context in
-            await change(context) { try await $0.removeSource(Self.selector(request, context)) }
+        router.respond(to: API.topics.removeSource) { call in
+            try await change(call.name) { try await $0.removeSource(Self.selector(call)) }
         }
-        router.get("/api/remotes") { _, _ in
-            let statuses = await remotes.statuses(in: Caller.current.account)
-            return Response.json(Array(encodeJSON(["remotes": statuses.map(Self.fields)]).utf8))
+        router.on(API.topics.remotes) { _ in
+            RemoteList(remotes: await remotes.statuses(in: Caller.current.account).map(Self.report))
         }
     }
 
     private func change(
-        _ context: BasicRequestContext,
+        _ name: String,
         _ body: (Topic) async throws -> Void
-    ) async -> Response {
-        await calls.respond { client in
-            try await body(client.jetStream.topic(context.name))
-            return ClientCalls.done
+    ) async throws -> Response {
+        try await calls.answer { client in
+            try await body(client.jetStream.topic(name))
+            return Done()
         }
     }
 
-    private static func source(of request: Request) async throws -> Source {
-        try AdminRoutes.decode(Source.self, try await AdminRoutes.body(of: request), Source.example)
-    }
-
-    private static func selector(
-        _ request: Request,
-        _ context: BasicRequestContext
-    ) -> SourceSelector {
-        let (part, query) = (context.parameters.get("source") ?? "", request.uri.queryParameters)
-        return SourceSelector(
-            name: part.removingPercentEncoding ?? part,
-            remote: String(query["remote"] ?? ""),
-            filter: String(query["filter"] ?? "")
+    private static func selector<Body>(_ call: APICall<Body>) -> SourceSelector {
+        SourceSelector(
+            name: call["source"],
+            remote: call.query("remote") ?? "",
+            filter: call.query("filter") ?? ""
         )
     }
 
     /// Describes a remote without its secrets.
-    private static func fields(_ status: RemoteStatus) -> [String: Any] {
+    private static func report(_ status: RemoteStatus) -> RemoteReport {
         let remote = status.settings
-        let login =
+        var report = RemoteReport()
+        report.login =
             switch remote.login {
             case nil: "none"
             case .password: "password"
@@ -160,13 +82,59 @@ struct OriginRoutes: Sendable {
             case .nkey: "nkey"
             case .credentials: "jwt"
             }
-        var fields: [String: Any] = [
-            "name": remote.name, "urls": remote.urls, "login": login,
-            "state": status.state.rawValue,
-            "tls": remote.tls != nil || remote.urls.contains { $0.hasPrefix("tls://") },
+        report.name = remote.name
+        report.urls = remote.urls
+        report.state = status.state.rawValue
+        report.tls = remote.tls != nil || remote.urls.contains { $0.hasPrefix("tls://") }
+        report.domain = remote.domain
+        if Caller.current.overseesCluster { report.error = status.reason }
+        return report
+    }
+}
+
+extension SourceRequest {
+    /// The same source in the JetStream API.
+    fileprivate func fields() throws -> JSONObject {
+        let place = remote ?? domain ?? ""
+        let rules = [
+            (
+                [remote, domain, api].count { $0 != nil } > 1,
+                "Give only one of `remote`, `domain` and `api`."
+            ),
+            (
+                !place.isEmpty && !TopicConfiguration.isPlainName(place.utf8),
+                "Invalid remote or domain: use letters, digits, `_` or `-`."
+            ),
+            (
+                (deliver != nil || consume != nil) && (remote ?? domain ?? api ?? "").isEmpty,
+                "`deliver` and `consume` need a `remote`, `domain` or `api`."
+            ),
+            (
+                startTime.map { Timestamp(rfc3339: $0) == nil || startSequence != nil } == true,
+                "Invalid start_time: use a time such as 2026-11-23T08:00:00Z,"
+                    + " and no start_sequence."
+            ),
         ]
-        fields["domain"] = remote.domain
-        if Caller.current.overseesCluster { fields["error"] = status.reason }
+        for (isBroken, text) in rules where isBroken {
+            throw APIFailure(.badArguments, text)
+        }
+        var fields = JSONObject()
+        fields.set("name", name)
+        if let filter {
+            fields["filter_subject"] = filter.isEmpty ? JSONObject.null : filter.encodedJSON
+        }
+        if let given = remote ?? domain ?? api {
+            var external = JSONObject()
+            external.set("api", api ?? "$JS.\(given).API")
+            external.set("deliver", deliver)
+            external.set("wiber_consume", consume)
+            fields["external"] = given.isEmpty ? JSONObject.null : external.bytes
+        }
+        if startSequence != nil || startTime != nil {
+            for key in ["opt_start_seq", "opt_start_time"] { fields[key] = JSONObject.null }
+            fields.set("opt_start_seq", startSequence)
+            fields.set("opt_start_time", startTime)
+        }
         return fields
     }
 }

@@ -1,8 +1,10 @@
 import Foundation
 import Hummingbird
-import WiberAdminClient
+import WiberBase
 import WiberClient
+import WiberManagementAPI
 import WiberNIO
+import WiberOperations
 
 /// The routes that return a message's payload or a key's value as a file.
 ///
@@ -13,45 +15,34 @@ struct PayloadRoutes: Sendable {
 
     init(host: ShardHost) { self.host = host }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/topics/:name/messages/:sequence/payload") { _, context in
-            guard let sequence = context.parameters.get("sequence").flatMap({ UInt64($0) }) else {
-                return Response.error(
-                    .badRequest,
-                    "Invalid sequence number: expected a whole number."
-                )
-            }
-            return try await host.withTopic(context.name) { json in
-                await respond {
+    func add(to router: APIRouter) {
+        router.respond(to: API.messages.payload) { call in
+            let sequence = try call.sequence()
+            return try await host.withTopic(call.name) { json in
+                try await calls.respond {
                     guard let payload = try await payload(at: sequence, ofTopic: json) else {
-                        return .error(.notFound, "The topic has no message \(sequence).")
+                        throw APIFailure(.noMessage, "The topic has no message \(sequence).")
                     }
-                    return .attachment(named: "\(context.name)-\(sequence).bin", payload)
+                    return .attachment(named: "\(call.name)-\(sequence).bin", payload)
                 }
             }
         }
-        router.get("/api/kv/:name/:key/value") { request, context in
-            let text = request.uri.queryParameters["revision"]
+        router.respond(to: API.buckets.value) { call in
+            let text = call.query("revision")
             let revision = text.flatMap { UInt64($0) }
             guard text == nil || revision != nil else {
-                return Response.error(.badRequest, "Invalid `revision`: expected a whole number.")
+                throw APIFailure(.badNumber, "Invalid `revision`: expected a whole number.")
             }
-            let part = context.parameters.get("key") ?? ""
-            let key = part.removingPercentEncoding ?? part
-            return await respond {
+            return try await calls.respond {
                 let entry = try await Caller.current.withClient(of: host) { client in
-                    let store = try client.jetStream.keyValueStore(context.name)
+                    let store = try client.jetStream.keyValueStore(call.name)
                     return try await store.bucket.withRemedies {
-                        try await store.require(key, revision: revision)
+                        try await store.require(call["key"], revision: revision)
                     }
                 }
-                return .attachment(named: key + ".bin", entry.value.bytes)
+                return .attachment(named: call["key"] + ".bin", entry.value.bytes)
             }
         }
-    }
-
-    private func respond(_ body: () async throws -> Response) async -> Response {
-        await calls.respond { await Response.reporting(body) }
     }
 
     /// Reads as `/history` does, so a user can download every message that it can browse.

@@ -1,21 +1,18 @@
 import Foundation
 import HTTPTypes
 import Hummingbird
-import WiberAdminClient
 import WiberAuth
+import WiberBase
 import WiberCredentials
+import WiberJSON
+import WiberManagementAPI
 import WiberNIO
 import WiberNode
+import WiberNodeClient
 import WiberShardContext
 
 /// The routes that fetch another node's monitoring documents for the console.
 struct RemoteDocuments: Sendable {
-    /// The documents under `/api/nodes/{name}/`, and their paths on the other node.
-    static let paths = [
-        "stats": "/api/stats", "logs": "/api/logs", "connz": "/connz", "timez": "/timez",
-        "leafz": "/leafz", "connected": "/api/connected", "usage": "/api/usage",
-    ]
-
     let tickets: NodeTickets
     private let host: ShardHost
     private let calls = CallLimit(32)
@@ -25,20 +22,36 @@ struct RemoteDocuments: Sendable {
         self.host = host
         tickets = NodeTickets(node: node) { sender in
             guard let client = try? await Self.client(of: sender, host) else { return nil }
-            let bytes = try? await client.send("GET", "/api/login/nodes/\(node.inURL)").bytes()
+            let target = API.access.tickets.row.target([node])
+            let bytes = try? await client.send("GET", target).bytes()
             return (try? JSONDecoder().decode([String].self, from: Data(bytes ?? []))) ?? []
         }
     }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/login/nodes/:name") { _, context in
-            Response.json(Array(try JSONEncoder().encode(tickets.digests(for: context.name))))
-        }
-        for (document, path) in Self.paths {
-            router.get(RouterPath("/api/nodes/:name/\(document)")) { request, context in
-                let target = path + (request.uri.query.map { "?" + $0 } ?? "")
-                return try await calls.respond { try await fetch(target, from: context.name) }
-            }
+    func add(to router: APIRouter) {
+        router.respond(to: API.access.tickets) { .json(tickets.digests(for: $0.name).encodedJSON) }
+        relay(API.cluster.nodeStats, to: API.monitoring.stats, router)
+        relay(API.cluster.nodeLogs, to: API.monitoring.logs, router)
+        relay(API.cluster.nodeUsage, to: API.monitoring.usage, router)
+        relay(API.cluster.nodeConnz, to: API.monitoring.connz, router)
+        relay(API.cluster.nodeLeafz, to: API.monitoring.leafz, router)
+        relay(API.cluster.nodeTimez, to: API.monitoring.timez, router)
+        relay(API.access.nodeConnected, to: API.access.connected, router)
+    }
+
+    /// Answers `route` with the reply to `remote` from the node that its path names.
+    private func relay<Reply>(
+        _ route: Route<NoBody, Reply>,
+        to remote: Route<NoBody, Reply>,
+        _ router: APIRouter
+    ) {
+        precondition(
+            remote.row.options.contains(.betweenNodes),
+            "\(remote.row.name) takes no ticket"
+        )
+        router.respond(to: route) { call in
+            let target = remote.row.path + (call.request.uri.query.map { "?" + $0 } ?? "")
+            return try await calls.respond { try await fetch(target, from: call.name) }
         }
     }
 
@@ -61,15 +74,15 @@ struct RemoteDocuments: Sendable {
 
     private func fetch(_ target: String, from name: String) async throws -> Response {
         guard let client = try await authorizedClient(of: name) else {
-            return .error(.notFound, "The cluster has no node with this name.")
+            throw APIFailure(.noNode, "The cluster has no node with this name.")
         }
         guard let response = try? await Response.forwarding(.get, target, with: client) else {
             return .unreachable(name)
         }
         // Passing a 401 on would tell the client that its own session has ended.
         guard response.status == .unauthorized else { return response }
-        return .error(
-            .badGateway,
+        throw APIFailure(
+            .unreachable,
             "Node \(name) could not verify this node's request. Check that both nodes have users,"
                 + " and that each can reach the other's HTTP port."
         )

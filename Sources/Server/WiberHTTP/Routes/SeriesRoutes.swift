@@ -1,16 +1,16 @@
 import Foundation
 import Hummingbird
-import WiberAdminClient
 import WiberBase
+import WiberJSON
+import WiberManagementAPI
 import WiberNIO
 import WiberNode
+import WiberOperations
 import WiberSeries
+import WiberShardContext
 
 /// The routes with the recent history of the cluster, a topic or a consumer, for charts.
 struct SeriesRoutes: Sendable {
-    /// The route at which another node fetches this node's part of a series.
-    static let partPath = "/api/series/part"
-
     let host: ShardHost
     /// The ID of this node.
     let node: String
@@ -30,58 +30,53 @@ struct SeriesRoutes: Sendable {
         (self.remote, self.api) = (remote, api)
     }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/series") { request, _ in try await report(.node, request) }
-        router.get("/api/topics/:name/series") { request, context in
-            try await withGroup(context.name) { try await report(SeriesKey(topic: $0), request) }
+    func add(to router: APIRouter) {
+        router.respond(to: API.monitoring.series) { try await report(.node, $0) }
+        router.respond(to: API.monitoring.topicSeries) { call in
+            try await report(SeriesKey(topic: group(ofTopic: call.name)), call)
         }
-        router.get("/api/topics/:name/consumers/:consumer/series") { request, context in
-            try await JetStreamFailure.responding {
-                let (topic, name) = try ConsumerRoutes.names(context)
-                // This request also checks the user's permissions.
-                let info = try await api.call(.info(topic: topic, consumer: name))
-                let created = info.text("created").flatMap { Timestamp(rfc3339: $0) } ?? .zero
-                return try await withGroup(topic) { group in
-                    let key = SeriesKey(topic: group, consumer: ByteString(name), created: created)
-                    return try await report(key, request)
-                }
-            }
+        router.respond(to: API.monitoring.consumerSeries) { call in
+            let (topic, name) = try call.consumerNames()
+            // This request also checks the user's permissions.
+            let info = try await api.call(.info(topic: topic, consumer: name))
+            let created = info.text("created").flatMap { Timestamp(rfc3339: $0) } ?? .zero
+            let id = try await group(ofTopic: topic)
+            let key = SeriesKey(topic: id, consumer: ByteString(name), created: created)
+            return try await report(key, call)
         }
-        router.get(RouterPath(Self.partPath)) { request, _ in
-            let parameters = request.uri.queryParameters
-            guard let key = parameters["key"].flatMap({ SeriesKey(String($0)) }),
-                let end = parameters["end"].flatMap({ Int($0) }),
-                let (range, count) = Self.extent(request),
+        router.respond(to: API.monitoring.seriesPart) { call in
+            guard let key = call.query("key").flatMap({ SeriesKey($0) }),
+                let end = call.query("end").flatMap({ Int($0) }),
+                let (range, count) = Self.extent(call),
                 let window = SeriesWindow(range, count: count, end: end)
-            else { return Response.error(.badRequest, "This route is for nodes. Use /api/series.") }
+            else { throw APIFailure(.badArguments, "This route is for nodes. Use /api/series.") }
+            // A part is no `Document`, because nodes of 0.2 expect its keys in camel case.
             return .json(Array(try JSONEncoder().encode(recorder.part(key, window))))
         }
     }
 
-    private func withGroup(
-        _ name: String,
-        _ body: (GroupID) async throws -> Response
-    ) async throws -> Response {
+    private func group(ofTopic name: String) async throws -> GroupID {
         let topic = Caller.current.topic(name)
-        return try await host.withTopic(name) { _ in
-            guard let group = try await host.inspect({ LoadReader($0).groupID(ofTopic: topic) })
-            else {
-                return .error(.notFound, "The topic has just been deleted.")
-            }
-            return try await body(group)
+        func find() async throws -> GroupID? {
+            try await host.inspect { LoadReader($0).groupID(ofTopic: topic) }
         }
+        if let group = try await find() { return group }
+        // It may have been created through another node just now.
+        try await host.administer(.confirmState, in: topic.account).reply()
+        guard let group = try await find() else { throw APIFailure.noTopic(name) }
+        return group
     }
 
-    private func report(_ key: SeriesKey, _ request: Request) async throws -> Response {
+    private func report(_ key: SeriesKey, _ call: APICall<NoBody>) async throws -> Response {
         let (time, nodes) = try await host.inspect {
             (LoadReader($0).clusterTime, LoadReader($0).nodeStates())
         }
-        guard let (range, count) = Self.extent(request),
+        guard let (range, count) = Self.extent(call),
             let window = SeriesWindow(range, count: count, at: time)
         else {
             let ranges = SeriesRange.allCases.map { "\($0.rawValue) (\($0.points) points)" }
             let text = "Invalid `range` or `points`. The ranges are "
-            return .error(.badRequest, text + ranges.joined(separator: ", ") + ".")
+            throw APIFailure(.badArguments, text + ranges.joined(separator: ", ") + ".")
         }
         return await calls.respond {
             var parts: [(String, SeriesPart?)] = nodes.map { ($0.name, nil) }
@@ -102,17 +97,17 @@ struct SeriesRoutes: Sendable {
         of name: String
     ) async -> SeriesPart? {
         guard name != node else { return recorder.part(key, window) }
-        let target =
-            "\(Self.partPath)?key=\(key)&range=\(window.range.rawValue)"
-            + "&points=\(window.points.count)&end=\(window.points.upperBound)"
+        let target = API.monitoring.seriesPart.row.target(query: [
+            "key": "\(key)", "range": window.range.rawValue, "points": "\(window.points.count)",
+            "end": "\(window.points.upperBound)",
+        ])
         guard let bytes = await remote.document(target, from: name) else { return nil }
         return try? JSONDecoder().decode(SeriesPart.self, from: Data(bytes))
     }
 
-    private static func extent(_ request: Request) -> (range: SeriesRange, count: Int)? {
-        let parameters = request.uri.queryParameters
-        guard let range = SeriesRange(rawValue: String(parameters["range"] ?? "5m")),
-            let count = parameters["points"].map({ Int($0) }) ?? range.points
+    private static func extent(_ call: APICall<NoBody>) -> (range: SeriesRange, count: Int)? {
+        guard let range = SeriesRange(rawValue: call.query("range") ?? "5m"),
+            let count = call.query("points").map({ Int($0) }) ?? range.points
         else { return nil }
         return (range, count)
     }

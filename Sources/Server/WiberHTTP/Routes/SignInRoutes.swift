@@ -5,7 +5,7 @@ import WiberAuth
 import WiberBase
 import WiberCredentials
 import WiberIdentity
-import WiberJSON
+import WiberManagementAPI
 
 /// The routes through which a browser signs in to the console with an identity provider.
 ///
@@ -26,7 +26,7 @@ struct SignInRoutes: Sendable {
     }
 
     private static let lifetimeSeconds = 600
-    private static let callbackPath = "/api/login/callback"
+    private static let callbackPath = API.access.finishSignIn.row.path
 
     let sessions: LoginRoutes
     private let signer = Signer()
@@ -38,26 +38,24 @@ struct SignInRoutes: Sendable {
     private var logins: Logins { sessions.logins }
     private var cookieName: String { logins.cookieName + "_attempt" }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/login/start") { request, _ in
-            await answer { () throws(Failure) in try await start(request) }
+    func add(to router: APIRouter) {
+        router.respond(to: API.access.startSignIn) { call in
+            await answer { () throws(Failure) in try await start(call.request) }
         }
-        router.get(RouterPath(Self.callbackPath)) { request, _ in
-            await answer { () throws(Failure) in try await finish(request) }
+        router.respond(to: API.access.finishSignIn) { call in
+            await answer { () throws(Failure) in try await finish(call.request) }
         }
     }
 
-    /// Writes the providers that the login page offers, if there are any.
-    static func describe(_ providers: [IdentityProvider], into json: inout JSONWriter) {
-        let offered = providers.enumerated().filter { $1.console != nil }
-        guard !offered.isEmpty else { return }
-        json.array("providers", offered) { json, entry in
-            json.object { json in
-                let provider = entry.element
-                json.field("id", UInt64(entry.offset))
-                json.field("label", provider.console?.label ?? URL(string: provider.issuer)?.host())
-            }
+    /// The providers that the login page offers; `nil` if there are none.
+    static func offered(among providers: [IdentityProvider]) -> [LoginStatus.Provider]? {
+        let offered = providers.enumerated().filter { $1.console != nil }.map { id, provider in
+            LoginStatus.Provider(
+                id: id,
+                label: provider.console?.label ?? URL(string: provider.issuer)?.host()
+            )
         }
+        return offered.isEmpty ? nil : offered
     }
 
     private func answer(_ body: () async throws(Failure) -> Response) async -> Response {

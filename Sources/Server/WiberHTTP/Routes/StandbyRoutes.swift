@@ -1,101 +1,91 @@
-import Foundation
 import Hummingbird
-import WiberAdminClient
 import WiberBase
+import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
 
 /// The routes that make an account the standby of a primary cluster, and that promote it.
 struct StandbyRoutes: Sendable {
     let api: JetStreamCalls
 
-    private struct Start: RequestBody {
-        static let keys = ["remote"]
-        let remote: String
-    }
-
-    private static let name = TopicConfiguration.supervisorName
-
-    func add(to router: Router<BasicRequestContext>) {
-        router.checked(.get, "/api/standby") { _, _ in
-            guard let status = try await call("INFO")["wiber_standby"] else {
-                throw JetStreamFailure(.serviceUnavailable, "The standby is starting. Try again.")
+    func add(to router: APIRouter) {
+        router.respond(to: API.standby.status) { _ in
+            guard let status = try await supervisor(.streamInfo)["wiber_standby"] else {
+                throw APIFailure(.unavailable, "The standby is starting. Try again.")
             }
             return .json(status)
         }
-        router.checked(.post, "/api/standby") { request, _ in
-            let body = try await AdminRoutes.body(of: request)
-            let remote = try AdminRoutes.decode(Start.self, body, #"{"remote":"east"}"#).remote
+        router.on(API.standby.start) { call in
+            let remote = try await call.body().remote
             guard TopicConfiguration.isPlainName(remote.utf8) else {
-                throw JetStreamFailure(
-                    .badRequest,
-                    "Invalid remote: use letters, digits, `_` or `-`."
-                )
+                throw APIFailure(.badName, "Invalid remote: use letters, digits, `_` or `-`.")
             }
-            return try await change(
-                "CREATE",
-                RoleRequest.supervisorSettings(following: ByteString(remote))
-            )
+            let settings = RoleRequest.supervisorSettings(following: ByteString(remote))
+            try await supervisor(.streamCreate, settings)
+            return Done()
         }
-        router.checked(.delete, "/api/standby") { _, _ in try await change("DELETE") }
-        router.checked(.post, "/api/standby/promote") { request, _ in
-            _ = try await AdminRoutes.body(of: request)
-            let response = try await change("PROMOTE")
-            try await awaitPromotion()
-            return response
+        router.respond(to: API.standby.stop) { _ in
+            try await change { try await supervisor(.streamDelete) }
         }
-        router.checked(.get, "/api/standby/role") { _, _ in .json(try await role("INFO").bytes) }
-        router.checked(.post, "/api/standby/role") { request, _ in
-            .json(try await role("CHANGE", Array(AdminRoutes.body(of: request))).bytes)
+        router.respond(to: API.standby.promote) { call in
+            _ = try await call.bytes()
+            return try await change {
+                try await supervisor(.streamPromote)
+                try await awaitPromotion()
+            }
+        }
+        router.respond(to: API.standby.role) { _ in .json(try await role(.standbyInfo)) }
+        router.respond(to: API.standby.changeRole) { call in
+            .json(try await role(.standbyChange, call.body().json))
         }
     }
 
-    private func role(_ verb: String, _ payload: [UInt8] = []) async throws -> EncodedObject {
-        try await api.call("STANDBY.\(verb)", payload) {
-            JetStreamFailure(JetStreamCalls.status(of: $0, isChange: verb != "INFO"), $0.text)
-        }
+    private func role(_ endpoint: Endpoint, _ payload: [UInt8] = []) async throws -> [UInt8] {
+        try await api.call(endpoint.row.prefix, payload).bytes
     }
 
     private func awaitPromotion() async throws {
         for _ in 0..<100 {
-            let report = try RoleReport.table.decode(await role("INFO").bytes)
+            let report = try RoleReport.table.decode(await role(.standbyInfo))
             guard report.role.state == .promoting else {
                 guard report.isStarted else { return }
-                throw JetStreamFailure(
-                    .badRequest,
+                throw APIFailure(
+                    .badState,
                     "Nothing was promoted, because the standby has never followed its primary."
                 )
             }
             try await Task.sleep(for: .milliseconds(50))
         }
-        throw JetStreamFailure(
-            .gatewayTimeout,
-            "The promotion is still in progress. GET /api/standby/role shows its state."
+        throw APIFailure(
+            .unknown,
+            "The promotion is still in progress. \(API.standby.role.row.name) shows its state."
         )
     }
 
-    private func change(_ verb: String, _ payload: [UInt8] = []) async throws -> Response {
-        _ = try await call(verb, payload)
-        return .json(Array(#"{"status":"done"}"#.utf8))
+    /// Makes a change, for which a missing standby has the status 404, unlike other missing things.
+    private func change(_ body: () async throws -> Void) async throws -> Response {
+        do {
+            try await body()
+            return .json(Done().json)
+        } catch let failure as APIFailure where failure.code == .notFound {
+            return .failure(failure, isChange: false)
+        }
     }
 
-    private func call(_ verb: String, _ payload: [UInt8] = []) async throws -> EncodedObject {
-        try await api.call("STREAM.\(verb).\(Self.name)", payload) { error in
+    /// Sends a request about the topic that supervises the standby.
+    @discardableResult
+    private func supervisor(
+        _ endpoint: Endpoint,
+        _ payload: [UInt8] = []
+    ) async throws -> JSONObject {
+        let subject = "\(endpoint.row.prefix).\(TopicConfiguration.supervisorName)"
+        return try await api.call(subject, payload) { error in
             switch error.code {
             case APIError.streamNotFound.code:
-                JetStreamFailure(
-                    .notFound,
-                    "This account is no standby. Run `wiber standby start`."
-                )
+                APIFailure(.notFound, "This account is no standby. Run `wiber standby start`.")
             case APIError.streamNameInUse.code:
-                JetStreamFailure(
-                    .badRequest,
-                    "This account follows another remote. Stop that first."
-                )
-            default:
-                JetStreamFailure(
-                    JetStreamCalls.status(of: error, isChange: verb != "INFO"),
-                    error.text
-                )
+                APIFailure(.exists, "This account follows another remote. Stop that first.")
+            default: APIFailure(error.errorCode, error.text)
             }
         }
     }

@@ -3,13 +3,13 @@ import HTTPTypes
 import Hummingbird
 import NIOCore
 import Synchronization
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClient
 import WiberCredentials
-import WiberJSON
+import WiberManagementAPI
 import WiberNIO
+import WiberNodeClient
 import WiberShardContext
 
 /// The routes for core NATS: subscribe to a subject, publish, and send a request.
@@ -17,7 +17,10 @@ import WiberShardContext
 /// Their connections have exactly the user's permissions. The inboxes that other routes add would
 /// let a subscriber read the replies to other users.
 struct SubjectRoutes: Sendable {
-    private static let example = #"{"subject":"greet","data":"Ada","headers":{"A":["b"]}}"#
+    static let endOfAccess = APIFailure(
+        .forbidden,
+        "The subscription has ended, because your login or your access has changed."
+    )
     private static let timeoutMax = 30_000
 
     private let host: ShardHost
@@ -36,21 +39,14 @@ struct SubjectRoutes: Sendable {
         self.logins = logins
     }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/subscribe") { request, _ in
-            await Response.reporting { try await subscribe(request) }
+    func add(to router: APIRouter) {
+        router.respond(to: API.messages.subscribe) { try await subscribe($0.request) }
+        router.on(API.messages.publish) { call in
+            _ = try Self.parameters(of: call.request, among: [])
+            try await send(outgoing(call.body())) { _ in }
+            return Done()
         }
-        router.post("/api/publish") { request, _ in
-            await Response.reporting(isChange: true) {
-                _ = try Self.parameters(of: request, among: [])
-                let message = try await outgoing(request)
-                try await send(message) { _ in }
-                return AdminRoutes.response(.done)
-            }
-        }
-        router.post("/api/request") { request, _ in
-            await Response.reporting(isChange: true) { try await ask(request) }
-        }
+        router.on(API.messages.request) { try await ask($0) }
     }
 
     // MARK: Subscribing
@@ -60,7 +56,8 @@ struct SubjectRoutes: Sendable {
         guard let subject = query["subject"],
             let seconds = UInt32(query["seconds"] ?? "\(UInt32.max)")
         else {
-            throw ClientError.refused(
+            throw APIFailure(
+                .badArguments,
                 "Give a `subject` such as orders.>, and optionally a whole number of `seconds`."
             )
         }
@@ -78,9 +75,9 @@ struct SubjectRoutes: Sendable {
             do {
                 try await caller.withPlainClient(of: host) { try await feed.run($0, to: &writer) }
             } catch {
-                guard let failure = ClientError(reporting: error) else { throw error }
-                let text = caller.isCurrent(on: host) ? "\(failure)" : SubjectFeed.endOfAccess
-                try await writer.write(ByteBuffer(string: encodeJSON(["error": text]) + "\n"))
+                guard let failure = ClientError(reporting: error)?.failure else { throw error }
+                let reason = caller.isCurrent(on: host) ? failure : Self.endOfAccess
+                try await writer.write(ByteBuffer(bytes: SubjectFeed.line(reason)))
             }
             try await writer.finish(nil)
         }
@@ -93,32 +90,24 @@ struct SubjectRoutes: Sendable {
 
     // MARK: Sending
 
-    private func ask(_ request: Request) async throws -> Response {
-        let query = try Self.parameters(of: request, among: ["timeout_ms", "inbox_prefix"])
+    private func ask(_ call: APICall<OutgoingMessage>) async throws -> RequestResult {
+        let query = try Self.parameters(of: call.request, among: ["timeout_ms", "inbox_prefix"])
         guard let timeout = Int(query["timeout_ms"] ?? "5000"),
             (1...Self.timeoutMax).contains(timeout)
         else {
-            throw ClientError.refused("Invalid `timeout_ms`: use 1 to \(Self.timeoutMax).")
+            throw APIFailure(.badNumber, "Invalid `timeout_ms`: use 1 to \(Self.timeoutMax).")
         }
-        let message = try await outgoing(request)
+        let message = try await outgoing(call.body())
         let inbox = try Self.inbox(query["inbox_prefix"], Caller.current.user?.permissions)
         let (reply, time) = try await send(message, replyTo: inbox) { replies in
             try await replies?.next(within: .milliseconds(timeout))
         }
-        var json = JSONWriter()
-        json.object { json in
-            json.field(
-                "elapsed_ms",
-                thousandths: UInt64(clamping: time.attoseconds / 1_000_000_000_000)
-            )
-            guard let reply else { return json.field("outcome", "timeout") }
-            guard reply.status != 503 || !reply.payload.bytes.isEmpty else {
-                return json.field("outcome", "no_responders")
-            }
-            json.field("outcome", "reply")
-            json.object("reply") { SubjectFeed.write(reply, into: &$0) }
+        let elapsed = (time / .microseconds(1)).rounded(.down) / 1_000
+        guard let reply else { return RequestResult(outcome: .timeout, elapsedMs: elapsed) }
+        guard reply.status != 503 || !reply.payload.bytes.isEmpty else {
+            return RequestResult(outcome: .noResponders, elapsedMs: elapsed)
         }
-        return .json(json.bytes)
+        return RequestResult(outcome: .reply, elapsedMs: elapsed, reply: SubjectFeed.report(reply))
     }
 
     /// Publishes, and returns the result of `wait` with the time that has passed.
@@ -163,20 +152,13 @@ struct SubjectRoutes: Sendable {
         return nil
     }
 
-    private func outgoing(_ request: Request) async throws -> Outgoing {
-        let body = try await AdminRoutes.body(of: request)
-        let message = try AdminRoutes.decode(TopicDataRoutes.Publish.self, body, Self.example)
+    private func outgoing(_ message: OutgoingMessage) throws -> Outgoing {
         guard let subject = message.subject else {
-            throw ClientError.refused("Give a subject. Example: \(Self.example)")
+            throw APIFailure(.badArguments, "Give a subject. Example: \(OutgoingMessage.example)")
         }
         try admit(subject, isPublish: true)
-        do throws(TopicDataRoutes.Invalid) {
-            let payload = Payload(try TopicDataRoutes.payload(of: message, limit: .max))
-            let headers = try TopicDataRoutes.headers(of: message)
-            return Outgoing(subject: subject, payload: payload, headers: headers)
-        } catch {
-            throw ClientError.refused(error.description)
-        }
+        let payload = Payload(try message.payload(limit: .max))
+        return Outgoing(subject: subject, payload: payload, headers: try message.checkedHeaders())
     }
 
     /// A new reply subject: under `prefix`, or else under an inbox to which the user may subscribe.
@@ -195,8 +177,9 @@ struct SubjectRoutes: Sendable {
             }
         }
         guard let inbox else {
-            throw ClientError.refused(
-                "ERR FORBIDDEN The request was not sent, because you may not subscribe to replies"
+            throw APIFailure(
+                .forbidden,
+                "The request was not sent, because you may not subscribe to replies"
                     + " under \(prefixes[0].prefix(255)). Give an inbox prefix that your permissions allow."
             )
         }
@@ -217,8 +200,9 @@ struct SubjectRoutes: Sendable {
         guard caller.account != policy.accounts.system,
             policy.tokens.callout(in: caller.account) == nil, !(isPublish && isControl)
         else {
-            throw ClientError.refused(
-                "ERR FORBIDDEN Only a user of the account \(caller.account) may use this subject"
+            throw APIFailure(
+                .forbidden,
+                "Only a user of the account \(caller.account) may use this subject"
                     + " there. Log in as one of its users."
             )
         }
@@ -229,7 +213,8 @@ struct SubjectRoutes: Sendable {
         among names: [String]
     ) throws -> [String: String] {
         if let unknown = request.parameters.first(where: { !names.contains($0.name) }) {
-            throw ClientError.refused(
+            throw APIFailure(
+                .badArguments,
                 "Unknown parameter '\(unknown.name.prefix(64))'. See docs/reference/http-api.md."
             )
         }

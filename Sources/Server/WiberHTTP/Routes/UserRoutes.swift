@@ -1,27 +1,19 @@
-import Foundation
 import Hummingbird
-import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberCredentials
+import WiberManagementAPI
 import WiberMonitoring
 import WiberNIO
 import WiberNode
 import WiberShardContext
 
-/// The routes that describe the users and an account, with their connections to all nodes.
+/// The routes that describe the users and the accounts, with their connections to all nodes.
 struct UserRoutes: Sendable {
     private let host: ShardHost
     private let remote: RemoteDocuments
     private let node: String
     private let calls = CallLimit(16)
-
-    private struct Listing: Encodable {
-        let authentication: String
-        let callout: Bool
-        let users: [UserEntry]
-        let unreachable: [String]
-    }
 
     /// `node` is the ID of this node.
     init(host: ShardHost, remote: RemoteDocuments, node: String) {
@@ -30,16 +22,22 @@ struct UserRoutes: Sendable {
         self.node = node
     }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/connected") { request, _ in
-            let account = request.uri.queryParameters["acc"].flatMap { AccountName(String($0)) }
-            return Response.json(Array(try JSONEncoder().encode(try await local(in: account))))
+    func add(to router: APIRouter) {
+        router.on(API.access.connected) { call in
+            try await local(in: call.query("acc").flatMap { AccountName($0) })
         }
-        router.get("/api/users") { _, _ in try await calls.respond { try await users() } }
-        router.get("/api/account") { _, _ in try await calls.respond { try await account() } }
+        router.respond(to: API.access.users) { call in
+            try await calls.respond { try await users(call) }
+        }
+        router.respond(to: API.cluster.accounts) { call in
+            try call.page(of: await accounts()) { $0 }
+        }
+        router.respond(to: API.cluster.account) { _ in
+            try await calls.respond { .json(try await account().json) }
+        }
     }
 
-    private func users() async throws -> Response {
+    private func users(_ call: APICall<NoBody>) async throws -> Response {
         let (caller, policy) = (Caller.current, host.authenticator.policy)
         let account = caller.coversAllAccounts ? nil : caller.account
         let (connected, unreachable) = try await everywhere(in: account)
@@ -50,46 +48,48 @@ struct UserRoutes: Sendable {
             sum.connections &+= next.connections
             return sum
         }
-        let listing = Listing(
-            authentication: policy.tokens.operatorMode != nil
-                ? "operator" : policy.isEnabled ? "users" : "none",
-            callout: !policy.tokens.calloutAccounts.isEmpty,
-            users: merged.values.sorted { $0.key.lexicographicallyPrecedes($1.key) },
-            unreachable: unreachable
-        )
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        return .json(Array(try encoder.encode(listing)))
+        let sorted = merged.values.sorted { $0.key.lexicographicallyPrecedes($1.key) }
+        return try call.page(of: sorted) { users in
+            var listing = UserListing()
+            listing.authentication =
+                policy.tokens.operatorMode != nil ? "operator" : policy.isEnabled ? "users" : "none"
+            listing.callout = !policy.tokens.calloutAccounts.isEmpty
+            listing.users = users
+            listing.unreachable = unreachable
+            return listing
+        }
     }
 
-    private func account() async throws -> Response {
+    private func accounts() async throws -> [AccountSummary] {
+        try [AccountSummary](json: await host.scan { $0.accountListing() }.json)
+    }
+
+    private func account() async throws -> AccountDetail {
         let name = Caller.current.account
         let (connected, unreachable) = try await everywhere(in: name)
-        let listing = try await host.inspect { $0.accountListing() }.json
-        let rows = try JSONSerialization.jsonObject(with: Data(listing)) as? [[String: Any]]
-        var fields = rows?.first { $0["name"] as? String == name.description } ?? [:]
-        fields["connections"] = connected.reduce(0) { $0 &+ $1.connections }
-        fields["unreachable"] = unreachable
+        var detail = AccountDetail(name.description, among: try await accounts())
+        detail.connections = connected.reduce(0) { $0 &+ $1.connections }
+        detail.unreachable = unreachable
         let table = host.authenticator.policy.accounts
-        fields.merge((table[name] ?? Account(name)).fields(in: table)) { $1 }
-        return .json(Array(encodeJSON(fields).utf8))
+        detail.setRules(of: table[name] ?? Account(name), in: table)
+        return detail
     }
 
     private func local(in account: AccountName?) async throws -> [UserEntry] {
-        try await host.inspect { $0.reports.connectedUsers(in: account) }
+        try await host.scan { $0.connectedUsers(in: account) }
             .map { UserEntry($0.user, in: $0.account, connections: $0.connections) }
     }
 
     /// The connected users of each node, and the nodes that did not answer.
     private func everywhere(in account: AccountName?) async throws -> ([UserEntry], [String]) {
         let others = try await host.inspect { $0.nodeAddresses() }.map(\.name).filter { $0 != node }
-        let target = "/api/connected" + (account.map { "?acc=" + $0.description.inURL } ?? "")
+        let target = API.access.connected.row.target(query: ["acc": account?.description])
         var (entries, unreachable) = (try await local(in: account), [String]())
         await withTaskGroup(of: (String, [UserEntry]?).self) { group in
             for name in others {
                 group.addTask {
                     let bytes = await remote.document(target, from: name) ?? []
-                    return (name, try? JSONDecoder().decode([UserEntry].self, from: Data(bytes)))
+                    return (name, try? [UserEntry](json: bytes))
                 }
             }
             for await (name, found) in group {

@@ -1,11 +1,10 @@
-import WiberAdminClient
 import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 
 /// The parameters of a search through a topic's messages.
 struct SearchQuery: Sendable {
-    /// An invalid query, with a message that says how to correct it.
-    struct Invalid: Error, CustomStringConvertible { let description: String }
-
     static let limitMax = 200
     static let textLengthMax = 1_024
     /// Above every real sequence, and low enough for the text protocol.
@@ -23,16 +22,16 @@ struct SearchQuery: Sendable {
     /// The position at which an earlier page ended; it replaces the sequences and the times.
     let cursor: SearchCursor?
 
-    init(_ parameters: [(name: String, value: String)]) throws(Invalid) {
+    init(_ parameters: [(name: String, value: String)]) throws(APIFailure) {
         var values = Dictionary(parameters.map { ($0.name, $0.value) }) { $1 }
         func take<Value>(
             _ name: String,
             _ expected: String,
             _ parse: (String) -> Value?
-        ) throws(Invalid) -> Value? {
+        ) throws(APIFailure) -> Value? {
             guard let text = values.removeValue(forKey: name) else { return nil }
             if let value = parse(text) { return value }
-            throw Invalid(description: "Invalid `\(name)`: expected \(expected).")
+            throw APIFailure(.badArguments, "Invalid `\(name)`: expected \(expected).")
         }
         let text = try take("text", "at most \(Self.textLengthMax) bytes") {
             $0.utf8.count <= Self.textLengthMax ? $0 : nil
@@ -54,13 +53,14 @@ struct SearchQuery: Sendable {
             } ?? 50
         cursor = try take("cursor", "the `cursor` of the previous response") { SearchCursor($0) }
         if let name = values.keys.min() {
-            throw Invalid(
-                description: "Unknown parameter '\(name)'. Use text, in, match_case, subject, from,"
+            throw APIFailure(
+                .badArguments,
+                "Unknown parameter '\(name)'. Use text, in, match_case, subject, from,"
                     + " to, since, until, order, limit and cursor."
             )
         }
         guard text?.isEmpty == false || subject != nil else {
-            throw Invalid(description: "Give a `text` to search for, a `subject`, or both.")
+            throw APIFailure(.badArguments, "Give a `text` to search for, a `subject`, or both.")
         }
     }
 }

@@ -1,10 +1,13 @@
 import Foundation
 import Hummingbird
 import Synchronization
-import WiberAdminClient
 import WiberAuth
 import WiberBase
+import WiberJSON
+import WiberManagementAPI
 import WiberNIO
+import WiberNodeClient
+import WiberOperations
 
 /// The route that searches a topic's messages, one page at a time.
 ///
@@ -21,27 +24,20 @@ struct SearchRoutes: Sendable {
 
     init(host: ShardHost) { self.host = host }
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/topics/:name/search") { request, context in
-            let query: SearchQuery
-            do throws(SearchQuery.Invalid) {
-                query = try SearchQuery(request.parameters)
-            } catch {
-                return Response.error(.badRequest, error.description)
-            }
-            let (caller, tag) = (Caller.current, tag(of: request, topic: context.name))
-            return try await host.withTopic(context.name) { json in
-                await calls.respond {
+    func add(to router: APIRouter) {
+        router.respond(to: API.messages.search) { call in
+            let query = try SearchQuery(call.request.parameters)
+            let (caller, tag) = (Caller.current, tag(of: call.request, topic: call.name))
+            return try await host.withTopic(call.name) { json in
+                try await calls.respond {
                     if query.cursor?.tag != tag {
                         caller.startsSearch.store(true, ordering: .relaxed)
                     }
-                    return await TopicDataRoutes.attempt {
-                        var page = try await caller.withReader(of: host) {
-                            try scan(query, topic: json, with: $0)
-                        }
-                        page.rest.tag = tag
-                        return Self.fields(of: page)
+                    var page = try await caller.withReader(of: host) {
+                        try scan(query, topic: json, with: $0)
                     }
+                    page.rest.tag = tag
+                    return .json(Self.report(page).json)
                 }
             }
         }
@@ -52,9 +48,8 @@ struct SearchRoutes: Sendable {
         let parameters = request.parameters.filter { !["cursor", "limit"].contains($0.name) }
         let caller = Caller.current
         let parts = [caller.user?.name.text ?? "", "\(caller.account)", topic]
-        return String(
-            signer.tag(encodeJSON(parts + parameters.flatMap { [$0.name, $0.value] })).prefix(32)
-        )
+        let all: [String] = parts + parameters.flatMap { [$0.name, $0.value] }
+        return String(signer.tag(String(decoding: all.encodedJSON, as: UTF8.self)).prefix(32))
     }
 
     private func scan(
@@ -62,7 +57,7 @@ struct SearchRoutes: Sendable {
         topic json: [UInt8],
         with reader: TopicClient
     ) throws -> SearchScan.Page {
-        let topic = try TopicReport(json: String(decoding: json, as: UTF8.self))
+        let topic = try TopicReport(json: json)
         let end = ContinuousClock.now + Self.pageTime
         let pages: HistoryReader.Pages = { from, limit in
             Thread.sleep(forTimeInterval: budget.delay() / .seconds(1))
@@ -73,22 +68,27 @@ struct SearchRoutes: Sendable {
         return try SearchScan.page(of: query, first: topic.firstSequence, pages) { .now < end }
     }
 
-    private static func fields(of page: SearchScan.Page) -> [String: Any] {
-        var fields: [String: Any] = [
-            "matches": page.matches.map(Self.summary), "scanned_messages": page.messages,
-            "scanned_from": page.scanned.lowerBound, "scanned_to": page.scanned.upperBound - 1,
-            "remaining": page.rest.count,
-        ]
-        if page.rest.count > 0 { fields["cursor"] = page.rest.description }
-        return fields
+    private static func report(_ page: SearchScan.Page) -> SearchPage {
+        var report = SearchPage()
+        report.matches = page.matches.map(summary)
+        report.scannedMessages = page.messages
+        report.scannedFrom = page.scanned.lowerBound
+        report.scannedTo = page.scanned.upperBound - 1
+        report.remaining = page.rest.count
+        if page.rest.count > 0 { report.cursor = page.rest.description }
+        return report
     }
 
-    private static func summary(_ match: SearchScan.Match) -> [String: Any] {
-        [
-            "sequence": match.sequence, "time": match.time, "subject": match.subject,
-            "size": match.size, "found_in": match.excerpt.isInHeader ? "header" : "payload",
-            "before": match.excerpt.before, "match": match.excerpt.match,
-            "after": match.excerpt.after,
-        ]
+    private static func summary(_ match: SearchScan.Match) -> SearchMatch {
+        var summary = SearchMatch()
+        summary.sequence = match.sequence
+        summary.time = match.time
+        summary.subject = match.subject
+        summary.size = match.size
+        summary.foundIn = match.excerpt.isInHeader ? .header : .payload
+        summary.before = match.excerpt.before
+        summary.match = match.excerpt.match
+        summary.after = match.excerpt.after
+        return summary
     }
 }

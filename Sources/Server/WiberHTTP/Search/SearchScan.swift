@@ -1,4 +1,6 @@
-import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 
 /// Reads one page of a search.
 ///

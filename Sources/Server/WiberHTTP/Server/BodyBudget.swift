@@ -20,8 +20,8 @@ struct BodyBudget: RouterMiddleware {
 
     /// The answer while `client_memory` has no space for another large body.
     static var refusal: Response {
-        .error(
-            .tooManyRequests,
+        .failure(
+            .overloaded,
             "Too many large requests are in progress. Try again in a moment, or raise"
                 + " client_memory."
         )

@@ -16,7 +16,7 @@ package final class CallLimit: Sendable {
     package func respond(_ body: () async throws -> Response) async rethrows -> Response {
         let account = Caller.current.account
         guard enter(account) else {
-            return .error(.tooManyRequests, "Too many requests are in progress. Try again.")
+            return .failure(.overloaded, "Too many requests are in progress. Try again.")
         }
         defer { running.withLock { $0[account] = $0[account].flatMap { $0 > 1 ? $0 - 1 : nil } } }
         return try await body()

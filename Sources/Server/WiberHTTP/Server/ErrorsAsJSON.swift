@@ -1,7 +1,6 @@
-import Foundation
 package import Hummingbird
 import NIOCore
-import WiberJSON
+import WiberBase
 
 /// Turns a failed request into a JSON error message instead of an empty body.
 package struct ErrorsAsJSON: RouterMiddleware {
@@ -18,25 +17,21 @@ package struct ErrorsAsJSON: RouterMiddleware {
             return try await next(request, context)
         } catch let error as any HTTPResponseError {
             guard error.status == .notFound else {
-                return .error(error.status, "The request failed: \(error.status.reasonPhrase).")
+                return .failure(
+                    .badArguments,
+                    "The request failed: \(error.status.reasonPhrase).",
+                    status: error.status
+                )
             }
-            return .error(
-                .notFound,
+            return .failure(
+                .noRoute,
                 "Not found. Try GET /healthz, /metrics, /varz, /connz, /subsz, /routez, /jsz,"
                     + " /api/cluster, /api/consumers, /api/buckets, /api/topics or"
                     + " /api/topics/<name>."
             )
         } catch {
-            return .error(.serviceUnavailable, "The node is shutting down. Try another node.")
+            return .failure(.unavailable, "The node is shutting down. Try another node.")
         }
-    }
-}
-
-extension BasicRequestContext {
-    /// The path's `name` parameter, percent-decoded.
-    package var name: String {
-        let part = parameters.get("name") ?? ""
-        return part.removingPercentEncoding ?? part
     }
 }
 
@@ -48,12 +43,5 @@ extension Response {
             headers: [.contentType: "application/json"],
             body: .init(byteBuffer: ByteBuffer(bytes: bytes))
         )
-    }
-
-    /// A response with the body `{"error":…}`.
-    package static func error(_ status: HTTPResponse.Status, _ text: String) -> Response {
-        var writer = JSONWriter()
-        writer.object { $0.field("error", text) }
-        return json(writer.bytes, status: status)
     }
 }

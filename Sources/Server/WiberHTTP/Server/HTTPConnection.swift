@@ -1,3 +1,4 @@
+import HTTPTypes
 import NIOCore
 import NIOSSL
 import Synchronization
@@ -10,9 +11,9 @@ final class HTTPConnection: Sendable {
     @TaskLocal static var current: HTTPConnection?
 
     let channel: any Channel
-    let ip: String
-    /// The client's IP address and port.
-    let address: String
+    /// The other end of the connection, which may be a proxy.
+    let peer: HostPort
+    private let forwardedIP = Mutex<String?>(nil)
     private let names = Mutex<[CertificateName]>([])
     private let admitted = Atomic(false)
     private let ending = Atomic(false)
@@ -21,9 +22,22 @@ final class HTTPConnection: Sendable {
 
     init(_ channel: any Channel) {
         self.channel = channel
-        ip = channel.remoteAddress?.ipAddress ?? "unknown"
-        address = "\(HostPort(host: ip, port: channel.remoteAddress?.port ?? 0))"
+        let remote = channel.remoteAddress
+        peer = HostPort(host: remote?.ipAddress ?? "unknown", port: remote?.port ?? 0)
         channel.closeFuture.whenComplete { [writability] _ in writability.continuation.finish() }
+    }
+
+    /// The sender of the current request, whose port is 0 behind a trusted proxy.
+    var client: HostPort { forwardedIP.withLock { $0 }.map { HostPort(host: $0, port: 0) } ?? peer }
+
+    /// Sets ``client`` for a new request, of which a connection has one at a time.
+    func findClient(in fields: HTTPFields, behind proxies: TrustedProxies) {
+        let found = proxies.client(
+            behind: peer.host,
+            forwardedFor: fields.filter { $0.name.canonicalName == "x-forwarded-for" }
+                .map { Array($0.value.utf8)[...] }
+        )
+        forwardedIP.withLock { $0 = found }
     }
 
     /// The names in the client's verified certificate.

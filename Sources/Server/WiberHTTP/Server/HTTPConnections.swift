@@ -1,6 +1,7 @@
 import HummingbirdCore
 import NIOCore
 import Synchronization
+import WiberBase
 
 /// The open connections of an HTTP server.
 ///
@@ -74,7 +75,7 @@ final class HTTPConnections: Sendable {
     private static func dispensable(_ entries: [Entry]) -> [Entry] {
         let strangers = entries.filter { !$0.connection.isAdmitted }
         guard strangers.count * 4 > entries.count else { return entries }
-        let groups = Dictionary(grouping: strangers, by: \.connection.ip).values
+        let groups = Dictionary(grouping: strangers, by: \.connection.peer.host).values
         let most = groups.map(\.count).max()
         return groups.filter { $0.count == most }.flatMap(\.self)
     }

@@ -4,8 +4,8 @@ import Logging
 import NIOCore
 import NIOPosix
 import Synchronization
-import WiberAdminClient
 package import WiberNIO
+import WiberNodeClient
 
 /// An HTTP listener with limits on its connections.
 ///

@@ -2,8 +2,10 @@ import Foundation
 import HTTPTypes
 package import Hummingbird
 import NIOCore
-import WiberAdminClient
+import WiberBase
 package import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 
 /// Keeps other websites away from the API, and sets the console's content security policy.
 ///
@@ -40,8 +42,8 @@ package struct RequestGuard: RouterMiddleware {
         next: (Request, BasicRequestContext) async throws -> Response
     ) async throws -> Response {
         var response: Response
-        if let reason = await refusal(of: request, at: context.endpointPath ?? request.uri.path) {
-            response = .error(.forbidden, reason)
+        if let reason = await refusal(of: request, context) {
+            response = .failure(.forbidden, reason)
         } else {
             response = try await next(request, context)
         }
@@ -50,8 +52,9 @@ package struct RequestGuard: RouterMiddleware {
         return response
     }
 
-    /// `path` is that of the matched route, since the exporter of NATS's chart asks for `//varz`.
-    private func refusal(of request: Request, at path: String) async -> String? {
+    private func refusal(of request: Request, _ context: BasicRequestContext) async -> String? {
+        // The exporter of NATS's chart asks for `//varz`.
+        let path = context.endpointPath ?? request.uri.path
         if Self.exemptPaths.contains(path) || Caller.current.publicPage != nil { return nil }
         let authority = request.head.authority?.lowercased() ?? ""
         let host = Self.host(in: authority)
@@ -76,9 +79,7 @@ package struct RequestGuard: RouterMiddleware {
         }
         // Browsers send Origin with every change, and other clients do not.
         let isChange = ![.get, .head].contains(request.method)
-        let isHarmless = ["/api/sandboxes", "/api/login", "/api/logout"].contains {
-            request.uri.path.hasPrefix($0)
-        }
+        let isHarmless = MatchedRoute(request, context).options.contains(.harmless)
         guard isChange, settings.console != .enabled, !isHarmless else { return nil }
         return "The console cannot make changes, because http.console is"
             + " \(settings.console.rawValue). Use the `wiber` command instead."

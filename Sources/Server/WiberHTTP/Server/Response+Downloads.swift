@@ -1,6 +1,7 @@
 import HTTPTypes
 import Hummingbird
 import NIOCore
+import WiberBase
 
 extension Response {
     /// A file that a browser saves and never displays, because its contents may be hostile HTML.
@@ -32,20 +33,10 @@ extension Response {
 
     /// The refusal of an upload whose end could not be told from a lost connection.
     static var withoutLength: Response {
-        .error(.lengthRequired, "Send the object's size as Content-Length.")
-    }
-
-    /// Returns the response of `body`, or the one for the failure of its in-process client.
-    static func reporting(
-        isChange: Bool = false,
-        _ body: () async throws -> Response
-    ) async -> Response {
-        do {
-            return try await body()
-        } catch let error as AdminRoutes.BadBody {
-            return .error(.badRequest, error.text)
-        } catch {
-            return await TopicDataRoutes.attempt(isChange: isChange) { throw error }
-        }
+        .failure(
+            .badArguments,
+            "Send the object's size as Content-Length.",
+            status: .lengthRequired
+        )
     }
 }

@@ -1,7 +1,7 @@
 import HTTPTypes
 package import Hummingbird
 import NIOCore
-package import WiberAdminClient
+package import WiberNodeClient
 
 extension Response {
     /// Whether a request moves a file or lasts until the client ends it, so it cannot be buffered.

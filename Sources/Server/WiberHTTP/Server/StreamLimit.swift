@@ -1,7 +1,7 @@
 import Synchronization
-import WiberAdminClient
 import WiberAuth
 import WiberBase
+import WiberNodeClient
 
 /// Bounds the requests of one kind that can last long, on the node and for each user.
 final class StreamLimit: Sendable {
@@ -55,8 +55,9 @@ final class StreamLimit: Sendable {
             return true
         }
         guard isAdmitted else {
-            throw ClientError.refused(
-                "ERR LIMIT Too many \(noun) are in progress: a node allows \(perNode), and"
+            throw ClientError.failed(
+                .limit,
+                "Too many \(noun) are in progress: a node allows \(perNode), and"
                     + " \(perUser) for each user. End one of them, or use the `wiber` command."
             )
         }

@@ -3,6 +3,7 @@ import WiberBackup
 import WiberBase
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("Choosing topics in an archive")
 struct ArchiveChoiceTests {
@@ -88,5 +89,13 @@ struct ArchiveChoiceTests {
             let topics = try await ArchiveCatalog(scope).topics.filter { !$0.isReplaced }
             #expect(topics.map(\.folder) == [folder])
         }
+    }
+
+    @Test func `a saved topic is found in the folder of its former name`() async throws {
+        var sample = SampleArchive("orders", group: 5, cluster: old, in: store)
+        sample.manifest.configuration = sample.manifest.configuration.asSaved(GroupID(5), epoch: 1)
+        try sample.upload([1, 5])
+        try add("orders", 6, old)
+        #expect(try await choose("SAVED_orders_1_5").topics.map(\.folder) == [sample.folder])
     }
 }

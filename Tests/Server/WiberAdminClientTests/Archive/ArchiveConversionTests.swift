@@ -5,6 +5,7 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("Reading a topic from an archive")
 struct ArchiveConversionTests {

@@ -4,6 +4,7 @@ import WiberBackup
 import WiberBase
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("Backup directories")
 struct BackupFolderTests {

@@ -3,6 +3,7 @@ import WiberBackup
 import WiberBase
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("Backups in a store")
 struct BackupObjectsTests {

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 import WiberBench
 
-@testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("Publishing many messages")
 struct BulkPublisherTests {

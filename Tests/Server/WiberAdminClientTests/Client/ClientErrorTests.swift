@@ -1,18 +1,20 @@
 import Testing
-import WiberAdminClient
+import WiberBase
 import WiberClient
+import WiberManagementAPI
+import WiberNodeClient
 
 @Suite("Errors of the library in the command line")
 struct ClientErrorTests {
-    @Test func `an error gets a remedy and a code`() {
+    @Test func `an error gets a code`() {
         let error = ClientError(WiberError(.topicNotFound, "No topic."))
-        #expect(error.code == "NO_TOPIC")
-        #expect(error.description == "No topic. List the topics with `wiber topic ls`. (NO_TOPIC)")
+        #expect(error.failure.code == .noTopic)
+        #expect(error.description == "No topic. (NO_TOPIC)")
     }
 
     @Test func `an unknown outcome is never reported as a refusal`() {
         let error = ClientError(WiberError(.conflict, "Conflict.", mayBeStored: true))
-        #expect(error.code == nil)
+        #expect(error.failure.code == .unknown)
         #expect(error.description == "Conflict. The operation may still have taken effect.")
     }
 
@@ -21,8 +23,10 @@ struct ClientErrorTests {
         #expect("\(error)".contains("auth callout") && !"\(error)".contains("cluster up"))
     }
 
-    @Test func `a code appears once, and a denied inbox names the option`() {
-        #expect("\(ClientError.refused("ERR FORBIDDEN No. (FORBIDDEN)"))" == "No. (FORBIDDEN)")
+    @Test func `a code appears once, and a denied inbox names the option`() throws {
+        let body = Array(#"{"error":"No. (FORBIDDEN)"}"#.utf8)
+        let failure = try #require(APIFailure(status: 403, body: body))
+        #expect(ClientError(reporting: failure)?.description == "No. (FORBIDDEN)")
         let denial = #"Permissions Violation for Subscription to "_INBOX.a.*"."#
         #expect("\(ClientError(WiberError(.permissionDenied, denial)))".contains("--inbox-prefix"))
     }

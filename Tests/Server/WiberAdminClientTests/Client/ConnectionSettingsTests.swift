@@ -1,8 +1,11 @@
 import Foundation
 import Testing
+import WiberBase
 import WiberClient
+import WiberManagementAPI
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("Connection options, variables and contexts")
 final class ConnectionSettingsTests {
@@ -74,7 +77,7 @@ final class ConnectionSettingsTests {
         let error = await #expect(throws: ClientError.self) {
             _ = try await client.send("GET", "/")
         }
-        #expect(error?.code == "TLS")
+        #expect(error?.failure.code == .tls)
     }
 
     @Test(arguments: ["tls://token@", "nats://a:b%0D%0APING@"])

@@ -2,6 +2,7 @@ import Foundation
 import Testing
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("The server of a command without --server")
 struct DefaultServersTests {

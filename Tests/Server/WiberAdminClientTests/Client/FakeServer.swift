@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Synchronization
 
-@testable import WiberAdminClient
+@testable import WiberNodeClient
 
 /// A server that accepts one connection and answers each line as the test specifies.
 final class FakeServer: Sendable {

@@ -1,7 +1,8 @@
 import Testing
 import WiberBase
+import WiberManagementAPI
 
-@testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("Reading history page by page")
 struct HistoryReaderTests {

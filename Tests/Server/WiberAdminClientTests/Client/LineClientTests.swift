@@ -1,8 +1,11 @@
 import Foundation
 import Glibc
 import Testing
+import WiberBase
+import WiberManagementAPI
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("The text protocol client")
 struct LineClientTests {
@@ -32,7 +35,7 @@ struct LineClientTests {
         let client = try LineClient(servers: "127.0.0.1:\(port),\(server.address)")
         #expect(try client.request("PING") == "PONG")
         #expect(client.info.serverName == "n1")
-        #expect(client.management.httpAddress.port == 1)
+        #expect(ManagementClient(info: client.info, servers: client.servers).httpAddress.port == 1)
     }
 
     @Test func `the error for an unreachable server has its address and a remedy`() throws {
@@ -62,7 +65,7 @@ struct LineClientTests {
         #expect(try client.request("UNSUB t") == "")
         let error = #expect(throws: ClientError.self) { try client.request("X") }
         #expect(error?.description == "what (UNKNOWN_COMMAND)")
-        #expect(error?.code == "UNKNOWN_COMMAND")
+        #expect(error?.failure.code == .unknownCommand)
         #expect(server.lines == ["STATS", "UNSUB t", "X"])
     }
 
@@ -99,7 +102,7 @@ struct MessageLineTests {
         #expect(line.sequence == 7)
         #expect(line.time == "2026-01-01T00:00:00.000000000Z")
         #expect(line.text == "a  b ")
-        #expect(line.fields["data"] as? String == "a  b ")
+        #expect(line.report.data == "a  b ")
     }
 
     @Test(arguments: ["", "OK 1", "MSG", "MSG t 1", "MSG t x time text", "MSG t -1 time text"])
@@ -120,7 +123,7 @@ struct MessageLineTests {
 
     @Test func `a payload that is not UTF-8 is shown as base64`() throws {
         let line = try #require(MessageLine(#"MSG t 1 time \xff"#))
-        #expect(line.fields["data"] == nil)
-        #expect(line.fields["data_base64"] as? String == "/w==")
+        #expect(line.report.data == nil)
+        #expect(line.report.dataBase64 == "/w==")
     }
 }

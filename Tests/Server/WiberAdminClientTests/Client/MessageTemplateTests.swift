@@ -1,6 +1,6 @@
 import Testing
 
-@testable import WiberAdminClient
+@testable import WiberOperations
 
 @Suite("Templates of messages")
 struct MessageTemplateTests {

@@ -1,7 +1,7 @@
 import Glibc
 import Testing
 
-@testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("The HTTP client", .timeLimit(.minutes(1)))
 struct NodeHTTPClientTests {

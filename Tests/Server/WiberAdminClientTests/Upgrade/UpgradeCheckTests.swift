@@ -2,8 +2,10 @@ import Foundation
 import Testing
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
 
 @testable import WiberAdminClient
+@testable import WiberNodeClient
 
 @Suite("The upgrade check")
 struct UpgradeCheckTests {
@@ -17,7 +19,7 @@ struct UpgradeCheckTests {
         """
         {"id":"\(id)","host":"h","port":1,"http_port":2,"state":"\(state)","drained":false,
         "leaving":\(leaving),"meta":"voter","tags":[],"replicas":0,"leaders":0,"version":"0.1.0",
-        \(levels),\(wire)}
+        "clock":"ok","clock_offset_ms":null,\(levels),\(wire)}
         """
     }
 
@@ -39,8 +41,9 @@ struct UpgradeCheckTests {
     ) -> String {
         """
         [{"name":"news","subjects":[],"leader":\(leader),"first_sequence":1,"last_sequence":0,
-        "messages":0,"bytes":0,"publish_rate":0,
-        "replicas":[{"node":"n2","role":"follower","current":\(isCurrent)}]\(more)}]
+        "messages":0,"bytes":0,"publish_rate":0,"term":1,"removed":0,"subscribers":0,
+        "consumers":0,"commit_index":null,"first_time":null,"last_time":null,
+        "replicas":[{"node":"n2","role":"follower","match_index":1,"current":\(isCurrent)}]\(more)}]
         """
     }
 
@@ -71,6 +74,10 @@ struct UpgradeCheckTests {
         let topics = twoReplicas(isCurrent: false)
         #expect(try UpgradeCheck(cluster: nodes, topics: topics, first: "n2").isReady)
         #expect(try UpgradeCheck(cluster: nodes, topics: topics, first: "n3").problems.count == 2)
+        for (first, note) in [("n2", "Restart n2 first."), ("n9", "has no node n9.")] {
+            let check = try UpgradeCheck(cluster: nodes, topics: topics, first: first)
+            #expect(check.notes.contains { $0.contains(note) })
+        }
     }
 
     @Test func `a node has not caught up while it lags or replaces another`() throws {
@@ -100,6 +107,28 @@ struct UpgradeCheckTests {
         )
     }
 
+    private var threeReplicas: String {
+        let third = #"{"node":"n3","role":"follower","current":true},"#
+        return twoReplicas(isCurrent: true).replacing(
+            #""replicas":["#,
+            with: #""replicas":["# + third
+        )
+    }
+
+    @Test func `a note names the topics that a restart would stop`() throws {
+        for (topics, nodes) in [(topic(), "n2"), (twoReplicas(isCurrent: true), "n1, n2")] {
+            let result = try check(cluster(three), topics)
+            #expect(result.isReady)
+            #expect(result.interruptedTopics == ["news"])
+            #expect(result.notes.last?.contains("restarts: news (\(nodes)).") == true)
+        }
+        let one = String(topic().dropFirst().dropLast())
+        let many = (10..<35).map { one.replacing("news", with: "t\($0)") }.joined(separator: ",")
+        let result = try check(cluster(three), "[\(many)]")
+        #expect(result.interruptedTopics.count == 25)
+        #expect(result.notes.last?.contains("t29 (n2), and 5 more") == true)
+    }
+
     private var three: [String] { ["n1", "n2", "n3"].map { node($0) } }
 
     /// An upgrade starts with the new binary's check of the old nodes.
@@ -126,7 +155,7 @@ struct UpgradeCheckTests {
     @Test func `a healthy cluster is ready, with a note about the irreversible level change`()
         throws
     {
-        let check = try check(cluster(three), topic())
+        let check = try check(cluster(three), threeReplicas)
         #expect(check.problems == [])
         #expect(check.isReady)
         #expect(check.summary == "Cluster demo: 3 nodes, feature level 1")
@@ -138,7 +167,7 @@ struct UpgradeCheckTests {
         )
         #expect(check.notes[0].contains("feature_level_max: 1"), "\(check.notes)")
         let level = #""feature_level":\#(highest),"#
-        #expect(try self.check(cluster(three, level: level), topic()).notes == [])
+        #expect(try self.check(cluster(three, level: level), threeReplicas).notes == [])
     }
 
     @Test(arguments: [
@@ -198,7 +227,7 @@ struct UpgradeCheckTests {
 
     @Test func `a malformed response is refused`() {
         for text in ["", "[]", "{}", #"{"cluster":1}"#, "<html>"] {
-            #expect(throws: ClientError.self) { try check(text) }
+            #expect(throws: APIFailure.self) { try check(text) }
         }
     }
 }

@@ -1,0 +1,82 @@
+import WiberBase
+import WiberConsumer
+import WiberNode
+
+/// The findings about the parts, the schedules and the dead jobs of job queues.
+enum QueueFindings {
+    /// The time that the creation of a queue may take, in milliseconds.
+    private static let creationTime: UInt64 = 30_000
+
+    static func all(in snapshot: HealthSnapshot, _ consumers: Diagnosis.Consumers) -> [Finding] {
+        let parts = snapshot.topics.filter { $0.queuePart != nil }
+        let counts = Dictionary(parts.map { ($0.name, $0.messages) }) { first, _ in first }
+        let now = snapshot.clusterTime
+        func age(_ time: Timestamp) -> UInt64 {
+            (now.rawValue - min(now, time).rawValue) / 1_000_000
+        }
+        var all: [Finding?] = []
+        for topic in parts where topic.queuePart == .jobs && consumers.isVisible(topic.name) {
+            let queue = consumers.scan?.jobs.queues[topic.name] ?? QueueScan.Queue()
+            var missing = topic.name.queueParts.filter { counts[$0] == nil }
+                .map { "the topic \($0.name)" }
+            if queue.lacksConsumer { missing.append("the consumer \(JobQueue.consumerName)") }
+            if age(topic.created) >= creationTime { all.append(incomplete(topic.name, missing)) }
+            all.append(missed(in: topic.name, queue.missed.map { ($0.name, age($0.time)) }))
+            all.append(dead(in: topic.name, count: counts[topic.name.queuePart(.dead)] ?? 0))
+        }
+        return all.compactMap(\.self)
+    }
+
+    private static func incomplete(_ queue: TopicName, _ missing: [String]) -> Finding? {
+        guard !missing.isEmpty else { return nil }
+        return Finding(severity: .warning, kind: .queueIncomplete, topic: queue) {
+            .init(
+                title: "Queue \(queue) is incomplete",
+                cause: "It lacks \(Wording.list(missing)). Its creation or its restore has not"
+                    + " finished.",
+                remedy: "Finish the restore, or run `wiber queue add \(queue.name)` again with the"
+                    + " same options."
+            )
+        }
+    }
+
+    /// A missed run is a warning for 15 minutes, and then a notice for the rest of a day.
+    private static func missed(
+        in queue: TopicName,
+        _ schedules: [(name: String, age: UInt64)]
+    ) -> Finding? {
+        let recent = schedules.filter { $0.age < Wording.memory }
+        guard let last = recent.min(by: { $0.age < $1.age }) else { return nil }
+        return Finding(
+            severity: last.age < ActivityReport.recentMilliseconds ? .warning : .notice,
+            kind: .runsMissed,
+            topic: queue,
+            weight: UInt64(recent.count)
+        ) {
+            .init(
+                title:
+                    "Queue \(queue) has missed runs of \(Wording.count(recent.count, "schedule"))",
+                cause:
+                    "The last was a run of \(last.name), \(Wording.duration(milliseconds: last.age))"
+                    + " ago. The queue was unavailable or full.",
+                remedy:
+                    "`wiber schedule ls \(queue.name)` counts the missed runs. Publish their jobs"
+                    + " if they are still needed, and check the queue's quota."
+            )
+        }
+    }
+
+    /// A queue keeps dead jobs for weeks, and one tenant's bad job is no fault of the cluster.
+    private static func dead(in queue: TopicName, count: UInt64) -> Finding? {
+        guard count > 0 else { return nil }
+        return Finding(severity: .notice, kind: .jobsDead, topic: queue, weight: count) {
+            .init(
+                title: "Queue \(queue) has \(Wording.count(count, "dead job"))",
+                cause: "A job is dead once it has used all its attempts, or a worker gives it up.",
+                remedy:
+                    "`wiber job ls \(queue.name) --state dead` shows the errors. Fix their cause,"
+                    + " and then use `wiber job retry` or `wiber job cancel`."
+            )
+        }
+    }
+}

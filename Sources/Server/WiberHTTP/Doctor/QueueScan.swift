@@ -1,0 +1,111 @@
+import WiberBase
+import WiberJSON
+import WiberJetStream
+import WiberNode
+import WiberShardContext
+
+/// The jobs and the schedules of job queues, as their leaders report them.
+struct QueueScan: Sendable {
+    /// The answers about one queue.
+    struct Queue: Sendable {
+        /// `nil` if a leader did not answer.
+        var info: QueueInfo?
+        /// The schedules that have missed a run, and the time at which each last did.
+        var missed: [(name: String, time: Timestamp)] = []
+        var lacksConsumer = false
+    }
+
+    /// The time after which a scan sends no more requests.
+    private static let timeMax = Duration.seconds(10)
+    /// The maximum number of queues that get metrics.
+    private static let labelledMax = 1_000
+
+    var queues: [TopicName: Queue] = [:]
+
+    /// Asks about the queues that are `chosen`, and whose three topics have leaders.
+    static func run(
+        in snapshot: HealthSnapshot,
+        chosen: (HealthSnapshot.Topic) -> Bool,
+        send: @escaping @Sendable (AccountName, String, [UInt8]) async throws -> AdminOutcome
+    ) async -> Self {
+        let parts = snapshot.topics.filter { $0.queuePart != nil && $0.hasLeader }
+        let names = Set(parts.map(\.name))
+        let topics = parts.filter { $0.queuePart == .jobs && chosen($0) }
+            .filter { names.isSuperset(of: $0.name.queueParts) }
+        let end = ContinuousClock.now + timeMax
+        return await withTaskGroup(of: (TopicName, Queue).self) { group in
+            var scan = Self()
+            for (index, topic) in topics.enumerated() {
+                if index >= JetStreamCalls.requestsMax, let (name, queue) = await group.next() {
+                    scan.queues[name] = queue
+                }
+                let api = JetStreamCalls { try await send(topic.name.account, $0, $1) }
+                group.addTask { (topic.name, (try? await read(topic, until: end, api)) ?? Queue()) }
+            }
+            for await (name, queue) in group { scan.queues[name] = queue }
+            return scan
+        }
+    }
+
+    private static func read(
+        _ topic: HealthSnapshot.Topic,
+        until end: ContinuousClock.Instant,
+        _ api: JetStreamCalls
+    ) async throws -> Queue {
+        func call(_ endpoint: Endpoint, _ payload: [UInt8] = []) async throws -> JSONObject {
+            guard ContinuousClock.now < end else { throw CancellationError() }
+            return try await api.call(endpoint.path(topic.name.name), payload)
+        }
+        // The snapshot also counts no consumer until a new leader has sent its first report.
+        if topic.consumers == 0, try await call(.consumerNames).number("total") == 0 {
+            return Queue(lacksConsumer: true)
+        }
+        var queue = Queue(info: try QueueInfo.table.decode(try await call(.queueInfo).bytes))
+        guard queue.info?.schedules != 0 else { return queue }
+        var query = ScheduleQuery()
+        repeat {
+            let reply = try await call(.scheduleList, ScheduleQuery.table.encode(query))
+            let page = try SchedulePage.table.decode(reply.bytes)
+            for schedule in page.schedules {
+                if let time = schedule.lastMissed { queue.missed.append((schedule.name, time)) }
+            }
+            query.after = page.next
+        } while !query.after.isEmpty
+        return queue
+    }
+
+    /// Returns the counts of jobs, and the age of the oldest one at the cluster time `now`.
+    func metrics(at now: Timestamp) -> [Metric] {
+        let known = queues.compactMapValues(\.info).sorted { $0.key < $1.key }
+        return known.prefix(Self.labelledMax).flatMap { name, info -> [Metric] in
+            var labels = [("queue", name.name.text)]
+            if !name.account.isGlobal {
+                labels.insert(("account", name.account.description), at: 0)
+            }
+            let counts: [(JobState, UInt64)] = [
+                (.delayed, info.jobs.delayed), (.waiting, info.jobs.waiting),
+                (.running, info.jobs.running), (.retrying, info.jobs.retrying),
+                (.dead, info.jobs.dead),
+            ]
+            let jobs = counts.map { state, count in
+                Metric.gauge("wiber_queue_jobs", "Jobs of the queue, by their state.", count)
+                    .labelled(labels + [("state", state.rawValue)])
+            }
+            let age = Metric.gauge(
+                "wiber_queue_oldest_job_age_seconds",
+                "Age of the oldest waiting, running or retrying job; 0 if there is none.",
+                (now.rawValue - min(now, info.oldest ?? now).rawValue) / 1_000_000_000
+            )
+            return jobs + [age.labelled(labels)]
+        }
+    }
+}
+
+extension TopicName {
+    /// The three topics of the queue with this name.
+    var queueParts: [TopicName] { JobQueue.Part.allCases.map(queuePart) }
+
+    func queuePart(_ part: JobQueue.Part) -> TopicName {
+        TopicName(part.topic(of: name), in: account)
+    }
+}

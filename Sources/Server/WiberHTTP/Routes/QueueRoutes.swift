@@ -1,0 +1,191 @@
+import Hummingbird
+import Synchronization
+import WiberAuth
+import WiberBase
+import WiberJSON
+import WiberJetStream
+import WiberManagementAPI
+import WiberNIO
+import WiberNode
+import WiberOperations
+
+/// The routes for job queues, which send requests to the JetStream API as the caller.
+struct QueueRoutes: Sendable {
+    /// The most queues on one page, each of which takes a request.
+    private static let pageMax = 256
+    /// The time after which a listing asks no further leaders.
+    private static let listingTimeMax = Duration.seconds(5)
+
+    private let host: ShardHost
+    private let api: JetStreamCalls
+    private let clients: ClientCalls
+    private let listings = CallLimit(8)
+
+    init(host: ShardHost, api: JetStreamCalls, clients: ClientCalls) {
+        self.host = host
+        self.api = api
+        self.clients = clients
+    }
+
+    func add(to router: APIRouter) {
+        router.respond(to: API.queues.list) { call in
+            try await listings.respond { try await list(call.page().prefix(Self.pageMax)) }
+        }
+        router.on(API.queues.info) { try await send(.info(of: $0.name)) }
+        router.respond(to: API.queues.create) { call in
+            let plan = try await Self.plan(call.body().fields)
+            Caller.current.created.withLock { $0 = plan.topic.name.text }
+            return try await clients.answer { client in
+                try await QueueSetup(client).add(plan)
+                return Done()
+            }
+        }
+        router.respond(to: API.queues.delete) { call in
+            let name = try ConsumerRoutes.checked(call.name, "queue")
+            return try await clients.answer { client in
+                try await QueueSetup(client).remove(name)
+                return Done()
+            }
+        }
+        router.on(API.queues.purge) { call in
+            let key = try await call.body().key
+            Caller.current.created.withLock { $0 = key }
+            return try await send(.purge(key: key, in: call.name))
+        }
+        addJobs(to: router)
+        addKeys(to: router)
+        addSchedules(to: router)
+    }
+
+    private func addJobs(to router: APIRouter) {
+        router.on(API.queues.jobs) { call in
+            try await send(.jobs(Self.query(call), key: call.query("key"), in: call.name))
+        }
+        router.on(API.queues.job) { call in
+            try await send(.job(.jobInfo, call["id"], key: call.query("key"), in: call.name))
+        }
+        let changes = [(API.queues.cancel, Endpoint.jobCancel), (API.queues.retry, .jobRetry)]
+        for (route, endpoint) in changes {
+            router.on(route) { call in
+                _ = try await call.body()
+                let key = call.query("key")
+                Caller.current.created.withLock { $0 = key }
+                return try await send(.job(endpoint, call["id"], key: key, in: call.name))
+            }
+        }
+    }
+
+    private func addKeys(to router: APIRouter) {
+        router.on(API.queues.keyInfo) { try await send(.key(.keyInfo, $0["key"], in: $0.name)) }
+        let changes = [
+            (API.queues.pauseKey, Endpoint.keyPause), (API.queues.resumeKey, .keyResume),
+        ]
+        for (route, endpoint) in changes {
+            router.on(route) { call in
+                _ = try await call.body()
+                return try await send(.key(endpoint, call["key"], in: call.name))
+            }
+        }
+        router.on(API.queues.limitKey) { call in
+            let new = try await call.body()
+            return try await send(
+                .key(.keyLimit, call["key"], in: call.name, rate: new.rate, inFlight: new.inFlight)
+            )
+        }
+    }
+
+    private func addSchedules(to router: APIRouter) {
+        router.on(API.queues.schedules) { call in
+            try await send(.schedules(after: call.query("after") ?? "", in: call.name))
+        }
+        router.on(API.queues.setSchedule) { call in
+            let body = try await call.body()
+            var settings = ScheduleRequest()
+            settings.cron = body.cron
+            settings.subject = body.subject
+            settings.zone = body.zone ?? ""
+            settings.payload = body.payload ?? ""
+            settings.missed = body.missed ?? ""
+            return try await send(
+                .schedule(.scheduleCreate, call["schedule"], in: call.name, settings: settings)
+            )
+        }
+        let changes = [
+            (API.queues.pauseSchedule, Endpoint.schedulePause),
+            (API.queues.resumeSchedule, .scheduleResume),
+        ]
+        for (route, endpoint) in changes {
+            router.on(route) { call in
+                _ = try await call.body()
+                return try await send(.schedule(endpoint, call["schedule"], in: call.name))
+            }
+        }
+        router.on(API.queues.deleteSchedule) { call in
+            try await send(.schedule(.scheduleDelete, call["schedule"], in: call.name))
+        }
+    }
+
+    private func list(_ range: Range<Int>) async throws -> Response {
+        let permissions = Caller.current.user?.permissions ?? Permissions()
+        let account = Caller.current.account
+        let names = try await host.scan { $0.queueNames(in: account) }
+            .filter { permissions.mayPublish(to: Endpoint.queueInfo.subject($0)) }.sorted()
+        let deadline = ContinuousClock.now + Self.listingTimeMax
+        var entries = await withTaskGroup(of: QueueEntry.self) { group in
+            var entries: [QueueEntry] = []
+            for (index, name) in names[range.clamped(to: names.indices)].enumerated() {
+                if index >= JetStreamCalls.requestsMax, let done = await group.next() {
+                    entries.append(done)
+                }
+                group.addTask { await entry(of: name.text, before: deadline) }
+            }
+            for await done in group { entries.append(done) }
+            return entries
+        }
+        entries.sort { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }
+        return .page(QueueList(queues: entries, total: names.count).json, total: names.count)
+    }
+
+    private func entry(
+        of name: String,
+        before deadline: ContinuousClock.Instant
+    ) async -> QueueEntry {
+        var entry = QueueEntry(name: name)
+        do {
+            guard .now < deadline else {
+                throw APIFailure(.unknown, "The list took too long, so this queue was not asked.")
+            }
+            entry.state = try await send(.info(of: name)) as QueueDocument
+        } catch {
+            entry.error = "\(error)"
+        }
+        return entry
+    }
+
+    private func send<Wire, Reply: Document>(_ call: QueueCall<Wire>) async throws -> Reply {
+        try Reply(json: await api.call(call.subject, call.payload, failure: call.failure).bytes)
+    }
+
+    private static func plan(_ body: JSONObject) throws(APIFailure) -> QueuePlan {
+        do {
+            return try QueuePlan(body.text("name") ?? "", QueuePlan.settings(in: body))
+        } catch {
+            throw APIFailure(.badArguments, error.text)
+        }
+    }
+
+    private static func query(_ call: APICall<NoBody>) throws(APIFailure) -> JobQuery {
+        var query = JobQuery()
+        guard let state = JobState(rawValue: call.query("state") ?? query.state.rawValue) else {
+            let text = "Invalid `state`: use delayed, waiting, running, retrying or dead."
+            throw APIFailure(.badArguments, text)
+        }
+        guard let from = UInt64(call.query("from") ?? "0"),
+            let limit = UInt64(call.query("limit") ?? "\(query.limit)")
+        else { throw APIFailure(.badNumber, "Invalid `from` or `limit`: expected whole numbers.") }
+        query.state = state
+        query.from = from
+        query.limit = limit
+        return query
+    }
+}

@@ -1,0 +1,93 @@
+import WiberAuth
+
+/// The routes for logins, users and sessions.
+package struct AccessAPI: Sendable {
+    package let status = Route<NoBody, LoginStatus>(
+        .get,
+        "/api/login",
+        "Says whether a login is required, and describes the current user.",
+        access: .open,
+        options: .monitoring
+    )
+    package let login = Route<LoginRequest, LoginSession>(
+        .post,
+        "/api/login",
+        "Opens a session.",
+        access: .open,
+        options: .harmless
+    )
+    package let logout = Route<EmptyRequest, Done>(
+        .post,
+        "/api/logout",
+        "Ends the session.",
+        access: .open,
+        options: .harmless
+    )
+    package let link = Route<EmptyRequest, LoginLink>(
+        .post,
+        "/api/login/link",
+        "Creates a link that logs one browser in as the current user.",
+        access: .passOnLogin,
+        options: .harmless
+    )
+    package let startSignIn = Route<NoBody, NoBody>(
+        .get,
+        "/api/login/start",
+        "Redirects a browser to an identity provider.",
+        access: .open,
+        query: [RouteParameter("provider", .unsigned, "The ID of the provider.")],
+        options: .unpublished
+    )
+    package let finishSignIn = Route<NoBody, NoBody>(
+        .get,
+        "/api/login/callback",
+        "Opens a session for a browser that returns from an identity provider.",
+        access: .open,
+        query: [
+            RouteParameter("code", .text, "The authorization code."),
+            RouteParameter("state", .text, "The value that identifies the attempt."),
+            RouteParameter("iss", .text, "The issuer."),
+            RouteParameter("error", .text, "The reason for a refusal."),
+        ],
+        options: .unpublished
+    )
+    package let tickets = Route<NoBody, [String]>(
+        .get,
+        "/api/login/nodes/{name}",
+        "Lists the digests of the tickets that this node sends to another node.",
+        access: .open,
+        options: .unpublished
+    )
+    package let users = Route<NoBody, UserListing>(
+        .get,
+        "/api/users",
+        "Lists the users, with their roles, permissions and connections.",
+        access: .inspectAccount,
+        options: [.paged, .allAccounts]
+    )
+    package let connected = Route<NoBody, [UserEntry]>(
+        .get,
+        "/api/connected",
+        "Lists the users that are connected to this node.",
+        access: .inspectCluster,
+        query: [.onlyAccount],
+        options: [.betweenNodes, .unpublished]
+    )
+    package let nodeConnected = Route<NoBody, [UserEntry]>(
+        .get,
+        "/api/nodes/{name}/connected",
+        "Lists the users that are connected to a node.",
+        access: .inspectCluster,
+        query: [.onlyAccount],
+        options: .unpublished
+    )
+}
+
+extension RouteAccess {
+    /// Passes the user's login on to a browser.
+    fileprivate static let passOnLogin = Self(role: .reader, scope: .shared, isAudited: true)
+    /// Shows the users of one account, and their permissions.
+    fileprivate static let inspectAccount = Self(role: .operator, scope: .account, isAudited: false)
+    /// Shows the users of all accounts, and their permissions.
+    fileprivate static let inspectCluster = Self(role: .operator, scope: .cluster, isAudited: false)
+}

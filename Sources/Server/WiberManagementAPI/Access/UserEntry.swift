@@ -1,0 +1,88 @@
+package import WiberAuth
+package import WiberBase
+
+/// A user as the HTTP API shows it, without any secret.
+package struct UserEntry: Document {
+    /// The way in which a user proves its identity.
+    package enum Credential: String, NamedCases {
+        case password, token, nkey, certificate, jwt, callout, oidc, none
+    }
+
+    /// The subjects that a user may publish or subscribe to.
+    package struct Rules: Document {
+        /// `nil` permits all subjects.
+        package let allow: [String]?
+        package let deny: [String]
+
+        init(_ rules: SubjectRules) {
+            allow = rules.allow?.map(\.description)
+            deny = rules.deny.map(\.description)
+        }
+    }
+
+    /// A user's permissions.
+    package struct Grants: Document {
+        package let publish: Rules
+        package let subscribe: Rules
+        /// Whether the user may also answer the requests that it receives.
+        package let responses: Bool
+    }
+
+    /// Empty for the clients of a port without authentication.
+    package let name: String
+    /// The name in a JWT, whose user is known by its key.
+    package let label: String?
+    package let account: String
+    @OneOf<Credential> package var credential: String
+    package let role: OneOf<RoleName>?
+    /// `nil` if everything is permitted.
+    package let permissions: Grants?
+    package var connections: Int
+
+    package var key: [String] { [account, name] }
+
+    package init(_ user: User?, in account: AccountName, connections: Int = 0) {
+        name = user?.name.text ?? ""
+        label = user?.token.flatMap { $0.name.isEmpty || $0.calloutAccount != nil ? nil : $0.name }
+        self.account = account.description
+        _credential = OneOf(wrappedValue: user.map(Self.credential) ?? "none")
+        role = user?.role.map { OneOf(wrappedValue: $0.name) }
+        permissions = user.map(\.permissions).flatMap { given in
+            given.isUnrestricted
+                ? nil
+                : Grants(
+                    publish: Rules(given.publish),
+                    subscribe: Rules(given.subscribe),
+                    responses: given.responses != nil
+                )
+        }
+        self.connections = connections
+    }
+
+    private static func credential(of user: User) -> String {
+        if let token = user.token {
+            return token.claims != nil ? "oidc" : token.calloutAccount == nil ? "jwt" : "callout"
+        }
+        return switch user.proof {
+        case .password: "password"
+        case .token: "token"
+        case .nkey: "nkey"
+        case .certificate: "certificate"
+        case .none: "none"
+        }
+    }
+}
+
+/// The document at `/api/users`.
+package struct UserListing: Document {
+    /// The source of a node's users.
+    package enum Authentication: String, NamedCases { case none, users, `operator` }
+
+    @OneOf<Authentication> package var authentication = ""
+    package var callout = false
+    package var users: [UserEntry] = []
+    /// The nodes whose connections are missing.
+    package var unreachable: [String] = []
+
+    package init() {}
+}

@@ -1,0 +1,56 @@
+/// The routes for backups.
+package struct BackupAPI: Sendable {
+    package let read = Route<NoBody, RawBody>(
+        .get,
+        "/api/topics/{name}/backup",
+        "Streams the blocks of a topic's backup.",
+        access: .manage
+    )
+    package let beginRestore = Route<RawBody, Done>(
+        .post,
+        "/api/topics/{name}/restore",
+        "Creates a topic from the first block of its backup.",
+        access: .manage,
+        query: [
+            RouteParameter("subject", .list(.text), "The subjects that replace the saved ones."),
+            RouteParameter("no_subjects", .text, "If present, the topic captures no subjects."),
+            RouteParameter("inert", .text, "If present, the topic is inert until its activation."),
+            RouteParameter("no_tiering", .text, "If present, the topic loses its local limits."),
+            RouteParameter("replicas", .unsigned, "The number of replicas."),
+            RouteParameter("borrow", .list(.text), "The folders of the archive to read in place."),
+            RouteParameter(
+                "borrowed_before",
+                .unsigned,
+                "The first sequence that is not borrowed."
+            ),
+        ]
+    )
+    package let importBlock = Route<RawBody, Done>(
+        .post,
+        "/api/topics/{name}/import",
+        "Adds the next block of a backup to a topic that is being restored.",
+        access: .write
+    )
+    package let finishRestore = Route<EmptyRequest, Done>(
+        .post,
+        "/api/topics/{name}/restored",
+        "Ends a restore, and opens the topic to clients.",
+        access: .manage
+    )
+    package let record = Route<BackupRecord, Done>(
+        .post,
+        "/api/backups",
+        "Tells the doctor about a complete backup.",
+        access: .manage
+    )
+}
+
+/// The report of a complete backup.
+package struct BackupRecord: RequestDocument {
+    package static let example = #"{"all":true}"#
+
+    /// Whether the backup has the topics of all accounts.
+    package let all: Bool?
+
+    package init(all: Bool) { self.all = all }
+}

@@ -1,0 +1,85 @@
+/// The document at `/api/usage`.
+package struct UsageReport: Document {
+    /// The file system of the data directory, whose size is `nil` until the node has measured it.
+    package struct Disk: Document {
+        @Nullable package var totalBytes: UInt64?
+        @Nullable package var freeBytes: UInt64?
+        /// The size of the node's own files.
+        package let dataBytes: UInt64
+        /// The time that most of the last syncs have needed at least; `nil` without recent ones.
+        package let syncMs: UInt64?
+    }
+
+    /// The unit of a budget.
+    package enum Unit: String, NamedCases { case bytes, count }
+
+    /// A budget that has a limit.
+    package struct Budget: Document {
+        package let name: String
+        @OneOf<Unit> package var unit: String
+        package let used, limit: UInt64
+        /// The part of the use that is a cache; `nil` from release 0.2.
+        package let cached: UInt64?
+        package let exhausted: Bool
+    }
+
+    /// The memory that the node may use, and an estimate of its need with full budgets.
+    package struct Memory: Document {
+        package let totalBytes, neededBytes: UInt64
+    }
+
+    /// The corruption that the node has found since it started.
+    package struct Corruption: Document {
+        /// Numbers of disk regions.
+        package let found, repairing: UInt64
+        package let impairedReplicas, divergedReplicas: UInt64
+    }
+
+    /// An identity provider whose keys the node has failed to fetch.
+    package struct Provider: Document {
+        package let issuer, reason: String
+        /// Whether the node has earlier keys.
+        package let hasKeys: Bool
+
+        package init(issuer: String, reason: String, hasKeys: Bool) {
+            self.issuer = issuer
+            self.reason = reason
+            self.hasKeys = hasKeys
+        }
+    }
+
+    /// The facts about a node that the production checklist needs.
+    package struct Setup: Document {
+        /// The output of `uname -r`.
+        package var kernel = ""
+        /// Whether the kernel confirms that NTP is running.
+        package var clockSynchronized = false
+        /// Whether the client port and the HTTP port require credentials.
+        package var requiresLogin = false
+        /// The configured users outside the system account without permissions and without a role.
+        package var unrestrictedUsers = 0
+        /// The ports that have TLS, without a client port on which it is optional.
+        package var tlsPorts: [String] = []
+        /// Whether a file `ca.key` is beside the node's certificates.
+        package var hasAuthorityKey = false
+
+        package init() {}
+    }
+
+    package let node: String
+    /// `nil` from release 0.2.
+    package let setup: Setup?
+    package let disk: Disk
+    package let budgets: [Budget]
+    /// `nil` from release 0.2.
+    package let memory: Memory?
+    package let corruption: Corruption
+    /// The share of the last minute for which the event loop was busy; `nil` from release 0.1.
+    package let loopBusyPercent: UInt64?
+    /// The local replicas with timestamps in the future; `nil` from release 0.1.
+    package let topicsAhead: UInt64?
+    /// The configured hubs to which the node has no connection.
+    package let hubsDisconnected: UInt64
+    /// `nil` if there are none.
+    package let unreachableProviders: [Provider]?
+}

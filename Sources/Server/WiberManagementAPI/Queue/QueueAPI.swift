@@ -1,0 +1,129 @@
+/// The routes for job queues, and for their jobs, keys and schedules.
+package struct QueueAPI: Sendable {
+    private static let key = RouteParameter("key", .text, "The job's key, if the queue has keys.")
+
+    package let list = Route<NoBody, QueueList>(
+        .get,
+        "/api/queues",
+        "Lists the job queues with their counts.",
+        access: .readAccount,
+        options: .paged
+    )
+    package let info = Route<NoBody, QueueDocument>(
+        .get,
+        "/api/queues/{name}",
+        "Returns the counts of a queue's jobs.",
+        access: .readAccount
+    )
+    package let create = Route<QueueCreation, Done>(
+        .post,
+        "/api/queues",
+        "Creates a job queue, or completes a partly created one.",
+        access: .manage
+    )
+    package let delete = Route<NoBody, Done>(
+        .delete,
+        "/api/queues/{name}",
+        "Deletes a queue with all its jobs and schedules.",
+        access: .manage
+    )
+    package let purge = Route<JobPurgeRequest, JobPurgeResult>(
+        .post,
+        "/api/queues/{name}/purge",
+        "Removes the jobs of one key, or of all keys.",
+        access: .manage,
+        options: .lengthy
+    )
+    package let jobs = Route<NoBody, JobListDocument>(
+        .get,
+        "/api/queues/{name}/jobs",
+        "Lists the jobs in one state.",
+        access: .readAccount,
+        query: [
+            RouteParameter(
+                "state",
+                .choice(["delayed", "waiting", "running", "retrying", "dead"]),
+                "The state, which is `waiting` by default."
+            ),
+            RouteParameter("key", .text, "Lists only the jobs of this key."),
+            RouteParameter("from", .unsigned, "The `next` of the last page."),
+            RouteParameter("limit", .unsigned, "The maximum number of jobs."),
+        ]
+    )
+    package let job = Route<NoBody, JobDocument>(
+        .get,
+        "/api/queues/{name}/jobs/{id}",
+        "Returns a job's state.",
+        access: .readAccount,
+        query: [QueueAPI.key]
+    )
+    package let cancel = Route<EmptyRequest, JobDocument>(
+        .post,
+        "/api/queues/{name}/jobs/{id}/cancel",
+        "Cancels a job.",
+        access: .manage,
+        query: [QueueAPI.key]
+    )
+    package let retry = Route<EmptyRequest, JobDocument>(
+        .post,
+        "/api/queues/{name}/jobs/{id}/retry",
+        "Makes a job due now, or sends a dead one back.",
+        access: .manage,
+        query: [QueueAPI.key]
+    )
+    package let keyInfo = Route<NoBody, QueueKeyDocument>(
+        .get,
+        "/api/queues/{name}/keys/{key}",
+        "Returns a key's limits and counts.",
+        access: .readAccount
+    )
+    package let pauseKey = Route<EmptyRequest, QueueKeyDocument>(
+        .post,
+        "/api/queues/{name}/keys/{key}/pause",
+        "Starts no further jobs of a key.",
+        access: .manage
+    )
+    package let resumeKey = Route<EmptyRequest, QueueKeyDocument>(
+        .post,
+        "/api/queues/{name}/keys/{key}/resume",
+        "Resumes a paused key.",
+        access: .manage
+    )
+    package let limitKey = Route<QueueKeyLimits, QueueKeyDocument>(
+        .post,
+        "/api/queues/{name}/keys/{key}/limit",
+        "Gives a key limits of its own.",
+        access: .manage
+    )
+    package let schedules = Route<NoBody, ScheduleListDocument>(
+        .get,
+        "/api/queues/{name}/schedules",
+        "Lists a queue's schedules.",
+        access: .readAccount,
+        query: [RouteParameter("after", .text, "The `next` of the last page.")]
+    )
+    package let setSchedule = Route<ScheduleConfig, ScheduleDocument>(
+        .post,
+        "/api/queues/{name}/schedules/{schedule}",
+        "Creates or replaces a schedule.",
+        access: .manage
+    )
+    package let pauseSchedule = Route<EmptyRequest, ScheduleDocument>(
+        .post,
+        "/api/queues/{name}/schedules/{schedule}/pause",
+        "Pauses a schedule.",
+        access: .manage
+    )
+    package let resumeSchedule = Route<EmptyRequest, ScheduleDocument>(
+        .post,
+        "/api/queues/{name}/schedules/{schedule}/resume",
+        "Resumes a paused schedule.",
+        access: .manage
+    )
+    package let deleteSchedule = Route<NoBody, ScheduleDocument>(
+        .delete,
+        "/api/queues/{name}/schedules/{schedule}",
+        "Deletes a schedule.",
+        access: .manage
+    )
+}

@@ -1,0 +1,63 @@
+public import WiberBase
+import WiberJSON
+
+/// A failed request, and the body of its response.
+package struct APIFailure: Error, Document, Equatable, CustomStringConvertible {
+    /// The reason, for programs.
+    package let code: ErrorCode
+    /// The reason, for people.
+    package let error: String
+
+    package init(_ code: ErrorCode, _ text: String) {
+        self.code = code
+        error = text
+    }
+
+    /// Reads the body of an error response; `nil` if it has another form.
+    ///
+    /// A node of 0.2 sends no code, and a later release may send one that is unknown here. The code
+    /// then follows from the status.
+    package init?(status: Int, body: [UInt8]) {
+        guard let object = JSONObject(body), let text = object.text("error") else { return nil }
+        let stated = object.text("code").flatMap { ErrorCode(rawValue: $0) }
+        let appended = ErrorCode.allCases.first { text.hasSuffix("(\($0.rawValue))") }
+        self.init(
+            stated ?? appended ?? Self.codes[status] ?? .badArguments,
+            String(text.dropLast(appended.map { " (\($0.rawValue))".count } ?? 0))
+        )
+    }
+
+    /// The failure for a topic that does not exist.
+    package static func noTopic(_ name: some CustomStringConvertible) -> APIFailure {
+        APIFailure(.noTopic, CommandRefusal.noTopic(name).text)
+    }
+
+    private static let codes: [Int: ErrorCode] = [
+        401: .unauthorized, 403: .forbidden, 404: .notFound, 409: .conflict, 429: .overloaded,
+        500: .badReply, 502: .unreachable, 503: .unavailable, 504: .unknown,
+    ]
+
+    package var description: String { error }
+
+    /// The HTTP status, by docs/reference/http-api.md.
+    ///
+    /// A change to something that does not exist counts as an invalid request.
+    package func status(isChange: Bool) -> Int {
+        switch code {
+        case .noTopic, .noConsumer, .noMessage, .noBucket, .noKey, .noObject, .noNode, .noAccount,
+            .notFound:
+            isChange ? 400 : 404
+        case .unauthorized: 401
+        case .forbidden: 403
+        case .noRoute: 404
+        case .conflict: 409
+        case .overloaded, .limit: 429
+        case .unreachable, .badReply: 502
+        case .unavailable: 503
+        case .noLeader, .unknown, .storage: 504
+        case _: 400
+        }
+    }
+}
+
+extension ErrorCode: NamedCases {}

@@ -1,0 +1,51 @@
+import Logging
+package import WiberClient
+
+extension WiberClient {
+    /// How long a command tries to restore a lost connection.
+    private static let commandReconnectTimeout = Duration.seconds(30)
+
+    /// Runs `body` with the client of a command, which moves to another node if its own fails.
+    ///
+    /// Without `reconnects`, the loss of the connection fails all later operations.
+    package static func withCommandConnection<Result>(
+        _ servers: Servers,
+        name: String,
+        reconnects: Bool = true,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        var options = quietOptions(name: name)
+        options.reconnectTimeout = reconnects ? commandReconnectTimeout : .zero
+        (options.credentials, options.tls) = (servers.credentials, servers.tls)
+        options.inboxPrefix = servers.inboxPrefix ?? options.inboxPrefix
+        let urls = servers.addresses.map(\.description).joined(separator: ",")
+        return try await withConnection(urls, options: options, body)
+    }
+
+    /// Runs `body` with the client of one HTTP request, on the socket that `connect` returns.
+    package static func withRouteConnection<Result>(
+        _ connect: @escaping @Sendable () throws -> CInt,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        var options = quietOptions(name: "HTTP API")
+        options.reconnectTimeout = .zero
+        options.connectedSocket = connect
+        return try await withConnection("localhost", options: options, body)
+    }
+
+    /// Commands and routes report failures themselves, so the library must not log them.
+    private static func quietOptions(name: String) -> Options {
+        var options = Options(name: name)
+        options.timeout = .seconds(10)
+        options.logger = Logger(label: "wiber.client") { _ in SwiftLogNoOpLogHandler() }
+        options.eventLoopGroup = NodeHTTPClient.eventLoops
+        return options
+    }
+
+    /// A handle that waits as long as a node may take, and does not retry.
+    package var patientJetStream: JetStream {
+        var jetStream = JetStream(self, timeout: .seconds(Connection.replyWait))
+        jetStream.makesOneAttempt = true
+        return jetStream
+    }
+}

@@ -1,0 +1,123 @@
+import WiberBase
+package import WiberClient
+package import WiberConsumer
+package import WiberJSON
+package import WiberJetStream
+import WiberManagementAPI
+import WiberNodeClient
+
+/// The requests of `wiber consumer`, whose output needs the exact JSON of the server.
+///
+/// A refusal is a ``ClientError`` with a remedy. Any other failure is a `WiberError`.
+package struct ConsumerClient: Sendable {
+    /// Up to this many topics are all asked, because their counts can miss a very new consumer.
+    private static let topicsAskedMax = 64
+
+    private let jetStream: JetStream
+
+    /// Creates a client that sends each request once.
+    package init(_ client: WiberClient) { jetStream = client.patientJetStream }
+
+    /// nats-server refuses a request for explanations.
+    var explains: Bool { jetStream.client.server.isWiber }
+
+    /// Sends a request, and returns its successful response.
+    @discardableResult
+    package func send(_ request: ConsumerRequest) async throws -> JSONObject {
+        do {
+            let reply = try await jetStream.request(request.subject, Payload(request.payload))
+            guard let object = JSONObject(reply.bytes) else {
+                throw ClientError.unexpected(reply.text)
+            }
+            return object
+        } catch var error as WiberError {
+            if let refusal = APIError(error) { throw Self.failure(of: request, refusal) }
+            if !request.isChange { error.mayBeStored = false }
+            throw error
+        }
+    }
+
+    /// Returns one consumer.
+    package func info(topic: String, consumer: String) async throws -> ConsumerReport {
+        let reply = try await send(.info(topic: topic, consumer: consumer, explains: explains))
+        return try ConsumerReport(reply.bytes)
+    }
+
+    /// Returns all consumers of a topic, in the order of their names.
+    package func list(topic: String) async throws -> [ConsumerReport] {
+        var all: [ConsumerReport] = []
+        while true {
+            let page = try await send(.list(topic: topic, offset: all.count, explains: explains))
+            let found = try page.elements("consumers").map(ConsumerReport.init)
+            all += found
+            if found.isEmpty || all.count >= page.number("total") ?? 0 { return all }
+        }
+    }
+
+    /// Returns a page of unacknowledged messages, with their subjects if the user may read them.
+    package func unacked(
+        topic: String,
+        consumer: String,
+        _ query: UnackedQuery
+    ) async throws -> UnackedPage {
+        var detailed = query
+        detailed.wantsSubjects = true
+        let reply: JSONObject
+        do {
+            reply = try await send(.unacked(topic: topic, consumer: consumer, detailed))
+        } catch ClientError.failed {
+            // Any other refusal is repeated.
+            reply = try await send(.unacked(topic: topic, consumer: consumer, query))
+        }
+        guard let page = try? UnackedPage.table.decode(reply.bytes) else {
+            throw ClientError.unexpected(String(decoding: reply.bytes, as: UTF8.self))
+        }
+        return page
+    }
+
+    /// Returns the keys of a consumer that have the most waiting messages.
+    package func keys(topic: String, consumer: String) async throws -> KeyReport {
+        let reply = try await send(ConsumerRequest(.consumerKeys, topic: topic, consumer: consumer))
+        guard let report = try? KeyReport.table.decode(reply.bytes) else {
+            throw ClientError.unexpected(String(decoding: reply.bytes, as: UTF8.self))
+        }
+        return report
+    }
+
+    /// Returns the topics that may have consumers, in the order of their names.
+    package func topicsWithConsumers() async throws -> [(name: String, hasLeader: Bool)] {
+        let topics: [Topic.Info]
+        do {
+            topics = try await jetStream.topics()
+        } catch let error as WiberError {
+            guard let reason = error.serverDescription else { throw error }
+            throw ClientError.unavailable(
+                "Cannot list the topics: \(reason). Check the nodes with `wiber cluster status`."
+            )
+        }
+        let areFew = topics.count <= Self.topicsAskedMax
+        return topics.filter { areFew && !$0.isLeaderless || $0.consumers > 0 }
+            .map { ($0.configuration.name, !$0.isLeaderless) }
+    }
+
+    private static func failure(of request: ConsumerRequest, _ error: APIError) -> ClientError {
+        let failure = request.failure(error) { topic in
+            let quoted = topic.contains("$") ? "'\(topic)'" : topic
+            return "List its consumers with `wiber consumer ls \(quoted)`."
+        }
+        return failure.code == .unknown
+            ? .unavailable(failure.error) : .failed(failure.code, failure.error)
+    }
+}
+
+extension APIError {
+    /// The server's refusal; `nil` if the error has another cause.
+    init?(_ error: WiberError) {
+        guard let text = error.serverDescription else { return nil }
+        self.init(
+            UInt64(clamping: error.serverStatus ?? 0),
+            UInt64(clamping: error.serverCode ?? 0),
+            text
+        )
+    }
+}

@@ -1,0 +1,138 @@
+import Foundation
+package import WiberBase
+package import WiberJSON
+package import WiberJetStream
+import WiberManagementAPI
+package import WiberNodeClient
+
+/// The requests that give a new or an existing consumer some settings.
+package struct ConsumerEdit: Sendable {
+    /// The advice for a setting that cannot be changed.
+    package static let remedy =
+        "Create another consumer, or delete this one and create it again. To move its position,"
+        + " reset it."
+
+    /// The time from which the age of a start counts back.
+    package static var now: Timestamp {
+        Timestamp(rawValue: UInt64(max(0, Date().timeIntervalSince1970) * 1e9))
+    }
+
+    fileprivate let changes: ConsumerChanges
+
+    /// Creates an edit; the server checks whether the values fit together.
+    package init(_ changes: ConsumerChanges) { self.changes = changes }
+
+    /// Reads the body of an HTTP request, in which the fields in `others` are no settings.
+    package init(_ body: JSONObject, passing others: [String]) throws(ClientError) {
+        // Such a number was meant as seconds or milliseconds, and would repeat every job at once.
+        if let wait = body.number("ack_wait"), (1..<100_000).contains(wait) {
+            throw .failed(
+                .badNumber,
+                "A number for ack_wait counts nanoseconds. Give it a unit, as in \"30s\"."
+            )
+        }
+        do {
+            changes = try ConsumerChanges(body, passing: others, now: Self.now)
+        } catch {
+            throw .failed(.badArguments, error.text)
+        }
+    }
+
+    /// Returns the request that creates a consumer.
+    package func creation(topic: String, consumer: String, isWiber: Bool = true) -> ConsumerRequest
+    {
+        request("create", topic, consumer, changes.creating(consumer), isWiber: isWiber)
+    }
+
+    /// Returns the request that applies the changes to a consumer with the settings `old`.
+    package func update(
+        topic: String,
+        consumer: String,
+        from old: JSONObject,
+        isWiber: Bool
+    ) throws(ClientError) -> ConsumerRequest {
+        let new = changes.applied(to: old)
+        // The server would first report another setting that no longer fits.
+        let fixed =
+            ["name", "durable_name"].first { new.text($0) != old.text($0) }
+            ?? ConsumerSetting.all.first {
+                $0.effect == nil && $0.text(in: new) != $0.text(in: old)
+            }?.name
+        if let fixed {
+            throw .failed(.badArguments, "A consumer's \(fixed) cannot be changed. \(Self.remedy)")
+        }
+        guard (new["deliver_subject"] == nil) == (old["deliver_subject"] == nil) else {
+            throw .failed(
+                .badArguments,
+                "The choice of pull or push cannot be changed. \(Self.remedy)"
+            )
+        }
+        return request("update", topic, consumer, new, isWiber: isWiber)
+    }
+
+    private func request(
+        _ action: String,
+        _ topic: String,
+        _ consumer: String,
+        _ config: JSONObject,
+        isWiber: Bool
+    ) -> ConsumerRequest {
+        var request = JSONObject()
+        request.set("stream_name", topic)
+        request.set("action", action)
+        request.set("config", config)
+        // nats-server refuses fields that it does not know.
+        if isWiber, changes.removesOwnKey { request.set(ConsumerCreateRequest.completeField, true) }
+        if isWiber, JobQueue.consumerName == consumer {
+            request.set(ConsumerCreateRequest.deliberateField, true)
+        }
+        return ConsumerRequest(
+            .consumerCreate,
+            topic: topic,
+            consumer: consumer,
+            payload: request.bytes
+        )
+    }
+}
+
+extension ConsumerClient {
+    /// Creates a consumer unless it exists with these settings, and returns its description.
+    package func create(
+        topic: String,
+        consumer: String,
+        _ edit: ConsumerEdit
+    ) async throws -> JSONObject {
+        try await send(edit.creation(topic: topic, consumer: consumer, isWiber: explains))
+    }
+
+    /// Changes some settings of a consumer, and keeps all others.
+    package func edit(topic: String, consumer: String, _ edit: ConsumerEdit) async throws {
+        let old = try await config(topic: topic, consumer: consumer)
+        try await send(edit.update(topic: topic, consumer: consumer, from: old, isWiber: explains))
+    }
+
+    /// Returns whether an edit narrows the filters on an interest topic that has messages.
+    ///
+    /// A topic that the user may not inspect counts as such a topic.
+    package func mayDeleteMessages(
+        topic: String,
+        consumer: String,
+        _ edit: ConsumerEdit
+    ) async throws -> Bool {
+        let old = try await config(topic: topic, consumer: consumer)
+        let new = edit.changes.applied(to: old)
+        guard ConsumerSetting.named["filter"]?.shrinks(from: old, to: new) == true else {
+            return false
+        }
+        guard
+            let stream = try? await send(ConsumerRequest(.streamInfo, topic: topic, consumer: nil))
+        else { return true }
+        return stream.object("config")?.text("retention") == "interest"
+            && stream.object("state")?.number("messages") != 0
+    }
+
+    private func config(topic: String, consumer: String) async throws -> JSONObject {
+        let info = try await send(.info(topic: topic, consumer: consumer, explains: explains))
+        return info.object("config") ?? JSONObject()
+    }
+}

@@ -1,0 +1,196 @@
+import WiberBase
+package import WiberClient
+package import WiberJetStream
+package import WiberManagementAPI
+import WiberNodeClient
+
+/// A request to the JetStream API about a job queue, from a command or an HTTP route.
+///
+/// Creating one checks its names, so that its subject cannot address anything else.
+package struct QueueCall<Reply: Sendable>: Sendable {
+    /// The tokens after `$JS.API.`.
+    package let subject: String
+    /// The request's JSON, which may be empty.
+    package let payload: [UInt8]
+    /// The fields of the response.
+    package let table: FieldTable<Reply>
+    private let queue: String
+    private let endpoint: Endpoint
+
+    /// `last` is the token after the queue's name, which errors call `noun`.
+    private init(
+        _ endpoint: Endpoint,
+        _ queue: String,
+        _ last: String?,
+        noun: String = "key",
+        payload: [UInt8] = [],
+        _ table: FieldTable<Reply>
+    ) throws {
+        guard TopicConfiguration.isValidName(queue.utf8) else {
+            throw ClientError.failed(.badName, "Invalid queue name: \(ConsumerRequest.nameRule)")
+        }
+        if let last { try Self.check(token: last, noun) }
+        subject = [endpoint.row.prefix, queue, last].compactMap(\.self).joined(separator: ".")
+        self.payload = payload
+        self.table = table
+        self.queue = queue
+        self.endpoint = endpoint
+    }
+
+    /// Sends the request once, and returns its successful response.
+    ///
+    /// - Throws: ``ClientError`` for a refusal, and otherwise a `WiberError`.
+    package func send(with client: WiberClient) async throws -> Reply {
+        guard client.server.isWiber else {
+            throw ClientError.notWiber(address: "\(client.server.address)")
+        }
+        do {
+            let reply = try await client.patientJetStream.request(subject, Payload(payload))
+            guard let value = try? table.decode(reply.bytes) else {
+                throw ClientError.unexpected(reply.text)
+            }
+            return value
+        } catch var error as WiberError {
+            if let refusal = APIError(error).map(failure) {
+                throw refusal.code == .unknown
+                    ? ClientError.unavailable(refusal.error)
+                    : ClientError.failed(refusal.code, refusal.error)
+            }
+            if !endpoint.isAdministrative { error.mayBeStored = false }
+            throw error
+        }
+    }
+
+    /// Describes the server's refusal of this request.
+    package func failure(_ error: APIError) -> APIFailure {
+        // Other errors with this code have their own reason, such as a full quota.
+        let isInterrupted = error == .unavailable || error == .outcomeUnknown
+        let text =
+            switch error.errorCode {
+            case .noTopic: "Queue '\(queue)' does not exist. List the queues with `wiber queue ls`."
+            case .noConsumer:
+                "Topic \(queue) is not a complete queue. Create it with `wiber queue add`."
+            case .unknown where isInterrupted && endpoint == .queuePurge:
+                "The purge of queue \(queue) has not ended yet, or was interrupted. Repeat it."
+            case .unknown where isInterrupted:
+                "No leader answered for queue \(queue)."
+                    + (endpoint.isAdministrative ? " The change may still take effect." : "")
+                    + " Check the nodes with `wiber cluster status`."
+            case _: error.text.prefix(1).uppercased() + String(error.text.dropFirst())
+            }
+        let isRefused = error.status == 409
+        return APIFailure(isRefused ? .badState : error.errorCode, text)
+    }
+
+    private static func check(token: String, _ noun: String) throws {
+        let hasSeparator = token.utf8.contains {
+            $0 <= UInt8(ascii: " ") || $0 == UInt8(ascii: ".")
+        }
+        guard hasSeparator || ["", "*", ">"].contains(token) else { return }
+        throw ClientError.failed(
+            .badName,
+            "Invalid \(noun): use one token of a subject, without dots, spaces or wildcards."
+        )
+    }
+}
+
+extension QueueCall<JobStatus> {
+    /// Asks for, cancels or retries one job.
+    package static func job(
+        _ endpoint: Endpoint,
+        _ id: String,
+        key: String?,
+        in queue: String
+    ) throws -> Self {
+        var request = JobRequest()
+        request.id = id
+        return try Self(
+            endpoint,
+            queue,
+            key,
+            payload: JobRequest.table.encode(request),
+            JobStatus.table
+        )
+    }
+}
+
+extension QueueCall<JobPage> {
+    /// Asks for a page of the jobs of one key, or of all keys.
+    package static func jobs(_ query: JobQuery, key: String?, in queue: String) throws -> Self {
+        try Self(.jobList, queue, key, payload: JobQuery.table.encode(query), JobPage.table)
+    }
+}
+
+extension QueueCall<QueueInfo> {
+    /// Asks for the counts of a queue.
+    package static func info(of queue: String) throws -> Self {
+        try Self(.queueInfo, queue, nil, QueueInfo.table)
+    }
+}
+
+extension QueueCall<QueuePurge> {
+    /// Removes the jobs of one key, or of all keys.
+    package static func purge(key: String?, in queue: String) throws -> Self {
+        try Self(.queuePurge, queue, key, QueuePurge.table)
+    }
+}
+
+extension QueueCall<KeyStatus> {
+    /// Asks for, pauses, resumes or limits one key; a limit that is `nil` keeps its value.
+    package static func key(
+        _ endpoint: Endpoint,
+        _ key: String,
+        in queue: String,
+        rate: String? = nil,
+        inFlight: String? = nil
+    ) throws -> Self {
+        try check(token: key, "key")
+        var request = KeyRequest()
+        request.key = key
+        request.rate = rate ?? ""
+        request.inFlight = inFlight ?? ""
+        let payload = KeyRequest.table.encode(request)
+        return try Self(
+            endpoint,
+            queue,
+            JobQueue.consumerName.text,
+            payload: payload,
+            KeyStatus.table
+        )
+    }
+}
+
+extension QueueCall<ScheduleInfo> {
+    /// Creates, pauses, resumes or deletes a schedule.
+    package static func schedule(
+        _ endpoint: Endpoint,
+        _ name: String,
+        in queue: String,
+        settings: ScheduleRequest? = nil
+    ) throws -> Self {
+        let payload = settings.map(ScheduleRequest.table.encode) ?? []
+        return try Self(
+            endpoint,
+            queue,
+            name,
+            noun: "schedule name",
+            payload: payload,
+            ScheduleInfo.table
+        )
+    }
+}
+
+extension QueueCall<SchedulePage> {
+    /// Asks for the page of schedules after a position.
+    package static func schedules(after position: String, in queue: String) throws -> Self {
+        var query = ScheduleQuery()
+        query.after = position
+        return try Self(
+            .scheduleList,
+            queue,
+            nil,
+            payload: ScheduleQuery.table.encode(query),
+            SchedulePage.table
+        )
+    }
+}

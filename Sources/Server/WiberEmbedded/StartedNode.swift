@@ -139,6 +139,8 @@ struct StartedNode: Sendable {
             http: cluster.http
         )
         runner.limits = cluster.limits
+        // The program needs memory too.
+        runner.memory = NodeMemory(cluster.memory, available: .detected.shared(by: 2))
         runner.remotes = cluster.remotes
         runner.listeners.http = http == nil ? .off : .shared
         return runner

@@ -38,7 +38,8 @@ persistence:
   annotations: {}
 
 # Any settings of Wiber's configuration file, except `nodes`, `data_dir` and `authorization.users`.
-# A change restarts the pods. They end up in a ConfigMap, so the chart refuses passwords and tokens.
+# A change restarts the pods. They end up in a ConfigMap, so the chart refuses `password`, `token`
+# and `client_secret`. Add _file to the key, and name /etc/wiber/users/KEY for a key of auth.existingSecret.
 config: {}
 #   max_payload: 4MiB
 #   topics:
@@ -57,6 +58,10 @@ lameDuckSeconds: 30
 ports:
   websocket: 0
   mqtt: 0
+  # A separate MQTT port for TLS. With it, the port `mqtt` is not encrypted.
+  mqttTLS: 0
+  # The application port, for publishing and consuming over HTTP.
+  app: 0
   leafnodes: 0
 
 # Either existingSecret or certManager turns TLS on. Nodes with and without TLS cannot talk to each
@@ -75,8 +80,7 @@ tls:
     renewBefore: 1080h
     # More names under which clients reach the cluster.
     extraDNSNames: []
-  # The client port. WebSocket, MQTT and leaf nodes use the pod's certificate unless `config.tls`
-  # says otherwise.
+  # The client port. Those in `ports` use the pod's certificate unless `config.tls` says otherwise.
   clients:
     enabled: true
     # Requires client certificates from the authority of the nodes.
@@ -171,7 +175,8 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 
-# There is no memory limit, because the budgets in `config` bound the memory. They total about 2 GiB.
+# The default budgets follow `limits.memory`, or `memory` in `config`. Without either, they follow the
+# machine, and a node can use about 2 GiB.
 # A limit that you add must not be lower than the request.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
@@ -182,7 +187,7 @@ startupProbe: { periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 120000 }
 livenessProbe: { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 }
 readinessProbe: { periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 3 }
 # A pod whose disk is full stays ready while it can serve reads, so that workers can drain the queues.
-# With /healthz?js-server-only=true, a pod also stays in the Services while it has no leader. The
+# With /healthz?js-server-only=true, a pod also stays in the Services without a majority. The
 # disruption budget then counts such a pod as available.
 readinessPath: /readyz
 # The time for which a pod must be ready before the next one restarts.
@@ -201,7 +206,8 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
 
-# The pods do not use the Kubernetes API. An account is useful for a cloud identity, as for S3.
+# The nodes get this account's token only if `config` names a file in /var/run/secrets/kubernetes.io/serviceaccount,
+# as the login with service accounts does. An account is also useful for a cloud identity, as for S3.
 serviceAccount:
   create: true
   name: ""

@@ -5,15 +5,19 @@ package import WiberSettings
 extension Declaration {
     /// The file, which has only the settings that differ from their defaults.
     package var yaml: String {
-        let topics = entries.filter { BucketKind.bucket(of: $0.topic.name) == nil }
-        let buckets = entries.filter { BucketKind.bucket(of: $0.topic.name) != nil }
+        let topics = entries.filter {
+            TopicKind.bucket(of: $0.topic.name) == nil && !$0.topic.isJobQueue
+        }
+        let queues = entries.filter(\.topic.isJobQueue)
+        let buckets = entries.filter { TopicKind.bucket(of: $0.topic.name) != nil }
         var lines = [topics.isEmpty ? "topics: []" : "topics:"]
         lines += topics.flatMap { Self.item($0.lines) }
+        if !queues.isEmpty { lines += ["queues:"] + queues.flatMap { Self.item($0.lines) } }
         if !buckets.isEmpty { lines += ["buckets:"] + buckets.flatMap { Self.item($0.lines) } }
         return lines.joined(separator: "\n")
     }
 
-    fileprivate static func item(_ lines: [String]) -> [String] {
+    static func item(_ lines: [String]) -> [String] {
         lines.enumerated().map { ($0 == 0 ? "  - " : "    ") + $1 }
     }
 }
@@ -22,8 +26,12 @@ extension Declaration.Entry {
     /// The settings in which the topic differs from a new one with its name and its origins.
     package func changes(fromBucket isBucket: Bool) -> TopicChanges {
         var base = TopicConfiguration(name: topic.name, replicas: topic.replicas)
-        if isBucket { BucketKind.bucket(of: topic.name)?.kind.applyDefaults(to: &base) }
+        if isBucket { TopicKind.bucket(of: topic.name)?.kind.applyDefaults(to: &base) }
         base.takeOrigins(of: topic.stream.copying)
+        return changes(from: base)
+    }
+
+    func changes(from base: TopicConfiguration) -> TopicChanges {
         var changes = TopicChanges(from: base, to: topic)
         // A setting may turn on others, unless the file states them.
         for (setting, value) in TopicChanges(from: changes.applied(to: base), to: topic).entries {
@@ -33,23 +41,21 @@ extension Declaration.Entry {
     }
 
     fileprivate var lines: [String] {
-        let bucket = BucketKind.bucket(of: topic.name)
+        let bucket = TopicKind.bucket(of: topic.name)
         var lines = ["name: \(TopicValue.text(bucket.map { "\($0.name)" } ?? topic.name).yaml)"]
         if bucket?.kind == .objects { lines.append("kind: objects") }
         if let account { lines.append("account: \(TopicValue.text("\(account)").yaml)") }
         if let replicas { lines.append("replicas: \(replicas)") }
-        var (block, settings) = (String?.none, [String]())
-        for (setting, value) in changes(fromBucket: true).entries {
-            let text = setting.spelled(value).yaml
-            if bucket != nil, let alias = BucketKind.aliases.first(where: { $1 == setting.path }) {
-                lines.append("\(alias.0): \(text)")
+        guard !topic.isJobQueue else { return lines + queueLines + scheduleLines }
+        var settings = changes(fromBucket: true)
+        for (setting, value) in settings.entries where bucket != nil {
+            guard let alias = TopicKind.aliases.first(where: { $1 == setting.path }) else {
                 continue
             }
-            if let name = setting.block, name != block { settings.append("\(name):") }
-            block = setting.block
-            settings.append((block == nil ? "" : "  ") + "\(setting.key): \(text)")
+            lines.append("\(alias.0): \(setting.spelled(value).yaml)")
+            settings[setting.path] = nil
         }
-        lines += settings
+        lines += settings.yamlLines
         let copying = topic.stream.copying
         if let mirror = copying.mirror { lines.append("mirror: \(mirror.yaml)") }
         if !copying.sources.isEmpty {
@@ -60,11 +66,25 @@ extension Declaration.Entry {
     }
 }
 
+extension TopicChanges {
+    /// The settings as lines of a file, in their blocks.
+    var yamlLines: [String] {
+        var lines: [String] = []
+        var block: String?
+        for (setting, value) in entries {
+            if let name = setting.block, name != block { lines.append("\(name):") }
+            block = setting.block
+            let indent = block == nil ? "" : "  "
+            lines.append("\(indent)\(setting.key): \(setting.spelled(value).yaml)")
+        }
+        return lines
+    }
+}
+
 extension DeclaredConsumer {
     fileprivate var lines: [String] {
         ["name: \(TopicValue.text(ByteString(name)).yaml)"]
-            + Self.keys.compactMap { key in fields[key].map { "\(key): \(Self.text(of: key, $0))" }
-            }
+            + settingLines
     }
 }
 

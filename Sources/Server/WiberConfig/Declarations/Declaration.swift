@@ -1,13 +1,13 @@
 package import Foundation
 package import WiberBase
 import WiberConsumer
-import WiberJetStream
+package import WiberJetStream
 import WiberSettings
 import Yams
 
 /// The topics, buckets and consumers of a file for `wiber apply` (decision 104).
 package struct Declaration: Sendable {
-    /// A topic or a bucket.
+    /// A topic, a bucket or a job queue.
     package struct Entry: Sendable {
         /// The settings, whose account and replicas do not count.
         package var topic: TopicConfiguration
@@ -17,14 +17,22 @@ package struct Declaration: Sendable {
         package var replicas: Int?
         /// The durable consumers.
         package var consumers: [DeclaredConsumer] = []
+        /// The schedules of a job queue, by name.
+        package var schedules: [String: ScheduleRequest] = [:]
 
         /// Creates an entry without consumers.
         package init(_ topic: TopicConfiguration, account: AccountName?, replicas: Int?) {
             (self.topic, self.account, self.replicas) = (topic, account, replicas)
         }
+
+        mutating func readAccount(_ node: Node?, _ reader: inout ConfigurationReader) {
+            guard let name = reader.text(node, "account") else { return }
+            account = AccountName(name)
+            if account == nil { reader.error(node, "Invalid account: \(AccountName.rule).") }
+        }
     }
 
-    /// The topics and then the buckets, in the order of the file.
+    /// The topics, the buckets and then the queues, in the order of the file.
     package var entries: [Entry]
 
     /// Creates a declaration.
@@ -37,18 +45,21 @@ package struct Declaration: Sendable {
         var parser = ConfigurationParser()
         // The common error for an empty file would ask for `nodes`.
         let root = try ClusterConfiguration.root(of: data, path: path, needs: "a `topics` list")
-        let fields = parser.reader.fields(root, "the file", known: ["topics", "buckets"]) ?? [:]
+        let fields =
+            parser.reader.fields(root, "the file", known: ["topics", "buckets", "queues"]) ?? [:]
         if parser.reader.errors.isEmpty, fields.values.allSatisfy({ $0.sequence == nil }) {
             // With --prune, a file that was cut short would delete everything.
             parser.reader.error(root, "The file has no `topics` list. Write `topics: []` for none.")
         }
         var names: Set<ByteString> = []
         entries = []
-        for key in ["topics", "buckets"] {
+        for key in ["topics", "buckets", "queues"] {
             for node in parser.reader.list(fields[key], key, limit: 100_000) ?? [] {
-                guard let entry = Self.entry(node, isBucket: key == "buckets", &parser) else {
-                    continue
-                }
+                let entry =
+                    key == "queues"
+                    ? Entry(queue: node, &parser)
+                    : Self.entry(node, isBucket: key == "buckets", &parser)
+                guard let entry else { continue }
                 if !names.insert("\(entry.account?.description ?? "")/\(entry.topic.name)").inserted
                 {
                     parser.reader.error(
@@ -70,14 +81,13 @@ package struct Declaration: Sendable {
         _ parser: inout ConfigurationParser
     ) -> Entry? {
         let errorCount = parser.reader.errors.count
-        var (node, kind) = (given, BucketKind?.none)
+        var (node, kind) = (given, TopicKind?.none)
         if isBucket {
-            let names = BucketKind.allCases.map(\.rawValue)
-            let name = parser.reader.choice(given["kind"], "kind", among: names)
-            kind = name.flatMap(BucketKind.init) ?? .keyValue
+            let name = parser.reader.choice(given["kind"], "kind", among: ["kv", "objects"])
+            kind = name == "objects" ? .objects : .keyValue
             node = kind?.topicNode(given, &parser.reader) ?? given
         }
-        let others = ["account", "consumers"] + (isBucket ? BucketKind.keys : [])
+        let others = ["account", "consumers"] + (isBucket ? TopicKind.keys : [])
         guard
             let topic = parser.parseTopic(
                 node,
@@ -94,7 +104,7 @@ package struct Declaration: Sendable {
             replicas: node["replicas"].map { _ in topic.replicas }
         )
         for origin in topic.stream.copying.origins
-        where isBucket && origin.transforms.isEmpty && BucketKind.bucket(of: origin.name) == nil {
+        where isBucket && origin.transforms.isEmpty && TopicKind.bucket(of: origin.name) == nil {
             let text =
                 "The origin of a bucket is a topic, such as KV_\(origin.name). Use that name."
             parser.reader.error(node, text)
@@ -102,12 +112,7 @@ package struct Declaration: Sendable {
         if topic.isInternal {
             parser.reader.error(node, "Wiber manages the topic \(topic.name) itself. Remove it.")
         }
-        if let name = parser.reader.text(node["account"], "account") {
-            entry.account = AccountName(name)
-            if entry.account == nil {
-                parser.reader.error(node["account"], "Invalid account: \(AccountName.rule).")
-            }
-        }
+        entry.readAccount(node["account"], &parser.reader)
         let isValid = parser.reader.errors.count == errorCount
         for item in parser.reader.list(node["consumers"], "consumers") ?? [] {
             guard let consumer = DeclaredConsumer(item, &parser.reader) else { continue }
@@ -116,7 +121,10 @@ package struct Declaration: Sendable {
             }
             entry.consumers.append(consumer)
             do {
-                if isValid { _ = try consumer.resolved(in: topic, ackPendingMax: nil) }
+                // The consumer may be older than its topic's limits, which only the plan knows.
+                if isValid {
+                    _ = try consumer.resolved(in: topic, ackPendingMax: nil, replacing: consumer)
+                }
             } catch {
                 parser.reader.error(item, "Invalid consumer \(consumer.name): \(error.text).")
             }
@@ -125,42 +133,14 @@ package struct Declaration: Sendable {
     }
 }
 
-/// A kind of bucket, which is a topic with a prefix in its name and with other defaults.
-package enum BucketKind: String, CaseIterable, Sendable {
-    /// Keys and values.
-    case keyValue = "kv"
-    /// Files.
-    case objects
-
+/// The entries under `buckets:`.
+extension TopicKind {
     /// The usual names of some of a bucket's settings, and their paths in a topic.
     static let aliases = [
         ("history", "retention.max_per_subject"), ("ttl", "retention.max_age"),
         ("max_bytes", "quota.bytes"), ("max_value_size", "max_message_size"),
     ]
     static let keys = ["kind"] + aliases.map(\.0)
-
-    private var prefix: String { self == .keyValue ? "KV_" : "OBJ_" }
-
-    /// Returns the kind and the name of the bucket that a topic stores, if it stores one.
-    package static func bucket(of topic: ByteString) -> (kind: BucketKind, name: String)? {
-        guard let kind = allCases.first(where: { topic.starts(with: $0.prefix) }),
-            case let name = topic.utf8.dropFirst(kind.prefix.count),
-            TopicConfiguration.isPlainName(name)
-        else { return nil }
-        return (kind, String(decoding: name, as: UTF8.self))
-    }
-
-    /// Gives a topic the settings with which NATS clients create a bucket.
-    func applyDefaults(to topic: inout TopicConfiguration) {
-        let name = Self.bucket(of: topic.name)?.name ?? "_"
-        topic.subjects =
-            self == .keyValue ? ["$KV.\(name).>"] : ["$O.\(name).C.>", "$O.\(name).M.>"]
-        (topic.allowsRollup, topic.stream.discardsNew) = (true, true)
-        topic.stream.allowsDirectGet = true
-        guard self == .keyValue else { return }
-        topic.retention.maxPerSubject = 1
-        (topic.allowsTimeToLive, topic.stream.deniesDelete) = (true, true)
-    }
 
     /// Returns a bucket's entry with the name of its topic, and with the aliases resolved.
     fileprivate func topicNode(_ bucket: Node, _ reader: inout ConfigurationReader) -> Node {
@@ -169,7 +149,7 @@ package enum BucketKind: String, CaseIterable, Sendable {
             if !TopicConfiguration.isPlainName(name.string.utf8) {
                 reader.error(bucket["name"], "Invalid bucket name: use letters, digits, _ or -.")
             }
-            node["name"] = .scalar(.init(prefix + name.string, name.tag, name.style, name.mark))
+            node["name"] = .scalar(.init(namePrefix + name.string, name.tag, name.style, name.mark))
         }
         for (alias, path) in Self.aliases {
             guard let value = bucket[alias], let setting = TopicSetting.named[path] else {

@@ -1,27 +1,16 @@
 package import WiberBase
 package import WiberConsumer
-import WiberJSON
+package import WiberJSON
 package import WiberJetStream
 import WiberSettings
 import Yams
 
 /// A durable consumer, with the fields that the JetStream API has for it.
 package struct DeclaredConsumer: Sendable {
-    /// The fields that a file can have, in the order of the API; a pause is not a setting.
-    package static let keys = ConsumerConfiguration.fieldNames.filter {
-        !["name", "durable_name", "pause_until", "direct", "sourcing"].contains($0)
-    }
-    /// The fields that the API has in nanoseconds, and a file with a unit.
-    private static let durations: Set = [
-        "ack_wait", "backoff", "idle_heartbeat", "max_expires", "inactive_threshold",
-        "priority_timeout",
-    ]
-    private static let numbers: Set = [
-        "opt_start_seq", "max_waiting", "max_deliver", "rate_limit_bps", "max_ack_pending",
-        "max_batch", "max_bytes", "num_replicas",
-    ]
-    private static let flags: Set = ["mem_storage", "flow_control", "headers_only"]
-    private static let lists: Set = ["backoff", "filter_subjects", "priority_groups"]
+    /// The fields of the API that hold settings.
+    package static let keys = ConsumerSetting.fieldNames
+    /// The fields that a file can have in place of a setting's name.
+    private static let olderNames = keys.filter { ConsumerSetting.named[$0] == nil }
 
     /// The name.
     package let name: String
@@ -36,66 +25,108 @@ package struct DeclaredConsumer: Sendable {
     /// Returns `nil` after an error.
     init?(_ node: Node, _ reader: inout ConfigurationReader) {
         let errorCount = reader.errors.count
-        guard let given = reader.fields(node, "a consumer", known: ["name"] + Self.keys) else {
+        let known = ["name"] + ConsumerSetting.all.map(\.name) + Self.olderNames
+        guard let given = reader.fields(node, "a consumer", known: known) else {
             return nil
         }
         if given["name"] == nil { reader.error(node, "The consumer has no `name`.") }
-        (name, fields) = (reader.text(given["name"], "name") ?? "", [:])
-        for (key, value) in given where key != "name" {
-            var json = JSONWriter()
-            if key == "metadata" {
-                TopicValue.map(SettingReader.map(value, key, &reader)).write(into: &json)
-            } else if Self.lists.contains(key) {
-                let elements = reader.list(value, key) ?? []
-                json.array(elements) { Self.write($1, as: key, into: &$0, &reader) }
-            } else {
-                Self.write(value, as: key, into: &json, &reader)
-            }
-            fields[key] = json.bytes
+        name = reader.text(given["name"], "name") ?? ""
+        let changes = Self.changes(to: Array(known.dropFirst()), in: given, &reader)
+        fields = Dictionary(changes.applied(to: JSONObject()).fields.map { ($0.name, $0.value) }) {
+            $1
         }
         guard reader.errors.count == errorCount else { return nil }
     }
 
-    private static func write(
-        _ node: Node,
-        as key: String,
-        into json: inout JSONWriter,
+    /// Reads the values that a file has for some settings.
+    static func changes(
+        to keys: [String],
+        in given: [String: Node],
         _ reader: inout ConfigurationReader
-    ) {
-        if durations.contains(key) {
-            json.number(reader.duration(node, key) ?? 0)
-        } else if numbers.contains(key) {
-            json.number(signed: Int64(reader.integer(node, key, in: -1...Int.max / 2) ?? 0))
-        } else if flags.contains(key) {
-            json.flag(reader.flag(node, key) ?? false)
-        } else if key == "description" {
-            json.string(SettingReader.description(node, key, &reader) ?? "")
-        } else {
-            json.string(reader.text(node, key, limit: 4_096) ?? "")
+    ) -> ConsumerChanges {
+        var changes = ConsumerChanges()
+        for key in keys {
+            guard let value = given[key], !value.isNull else { continue }
+            do {
+                try read(value, key, into: &changes, &reader)
+            } catch {
+                reader.error(value, error.text)
+            }
         }
+        return changes
+    }
+
+    private static func read(
+        _ node: Node,
+        _ key: String,
+        into changes: inout ConsumerChanges,
+        _ reader: inout ConfigurationReader
+    ) throws(ConsumerChanges.Invalid) {
+        let elements = node.sequence.map { Array($0) } ?? [node]
+        let texts = elements.compactMap { $0.scalar?.string }
+        guard let setting = ConsumerSetting.named[key] else {
+            guard texts.count == elements.count else {
+                return reader.error(node, "Invalid \(key): expected text.")
+            }
+            return try changes.setField(
+                key,
+                to: node.scalar?.string.encodedJSON ?? texts.encodedJSON
+            )
+        }
+        if setting.kind == .labels {
+            for (name, text) in SettingReader.map(node, key, &reader).sorted(by: { $0.key < $1.key }
+            ) {
+                try changes.setMetadata(name, to: text)
+            }
+        } else if setting.kind == .flag {
+            try changes.set(setting, to: ["\(reader.flag(node, key) ?? false)"])
+        } else if setting.kind.isNumber, setting.metadataKey == nil,
+            texts == ["0"] || texts == ["-1"]
+        {
+            // These are JetStream's numbers for the default and for no limit.
+            try changes.setField(key, to: Array(texts[0].utf8))
+        } else {
+            guard texts.count == elements.count, setting.kind.isList || node.scalar != nil else {
+                throw setting.invalid
+            }
+            try changes.set(setting, to: texts)
+        }
+    }
+
+    /// A line of a file for each setting that has a value.
+    package var settingLines: [String] {
+        let config = config
+        return ConsumerSetting.all.compactMap { setting in
+            setting.value(in: config).map { "\(setting.name): \($0.yaml)" }
+        }
+    }
+
+    /// The fields as an object, without a name or any default.
+    package var config: JSONObject {
+        JSONObject(fields: Self.keys.compactMap { key in fields[key].map { (key, $0) } })
     }
 
     /// The settings as an object of the API; a consumer acknowledges each message by default.
     package var json: [UInt8] {
-        var json = JSONWriter()
-        json.object { json in
-            json.field("name", name)
-            json.field("durable_name", name)
-            if fields["ack_policy"] == nil { json.field("ack_policy", "explicit") }
-            for key in Self.keys {
-                guard let value = fields[key] else { continue }
-                json.key(key)
-                json.rawValue(value)
-            }
-        }
-        return json.bytes
+        var whole = ConsumerChanges().creating(name)
+        whole.merge(config)
+        return whole.bytes
     }
 
     /// Returns the settings that a node would store; `ackPendingMax` is the account's limit.
+    ///
+    /// The values of the `current` consumer stay valid, whatever limits the topic has now.
     package func resolved(
         in topic: TopicConfiguration,
-        ackPendingMax: Int?
+        ackPendingMax: Int?,
+        replacing current: DeclaredConsumer? = nil
     ) throws(APIError) -> ConsumerConfiguration {
+        // A restore would lower the consumer's replicas to those of the topic.
+        var wide = topic
+        wide.replicas = Int(UInt8.max)
+        let existing = current.flatMap {
+            try? ConsumerConfiguration.restored(from: $0.json, name: ByteString(name), topic: wide)
+        }
         var request = JSONWriter()
         request.object { request in
             request.field("stream_name", topic.name)
@@ -109,29 +140,9 @@ package struct DeclaredConsumer: Sendable {
             consumer: ByteString(name),
             filter: "",
             topic: topic,
-            ackPendingMax: ackPendingMax
+            ackPendingMax: ackPendingMax,
+            keepsOmittedKeys: false,
+            existing: { _ in existing }
         ).configuration
-    }
-
-    /// Returns the JSON of a field as a file has it.
-    package static func text(of key: String, _ value: [UInt8]) -> String {
-        let spelled = value.withUnsafeBytes { bytes -> TopicValue? in
-            var json = JSONReader(bytes)
-            func element(_ json: inout JSONReader) throws(JSONError) -> ByteString {
-                guard durations.contains(key) else { return try json.byteString() ?? "" }
-                return ByteString(TopicSetting.duration(nanoseconds: try json.unsigned() ?? 0))
-            }
-            var (list, map) = ([ByteString](), [ByteString: ByteString]())
-            if key == "metadata" {
-                try? json.object { (name, json) throws(JSONError) in
-                    map[ByteString(name)] = try element(&json)
-                }
-                return .map(map)
-            }
-            guard lists.contains(key) else { return (try? element(&json)).map(TopicValue.text) }
-            try? json.array { json throws(JSONError) in list.append(try element(&json)) }
-            return .list(list)
-        }
-        return spelled?.yaml ?? String(decoding: value, as: UTF8.self)
     }
 }

@@ -28,20 +28,34 @@ extension ConfigurationParser {
     }
 
     /// The smallest useful memory limit, in bytes.
-    private static let memoryMin: UInt64 = 1 << 20
+    private static let memoryMin = 1 << 20
 
-    mutating func parseMemory(_ fields: [String: Node]) -> MemoryLimits {
-        var memory = MemoryLimits()
-        let parts: [(String, WritableKeyPath<MemoryLimits, Int>)] = [
+    private mutating func parseBudget(_ node: Node?, _ key: String, atLeast least: Int) -> Int? {
+        if let text = node?.scalar?.string, let size = Quantities.bytes(text), size < least {
+            reader.error(node, "`\(key)` must be at least \(MemoryPlan.text(least)).")
+            return nil
+        }
+        return reader.bytes(node, key).map { Int(clamping: $0) }
+    }
+
+    /// Reads the budgets, after the archive and the limits on clients of `cluster`.
+    mutating func parseMemory(
+        _ fields: [String: Node],
+        of cluster: ClusterConfiguration
+    ) -> MemorySettings {
+        var memory = MemorySettings()
+        memory.total = parseBudget(fields["memory"], "memory", atLeast: AvailableMemory.bytesMin)
+        let parts: [(String, WritableKeyPath<MemorySettings, Int?>)] = [
             ("dedup_memory", \.ids), ("subject_memory", \.subjects), ("ttl_memory", \.timesToLive),
             ("consumer_memory", \.consumers),
         ]
         for (key, part) in parts {
-            guard let size = reader.bytes(fields[key], key) else { continue }
-            if size < Self.memoryMin {
-                reader.error(fields[key], "`\(key)` must be at least 1MiB.")
-            }
-            memory[keyPath: part] = Int(clamping: size)
+            memory[keyPath: part] = parseBudget(fields[key], key, atLeast: Self.memoryMin)
+        }
+        if fields["client_memory"] != nil { memory.clients = cluster.limits.memoryBytes }
+        if let archive = cluster.archive {
+            let isStated = fields["archive"]?.mapping?["cache"] != nil
+            memory.archive = isStated ? archive.settings.cacheBytes : nil
         }
         return memory
     }

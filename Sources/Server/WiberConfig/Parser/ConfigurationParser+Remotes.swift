@@ -3,7 +3,7 @@ import WiberBase
 import WiberShardContext
 import Yams
 
-/// The `remotes` section, whose files are opened only when a node connects.
+/// The `remotes` section, whose keys and certificates are read only when a node connects.
 extension ConfigurationParser {
     private static let remotesMax = 64
     private static let remote = Section(

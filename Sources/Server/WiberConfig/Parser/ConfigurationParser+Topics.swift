@@ -120,8 +120,8 @@ extension ConfigurationParser {
     }
 
     /// Parses a topic update; `null` removes a setting.
-    mutating func parseChanges(_ node: Node) -> TopicChanges? {
-        guard let values = settingValues(node, "a topic update", others: ["sources"])
+    mutating func parseChanges(_ node: Node, of what: String = "a topic update") -> TopicChanges? {
+        guard let values = settingValues(node, what, others: ["sources"])
         else { return nil }
         var changes = values.changes
         changes.sources = values.nodes["sources"].map { parseSources($0) }

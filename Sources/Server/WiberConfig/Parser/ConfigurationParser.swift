@@ -28,7 +28,7 @@ struct ConfigurationParser {
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
             "topics", "tls", "insecure_peers", "websocket", "mqtt", "leafnodes", "backup_max_age",
-            "io_threads", "app",
+            "io_threads", "app", "memory",
         ]
         let excluded =
             isEmbedded
@@ -52,7 +52,6 @@ struct ConfigurationParser {
             isReserveOff ? 0 : reader.bytes(fields["disk_reserve"], "disk_reserve")
         configuration.diskQuota = parseDiskQuota(fields["disk_quota"])
         configuration.ioThreads = parseIOThreads(fields["io_threads"])
-        configuration.memory = parseMemory(fields)
         configuration.levelMax = parseLevel(fields["feature_level_max"])
         configuration.archive = ArchiveParser.parse(fields["archive"], &reader)
         parseDurability(fields)
@@ -75,6 +74,7 @@ struct ConfigurationParser {
         configuration.topics = parseTopics(fields, nodes: nodeCount)
         configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)
         configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)
+        configuration.memory = parseMemory(fields, of: configuration)
         configuration.remotes = parseRemotes(fields["remotes"])
         configuration.tls = parseTLS(fields["tls"], hasWebSocket: !webSocketPorts.isEmpty)
         configuration.access = parseAccess(fields, tls: configuration.tls)

@@ -198,7 +198,7 @@ struct ConfigurationReader {
     mutating func bytes(_ node: Node?, _ what: String) -> UInt64? {
         guard let node else { return nil }
         guard let value = node.scalar.flatMap({ Quantities.bytes($0.string) }), value > 0 else {
-            error(node, "Invalid \(what): expected a size such as 500MB or 1GiB.")
+            error(node, "Invalid \(what): expected \(Quantities.sizeRule).")
             return nil
         }
         return value

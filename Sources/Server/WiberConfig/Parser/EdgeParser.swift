@@ -106,6 +106,7 @@ struct EdgeParser {
         }
         let hosts = configuration.http.allowedHosts + configuration.nodes.flatMap(\.hosts)
         settings.allowedHosts = hosts.map { ByteString($0.lowercased()) }
+        settings.trustedProxies = configuration.http.trustedProxies
         configuration.edge.app = settings
         guard configuration.edge.hasAppPort else {
             if let node { reader.warn(node, "`app` has no effect. Give the nodes an `app_port`.") }

@@ -9,7 +9,8 @@ struct ProviderParser {
         "ca_file", "token_file", "console",
     ]
     private static let consoleKeys = [
-        "client_id", "client_secret", "scopes", "label", "url", "session_lifetime",
+        "client_id", "client_secret", "client_secret_file", "scopes", "label", "url",
+        "session_lifetime",
     ]
     private static let providersMax = 16
     private static let rulesMax = 1_000
@@ -145,8 +146,11 @@ struct ProviderParser {
         var console = IdentityProvider.Console(
             clientID: reader.text(fields["client_id"], "client_id") ?? ""
         )
-        console.clientSecret = reader.text(fields["client_secret"], "client_secret", limit: 1_024)
-            .map { Secret($0) }
+        if fields["client_secret"] != nil, let file = fields["client_secret_file"] {
+            reader.error(file, "Give `console` either `client_secret` or `client_secret_file`.")
+        }
+        let key = fields["client_secret"] == nil ? "client_secret_file" : "client_secret"
+        console.clientSecret = reader.value(fields[key], key) { Secret(try $0.secret(for: key)) }
         console.scopes += texts(fields["scopes"], "scope").map(\.text).filter { $0 != "openid" }
         console.label = reader.text(fields["label"], "label", limit: 64)
         console.address = url(fields, "url")

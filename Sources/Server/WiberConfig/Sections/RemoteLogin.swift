@@ -12,8 +12,12 @@ struct RemoteLogin {
     {
         switch key {
         case "user": user = try value.secret()
-        case "password": password = Secret(try value.secret())
-        case "token": others.append(.token(Secret(try value.secret())))
+        case "password", "password_file":
+            guard password == nil else {
+                throw OptionError("expected either `password` or `password_file`")
+            }
+            password = Secret(try value.secret(for: key))
+        case "token", "token_file": others.append(.token(Secret(try value.secret(for: key))))
         case "nkey_file": others.append(.nkey(path: try value.secret()))
         case "creds_file": others.append(.credentials(path: try value.secret()))
         case _: return false

@@ -59,7 +59,7 @@ extension Section {
             + " downgrade_qos2_subscribe max_queued_bytes ack_denied_publishes no_auth_user"
     )
 
-    static let loginKeys = "user password token nkey_file creds_file"
+    static let loginKeys = "user password password_file token token_file nkey_file creds_file"
     static let leaves = Section(
         "leafnodes",
         "users account no_advertise isolate reconnect hubs remotes"

@@ -1,4 +1,3 @@
-import Foundation
 import WiberAuth
 import WiberBase
 
@@ -44,10 +43,9 @@ struct UserOptions: Equatable, Sendable {
     {
         switch key {
         case "user": name = try value.nonEmptyString()
-        case "password": password = Secret(try value.secret())
-        case "password_file": password = Secret(try Self.line(inFile: value.secret()))
+        case "password", "password_file": password = Secret(try value.secret(for: key))
         case "token", "token_file":
-            let text = try key == "token" ? value.secret() : Self.line(inFile: value.secret())
+            let text = try value.secret(for: key)
             guard !text.contains(" ") else { throw OptionError("remove the token's spaces") }
             token = Secret(text)
         case "nkey": nkey = try value.nonEmptyString()
@@ -69,22 +67,6 @@ struct UserOptions: Equatable, Sendable {
         case _: return false
         }
         return true
-    }
-
-    /// The only line of a file with a password or a token.
-    private static func line(inFile path: String) throws(OptionError) -> String {
-        guard let data = try? FileHandle(forReadingAtPath: path)?.read(upToCount: 2_048),
-            let text = String(data: data, encoding: .utf8)
-        else {
-            throw OptionError(
-                "cannot read \(path). Check that the file exists, is readable and is not empty"
-            )
-        }
-        let line = text.trimmingCharacters(in: .newlines).utf8
-        guard 1...1_024 ~= line.count, line.allSatisfy({ $0 >= 32 && $0 != 127 }) else {
-            throw OptionError("expected a file with one line of at most 1,024 bytes")
-        }
-        return String(line)
     }
 
     /// The ports that a list of connection types permits; an empty list permits all.

@@ -27,8 +27,8 @@ package struct ClusterConfiguration: Sendable {
     package var diskQuota: UInt64?
     /// The number of threads for the sockets of each node's clients; `nil` chooses it by the cores.
     package var ioThreads: Int?
-    /// The memory limits of each node's indexes.
-    package var memory = MemoryLimits()
+    /// The sizes of memory that the file states for each node.
+    package var memory = MemorySettings()
     /// The settings of the JetStream API.
     package var jetStream = JetStreamSettings()
     /// The limits on each node's clients.
@@ -253,7 +253,7 @@ package struct ClusterConfiguration: Sendable {
         }
     }
 
-    /// The configuration of one node.
+    /// The configuration of one node, without the budgets of its ``MemoryPlan``.
     ///
     /// - Throws: ``UnknownNode`` if there is no such node.
     package func node(
@@ -274,7 +274,6 @@ package struct ClusterConfiguration: Sendable {
         )
         node.diskReserve = diskReserve
         node.diskQuota = diskQuota
-        node.memory = memory
         node.jetStream = jetStream
         node.clock = clock
         node.access = access

@@ -1,7 +1,11 @@
+package import WiberAuth
+
 /// The `http` section of the configuration.
 package struct HTTPSettings: Equatable, Sendable {
     /// Names under which the HTTP port may be reached, besides those that are always known.
     package var allowedHosts: [String] = []
+    /// The proxies that may state a client's address, also on the application port.
+    package var trustedProxies = TrustedProxies()
     /// The console's access level.
     package var console = ConsoleAccess.enabled
     /// Whether `/varz` answers `{}` without credentials, for fixtures that wait for nats-server.

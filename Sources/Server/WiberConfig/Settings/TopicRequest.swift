@@ -1,6 +1,7 @@
 package import Foundation
 package import WiberBase
 import WiberJSON
+import WiberJetStream
 package import WiberSettings
 import Yams
 
@@ -13,9 +14,13 @@ package enum TopicRequest {
     ///
     /// - Throws: ``ConfigurationError`` with every error in the body.
     package static func topic(_ body: Data) throws(ConfigurationError) -> TopicConfiguration {
-        let root = try Self.root(of: body).withoutNulls
+        var root = try Self.root(of: body).withoutNulls
         var parser = ConfigurationParser()
-        var topic = parser.parseTopic(root, nodes: 15)
+        let queue = takeQueue(from: &root, keys: ["key", "dead_max_age"], &parser.reader)
+        var topic = parser.parseTopic(root, nodes: 15) { topic in
+            topic.stream.queue = queue
+            topic.stream.storesSubjects = queue != nil
+        }
         if let fields = root.mapping, fields["replicas"] == nil { topic?.replicas = 0 }
         return try result(topic, parser)
     }
@@ -24,9 +29,30 @@ package enum TopicRequest {
     ///
     /// - Throws: ``ConfigurationError`` with every error in the body.
     package static func changes(_ body: Data) throws(ConfigurationError) -> TopicChanges {
-        let root = try Self.root(of: body)
+        var root = try Self.root(of: body)
         var parser = ConfigurationParser()
-        return try result(parser.parseChanges(root), parser)
+        let queue = takeQueue(from: &root, keys: ["dead_max_age"], &parser.reader)
+        var changes = parser.parseChanges(root)
+        changes?.deadMaxAge = queue?.deadMaxAge
+        return try result(changes, parser)
+    }
+
+    /// Removes and reads the block `queue`, which a node's configuration file cannot have.
+    private static func takeQueue(
+        from root: inout Node,
+        keys: [String],
+        _ reader: inout ConfigurationReader
+    ) -> JobQueue? {
+        guard var mapping = root.mapping, let node = mapping["queue"] else { return nil }
+        mapping["queue"] = nil
+        root = .mapping(mapping)
+        guard let fields = reader.fields(node, "queue", known: keys) else { return nil }
+        if fields.isEmpty { reader.error(node, "The block `queue` is empty. Remove it.") }
+        let key = reader.text(fields["key"], "key")
+        let age = reader.text(fields["dead_max_age"], "dead_max_age")
+        var queue = JobQueue()
+        do { try queue.set(key: key, deadMaxAge: age) } catch { reader.error(node, error.text) }
+        return queue
     }
 
     private static func root(of body: Data) throws(ConfigurationError) -> Node {

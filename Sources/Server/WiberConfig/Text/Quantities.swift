@@ -7,31 +7,13 @@ package enum Quantities {
     /// Returns `nil` for invalid text, which includes fractions and signs.
     package static func bytes(_ text: String) -> UInt64? { SizeText.parse(text.utf8) }
 
+    /// The form of a size, for error messages.
+    static let sizeRule =
+        "a size such as 500MB or 1GiB: a whole number above 0, with a unit like MB, MiB, GB or GiB"
+
     /// Parses a duration such as `100ms`, `1h30m` or `7d`; `nil` if it is invalid or has no unit.
     package static func nanoseconds(_ text: String) -> UInt64? {
-        let second: UInt64 = 1_000_000_000
-        let units: [String: UInt64] = [
-            "ns": 1, "us": 1_000, "µs": 1_000, "ms": 1_000_000, "s": second, "m": 60 * second,
-            "min": 60 * second, "h": 3_600 * second, "d": 86_400 * second, "w": 604_800 * second,
-        ]
-        var rest = text[...]
-        var sum: UInt64 = 0
-        repeat {
-            guard let part = term(&rest, units) else { return nil }
-            sum += part  // Both are at most Int64.max: this cannot overflow.
-            guard sum <= UInt64(Int64.max) else { return nil }
-        } while !rest.isEmpty
-        return sum
-    }
-
-    /// Consumes one number with its unit from the start of `text`.
-    private static func term(_ text: inout Substring, _ units: [String: UInt64]) -> UInt64? {
-        let digits = text.prefix { $0.isASCII && $0.isNumber }
-        let unit = text.dropFirst(digits.count).drop { $0 == " " }.prefix { $0.isLetter }
-        guard let number = UInt64(digits), let factor = units[unit.lowercased()] else { return nil }
-        text = text[unit.endIndex...]
-        let (product, overflow) = number.multipliedReportingOverflow(by: factor)
-        return overflow || product > UInt64(Int64.max) ? nil : product
+        DurationText.parse(text.utf8).flatMap { $0.nanoseconds <= Int64.max ? $0.nanoseconds : nil }
     }
 
     /// A whole number from 0 to 100, with an optional `%`.

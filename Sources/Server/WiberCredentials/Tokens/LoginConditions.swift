@@ -31,22 +31,7 @@ extension UserRights.Conditions {
     }
 
     private static func network(_ network: String, contains source: String) -> Bool {
-        let parts = network.split(separator: "/").map(String.init)
-        guard parts.count == 2, let base = address(parts[0]), let address = address(source),
-            base.count == address.count, let length = Int(parts[1]), 0...8 * base.count ~= length
-        else { return false }
-        return (0..<length).allSatisfy {
-            (base[$0 / 8] ^ address[$0 / 8]) & (0x80 >> UInt8($0 % 8)) == 0
-        }
-    }
-
-    /// The 4 or 16 bytes of an IP address, which are 4 for an IPv4 address within IPv6.
-    private static func address(_ text: String) -> [UInt8]? {
-        var bytes = [UInt8](repeating: 0, count: text.contains(":") ? 16 : 4)
-        guard inet_pton(bytes.count == 4 ? AF_INET : AF_INET6, text, &bytes) == 1 else {
-            return nil
-        }
-        return bytes.starts(with: [UInt8](repeating: 0, count: 10) + [0xff, 0xff])
-            ? bytes.suffix(4) : bytes
+        guard let address = IPNetwork(address: source.utf8) else { return false }
+        return IPNetwork(cidr: network.utf8)?.contains(address) == true
     }
 }

@@ -2,6 +2,7 @@ import CWiber
 import CoreFoundation
 import Glibc
 import Synchronization
+import WiberIndexFiles
 import WiberLog
 
 /// Checks that the storage is still there (docs/invariants.md, "Lost storage").
@@ -18,6 +19,7 @@ extension PosixDisk {
     var dataFiles: [String] {
         files.expected.filter {
             $0 != DataDirectory.lockName && !$0.hasPrefix("quarantine/") && !$0.hasPrefix("ids/")
+                && !$0.hasPrefix(IndexFile.directory + "/")
         }
     }
 

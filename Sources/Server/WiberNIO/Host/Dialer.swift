@@ -19,6 +19,8 @@ final class Dialer: @unchecked Sendable {
         let host: ShardHost
         /// `nil` unless this node dials as a leaf.
         var hub: HubHandshake.Target?
+        /// The address to connect to; `nil` to resolve `name`.
+        var ip: String?
     }
 
     private let loop: any EventLoop
@@ -45,6 +47,7 @@ final class Dialer: @unchecked Sendable {
         node: String?,
         at name: String,
         port: Int,
+        ip: String? = nil,
         for host: ShardHost
     ) {
         let dial = Dial(
@@ -52,7 +55,8 @@ final class Dialer: @unchecked Sendable {
             expected: host.greeter == nil ? node ?? name : name,
             name: name,
             port: port,
-            host: host
+            host: host,
+            ip: ip
         )
         start(dial, shuffles: node == nil)
     }
@@ -72,7 +76,7 @@ final class Dialer: @unchecked Sendable {
 
     private func start(_ dial: Dial, shuffles: Bool) {
         dialing.insert(dial.connection)
-        names.resolve(dial.name) { found in
+        names.resolve(dial.ip ?? dial.name) { found in
             switch found {
             case .success(let addresses):
                 // One name may stand for several nodes, including this one.

@@ -4,14 +4,16 @@ import WiberNode
 
 /// The kinds of health checks.
 ///
-/// Each includes the conditions of the one before it.
+/// Each includes `live`, and the last two include `accepting`.
 public enum HealthCheck: Sendable {
     /// The event loop and the storage respond. A failure calls for a restart.
     case live
     /// The node accepts clients: it is not shutting down.
     case accepting
-    /// The node can store and read messages.
-    case ready
+    /// The node has started and can serve clients, even if some topics are unavailable.
+    case serving
+    /// Every replica on the node is intact and has a leader.
+    case healthy
 }
 
 /// Answers health checks in bounded time, whatever state the shard is in.
@@ -38,7 +40,11 @@ public struct Health: Sendable {
         let (answers, answer) = AsyncStream.makeStream(of: String?.self)
         // Not through `inspect`, where the check would queue behind expensive monitoring pages.
         host.loop.execute {
-            answer.yield(check == .ready ? host.core.readiness() : host.core.reasonForLeaving)
+            switch check {
+            case .live, .accepting: answer.yield(host.core.reasonForLeaving)
+            case .serving: answer.yield(host.core.servingProblem())
+            case .healthy: answer.yield(host.core.readiness())
+            }
         }
         DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.timeoutSeconds)) {
             answer.yield(stuck)

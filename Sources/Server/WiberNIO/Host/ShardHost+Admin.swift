@@ -27,7 +27,9 @@ extension ShardHost {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {
             guard !self.isEnding else {
-                return promise.succeed(.refused("The node is shutting down. Try another node."))
+                return promise.succeed(
+                    .failed(.unavailable, "The node is shutting down. Try another node.")
+                )
             }
             self.handle(.admin(self.commands.add(promise), command, in: account))
         }
@@ -61,7 +63,8 @@ extension ShardHost {
     func abandonCommands() {
         for (_, promise) in commands.promises {
             promise.succeed(
-                .late(
+                .failed(
+                    .unknown,
                     "The node shut down before the command finished. Check the result on another node."
                 )
             )

@@ -33,7 +33,7 @@ extension ShardHost {
     func authenticate(_ connection: ConnectionID, _ login: Login) {
         let (client, handler) = (io?.clients[connection], sockets.connections[connection])
         let channel: (any Channel)? = client?.channel ?? handler?.channel
-        let source = channel?.remoteAddress?.ipAddress ?? ""
+        let source = login.forwardedIP ?? channel?.remoteAddress?.ipAddress ?? ""
         // A client that has only closed its own side still gets its replies.
         let isWanted: @Sendable () -> Bool = { [weak channel] in channel?.isActive == true }
         var login = login

@@ -9,6 +9,8 @@ struct InspectionQueue {
     var waiting: [() -> Void] = []
     /// The earliest start of the next inspection.
     var nextStart = Instant.zero
+    /// The unfinished scans; a call does one step, and returns whether it was the last.
+    var scans: [() -> Bool] = []
 }
 
 /// Gives HTTP handlers read access to the shard.
@@ -22,13 +24,7 @@ extension ShardHost {
     ) async throws -> Result {
         try await loop.flatSubmit {
             let promise = self.loop.makePromise(of: Result.self)
-            let inspection = { promise.succeed(body(self.core)) }
-            if self.isEnding {
-                inspection()
-            } else {
-                self.inspections.waiting.append(inspection)
-                if self.inspections.waiting.count == 1 { self.scheduleInspection() }
-            }
+            self.enqueueInspection { promise.succeed(body(self.core)) }
             return promise.futureResult
         }.get()
     }
@@ -40,6 +36,12 @@ extension ShardHost {
             self.core.answer(query.token, with: answer, at: self.clock.time)
             self.scheduleTurn()
         }
+    }
+
+    func enqueueInspection(_ inspection: @escaping () -> Void) {
+        guard !isEnding else { return inspection() }
+        inspections.waiting.append(inspection)
+        if inspections.waiting.count == 1 { scheduleInspection() }
     }
 
     private func scheduleInspection() {

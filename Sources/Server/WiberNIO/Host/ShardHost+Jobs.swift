@@ -2,6 +2,7 @@ import NIOCore
 import NIOPosix
 import WiberBackup
 import WiberDedup
+import WiberIndexFiles
 import WiberLog
 import WiberNode
 import WiberShardContext
@@ -71,6 +72,18 @@ extension ShardHost {
             do throws(DiskError) {
                 let result = try job.run(on: self.disk)
                 self.loop.execute { self.handle(.idsCompleted(token: token, result)) }
+            } catch {
+                self.end(because: error)
+            }
+        }
+    }
+
+    func run(_ job: IndexJob, token: UInt64) {
+        (job.isLookup ? threads.read : threads.flush).submit { state in
+            guard state == .active else { return }
+            do throws(DiskError) {
+                let result = try job.run(on: self.disk)
+                self.loop.execute { self.handle(.indexCompleted(token: token, result)) }
             } catch {
                 self.end(because: error)
             }

@@ -145,6 +145,7 @@ public final class ShardHost: @unchecked Sendable {
         dialer = Dialer(loop: loop, tls: tls, trace: callbacks.trace)
         self.tls = tls
         core.limitWork(by: SystemClock.coarseNanoseconds)
+        core.detectPauses { SystemClock.threadTime.nanoseconds }
         self.core = core
         self.disk = disk
         self.archive = archive.map { ArchiveThreads($0) }
@@ -411,8 +412,8 @@ public final class ShardHost: @unchecked Sendable {
         case .writeShared(let connection, let payload): sockets.write(payload, to: connection)
         case .close(let connection, let reason): close(connection, reason)
         case .abort(let connection): sockets.connections[connection]?.channel?.close(promise: nil)
-        case .dial(let connection, let node, let host, let port):
-            dialer.dial(connection, node: node, at: host, port: port, for: self)
+        case .dial(let connection, let node, let host, let port, let ip):
+            dialer.dial(connection, node: node, at: host, port: port, ip: ip, for: self)
         case .dialHub(let connection, let remote, let url):
             dialer.dial(connection, hub: remote, at: url, for: self)
         case .setReading(let connection, let isReading):
@@ -426,6 +427,7 @@ public final class ShardHost: @unchecked Sendable {
         case .runRead(let token, let plan): run(plan, token: token)
         case .runRecovery(let token, let plan): run(plan, token: token)
         case .runIDs(let token, let job): run(job, token: token)
+        case .runIndex(let token, let job): run(job, token: token)
         case .runArchive(let token, let job): run(job, token: token)
         case .remote(let channel, let operation):
             callbacks.remote(operation, channel) { await self.pass($0) }

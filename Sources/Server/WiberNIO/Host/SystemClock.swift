@@ -39,6 +39,9 @@ public struct SystemClock: Sendable {
         return microseconds < 0 ? nil : Instant.Span(nanoseconds: UInt64(microseconds) * 1_000)
     }
 
+    /// Whether the kernel confirms that NTP keeps the wall clock synchronized.
+    package static var isSynchronized: Bool { error != nil }
+
     /// Both clocks at the same moment.
     ///
     /// A thread that is preempted between the readings would report a step of the wall clock that

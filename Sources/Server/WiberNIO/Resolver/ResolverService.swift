@@ -169,7 +169,7 @@ final class ResolverService: @unchecked Sendable {
                 let completion = stores.removeFirst().completion
                 if let next = stores.first { propose(next.record) }
                 switch outcome {
-                case .refused(let text), .late(let text), .busy(let text): completion(text)
+                case .failed(_, let text): completion(text)
                 case _: completion(nil)
                 }
             }

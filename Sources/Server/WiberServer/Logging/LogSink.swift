@@ -40,9 +40,11 @@ final class LogSink: Sendable {
         self.opened = opened
         self.format = format
         file = LogOutput(label: "log to console.log", notice: notice) { opened.write($0) }
-        let errors = LogOutput(label: "log to standard error", notice: notice) {
-            writeAll($0, to: STDERR_FILENO)
-        }
+        let errors = LogOutput(
+            label: "log to standard error",
+            notice: { Journal.marked(notice($0), .warning) },
+            write: { writeAll($0, to: STDERR_FILENO) }
+        )
         self.errors = only == nil ? errors : nil
     }
 
@@ -71,8 +73,8 @@ final class LogSink: Sendable {
     }
 
     /// Writes a line to both outputs.
-    func write(_ line: String) {
-        let hasBegunToDrop = errors?.add(line) == true
+    func write(_ line: String, _ priority: Journal.Priority) {
+        let hasBegunToDrop = errors?.add(Journal.marked(line, priority)) == true
         file.add(line)
         recent.add(line)
         guard hasBegunToDrop else { return }

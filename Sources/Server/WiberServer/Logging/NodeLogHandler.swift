@@ -33,7 +33,16 @@ struct NodeLogHandler: LogHandler {
             fields: fields.map { ($0.key, "\($0.value)") },
             showsTime: showsTime
         )
-        sink.write(line.rendered(as: format))
+        let priority: Journal.Priority =
+            switch event.level {
+            case .trace, .debug: .debug
+            case .info: .info
+            case .notice: .notice
+            case .warning: .warning
+            case .error: .error
+            case .critical: .critical
+            }
+        sink.write(line.rendered(as: format), priority)
     }
 }
 

@@ -26,7 +26,7 @@ struct HealthFile: Sendable {
         repeat {
             // The nodes of a demo inherit the variable, and must not report for the server.
             guard wiber_lock(file) == 0 else { continue }
-            let line = (await Health(of: host).problem(.ready) ?? "ok") + "\n"
+            let line = (await Health(of: host).problem(.healthy) ?? "ok") + "\n"
             let count = pwrite(file, line, line.utf8.count, 0)
             ftruncate(file, max(count, 0))
         } while (try? await Task.sleep(for: .seconds(1))) != nil

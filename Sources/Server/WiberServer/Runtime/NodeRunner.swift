@@ -10,6 +10,7 @@ import WiberCredentials
 import WiberDedup
 package import WiberHTTP
 import WiberIdentity
+import WiberIndexFiles
 package import WiberLog
 import WiberMonitoring
 import WiberNIO
@@ -41,6 +42,8 @@ package struct NodeRunner: Sendable {
     package var console: ConsoleInstaller?
     /// The limits on clients, until SIGHUP reloads them.
     package var limits = ClientLimits()
+    /// The source of all budgets, which replace those in ``configuration`` and ``limits``.
+    package var memory = NodeMemory()
     /// The other clusters from which topics may copy, until SIGHUP reloads them.
     package var remotes: [RemoteSettings] = []
     /// The settings of the configuration file that a reload compares.
@@ -67,6 +70,10 @@ package struct NodeRunner: Sendable {
     package var advice = Advice()
     /// The program that supervises the process, such as systemd.
     package var manager = ServiceManager()
+    private let recovery = StoppableRecovery()
+
+    /// The file that gets the log lines.
+    package var logPath: String { logFile ?? directory + "/logs/console.log" }
 
     /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -120,6 +127,7 @@ package struct NodeRunner: Sendable {
                     maintenance.continuation.yield(signal == .sighup ? .reload : .reopenLog)
                 } else {
                     if signal != .sigusr2 { ExitDeadline.set(seconds: Self.exitSeconds) }
+                    recovery.stop()
                     stops.continuation.yield(signal == .sigusr2 ? .lameDuck : .now)
                 }
             }
@@ -160,10 +168,10 @@ package struct NodeRunner: Sendable {
         do {
             let audit = try AuditLog(directory: directory + "/logs")
             defer { audit.flush() }
-            let node = try open(data, in: ownProcess(sink, audit, logger, data))
+            let node = try await recover(data, in: ownProcess(sink, audit, logger, data), sink)
             let reloader = Reloader(
                 path: configurationPath,
-                read: readConfiguration,
+                read: { [logger] in try reread($0, logger) },
                 startupSettings: startupSettings,
                 host: node.host,
                 certificates: node.certificates,
@@ -174,6 +182,7 @@ package struct NodeRunner: Sendable {
             )
             // A reload makes the shard run, which must not happen before its threads have started.
             let started = AsyncStream<Void>.makeStream()
+            let limits = memory.plan(limits, isUpgraded: NodeMemory.isMarked(directory)).clients
             let reloading = Task {
                 for await _ in started.stream {
                     await reloader.serve(
@@ -199,6 +208,29 @@ package struct NodeRunner: Sendable {
         }
     }
 
+    private func reread(_ path: String, _ logger: Logger) throws -> ClusterConfiguration {
+        var file = try readConfiguration(path)
+        file.limits = memory.reload(file, in: directory, logger)
+        return file
+    }
+
+    private func recover(
+        _ data: DataDirectory,
+        in surroundings: NodeSurroundings,
+        _ sink: LogSink
+    ) async throws -> RunningNode {
+        try await recovery.run {
+            try open(data, in: surroundings)
+        } exit: {
+            ExitDeadline.set(seconds: 3)
+            manager.report(.stopping, surroundings.logger)
+            surroundings.logger.info("stopped during the recovery, which the next start repeats")
+            sink.flush()
+            data.removeProcessID()
+            _exit(0)
+        }
+    }
+
     /// Adjusts the process to the node, which is its only user and ends it after a failure.
     private func ownProcess(
         _ sink: LogSink,
@@ -219,7 +251,7 @@ package struct NodeRunner: Sendable {
             metrics: { ProcessMetrics.current + [sink.droppedLinesMetric] },
             fatal: { reason in
                 ExitDeadline.set(seconds: 3)
-                sink.write(logFormat.fatalLine(reason))
+                sink.write(logFormat.fatalLine(reason), .critical)
                 sink.flush()
                 audit.flush()
                 data.removeProcessID()
@@ -412,13 +444,25 @@ package struct NodeRunner: Sendable {
         configuration.utcOffset = TimeZones.offset
         var options = storage
         options.hasReplicas = configuration.hasPeers
+        options.memoryBudget = memory.plan(self.limits).limits.buffer(options.memoryBudget)
         let (store, recovery) = try LogStore.open(disk, options: options, identity: identity)
-        report(recovery, logger)
+        logger.report(recovery)
         if store.writer.superblock.clusterID == .zero { advice.logForEmptyNode(logger) }
         var random = SystemRandomNumberGenerator()
         var limits = NodeLimits()
         limits.checksConsistency = Version.checksConsistency
-        limits.clients = self.limits
+        let superblock = store.writer.superblock
+        let hasOldData = superblock.clusterID != .zero && superblock.level < .third
+        let plan = memory.start(
+            self.limits,
+            in: directory,
+            hasOldData: hasOldData,
+            allowsIndexFiles: configuration.formats.levels.max >= .third,
+            logger
+        )
+        configuration.memory = plan.limits
+        configuration.archive?.cacheBytes = plan.archiveBytes
+        limits.clients = plan.clients
         limits.clients.connections = min(self.limits.connections, clientsMax)
         return ShardCore(
             configuration: configuration,
@@ -426,6 +470,7 @@ package struct NodeRunner: Sendable {
             store: store,
             recovery: recovery,
             ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
+            indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
             seed: random.next(),
@@ -445,25 +490,5 @@ package struct NodeRunner: Sendable {
         identity.releaseLevels = configuration.formats.releaseLevels
         identity.software = configuration.version
         return identity
-    }
-
-    private func report(_ recovery: Recovery, _ logger: Logger) {
-        logger.info(
-            "data recovered",
-            metadata: [
-                "groups": "\(recovery.groups.count)", "new": "\(recovery.isNew)",
-                "replayed_entries": "\(recovery.replayedEntries)",
-                "rewritten_bytes": "\(recovery.rewrittenBytes)",
-            ]
-        )
-        if recovery.isContinuedInPlace {
-            logger.warning("no disk space for a new WAL file; continuing in the existing files")
-        }
-        if let torn = recovery.tornTail {
-            logger.info("incomplete last batch discarded", metadata: ["what": "\(torn)"])
-        }
-        for repair in recovery.repairs {
-            logger.warning("damaged or outdated data found", metadata: ["what": "\(repair)"])
-        }
     }
 }

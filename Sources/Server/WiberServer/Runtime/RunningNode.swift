@@ -140,6 +140,18 @@ struct RunningNode: Sendable {
     private func listen() async throws -> NodePorts {
         let ports = try await startHost()
         certificates.didLoad()
+        if let webSocket { try await listenForWebSockets(webSocket) }
+        if let mqtt { try await listenForMQTT(mqtt) }
+        if let appPort {
+            let bound = try await listen(nil, appPort, for: .applications)
+            let scheme = host.tls.settings.app == nil ? "http" : "https"
+            logger.info("Listening for applications on \(scheme)://\(bound)")
+        }
+        if let port = leaves?.port {
+            let bound = try await listen(leaves?.host, port, for: .leaves)
+            logger.info("Listening for leafnode connections on \(bound)")
+        }
+        // This port comes last, because a passed health check promises that the others are open.
         let httpHost: String? =
             switch listeners.http {
             case .shared: address.listen
@@ -153,17 +165,6 @@ struct RunningNode: Sendable {
                 at: ListenAddress(host: wanted.host, port: wanted.port, purpose: .http),
                 securedBy: host
             )
-        }
-        if let webSocket { try await listenForWebSockets(webSocket) }
-        if let mqtt { try await listenForMQTT(mqtt) }
-        if let appPort {
-            let bound = try await listen(nil, appPort, for: .applications)
-            let scheme = host.tls.settings.app == nil ? "http" : "https"
-            logger.info("Listening for applications on \(scheme)://\(bound)")
-        }
-        if let port = leaves?.port {
-            let bound = try await listen(leaves?.host, port, for: .leaves)
-            logger.info("Listening for leafnode connections on \(bound)")
         }
         let bound = { HostPort(host: address.listen, port: $0) }
         logger.info("Listening for client connections on \(bound(ports.client))")

@@ -20,8 +20,15 @@
 {{- if dig "authorization" "users" nil $values.config -}}
   {{- fail "Move config.authorization.users to auth.users." -}}
 {{- end -}}
-{{- if or (regexMatch `(?m)^[ -]*(password|token):` $config) (regexMatch `://[^/\s]+@` $config) -}}
-  {{- fail "config has a password or a token, which would end up in a ConfigMap. Use creds_file or nkey_file with extraVolumes." -}}
+{{- if or (regexMatch `(?m)^[ -]*(password|token|client_secret):` $config) (regexMatch `://[^/\s]+@` $config) -}}
+  {{- fail "config has a password, a token or a client_secret, which would end up in a ConfigMap. Use password_file, token_file or client_secret_file. The pods have each key of auth.existingSecret as /etc/wiber/users/KEY, and extraVolumes can add other Secrets." -}}
+{{- end -}}
+{{- $ports := include "wiber.clientPorts" . | fromYaml | values -}}
+{{- if ne (len $ports) (len (uniq $ports)) -}}
+  {{- fail "Two entries of ports have the same number. Give each its own." -}}
+{{- end -}}
+{{- if and $values.ports.mqttTLS (not (or (include "wiber.hasTLS" .) $values.config.tls)) -}}
+  {{- fail "ports.mqttTLS needs TLS. Set tls.existingSecret or tls.certManager.enabled." -}}
 {{- end -}}
 {{- if and $values.service.http (ne $values.service.type "ClusterIP") -}}
   {{- fail (printf "service.http would publish the management port through a %s. Set it to false. To publish that port on purpose, set httpService.type." $values.service.type) -}}
@@ -104,7 +111,7 @@
 {{- $nodes := list -}}
 {{- range include "wiber.pods" . | splitList " " -}}
   {{- $node := dict "id" . "host" (printf "%s.%s" . (include "wiber.domain" $)) "port" 4222 "listen" "0.0.0.0" -}}
-  {{- range $name, $key := dict "websocket" "websocket_port" "mqtt" "mqtt_port" "leafnodes" "leafnode_port" -}}
+  {{- range $name, $key := dict "websocket" "websocket_port" "mqtt" "mqtt_port" "mqttTLS" "mqtt_tls_port" "app" "app_port" "leafnodes" "leafnode_port" -}}
     {{- with get $.Values.ports $name }}{{ $_ := set $node $key (int .) }}{{ end -}}
   {{- end -}}
   {{- $nodes = append $nodes (mergeOverwrite $node (get $.Values.nodeSettings . | default dict)) -}}

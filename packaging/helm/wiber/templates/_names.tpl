@@ -86,10 +86,10 @@ metadata:
 {{- if include "wiber.hasClientTLS" . }}tls{{ else }}nats{{ end -}}
 {{- end -}}
 
-{{/* The ports for clients, as a mapping from name to number. */}}
+{{/* The ports for clients, as a mapping from name to number. Kubernetes allows no capitals in the names. */}}
 {{- define "wiber.clientPorts" -}}
 client: 4222
 {{- range $name, $port := .Values.ports }}{{ if $port }}
-{{ $name }}: {{ $port }}
+{{ kebabcase $name }}: {{ $port }}
 {{- end }}{{ end }}
 {{- end -}}

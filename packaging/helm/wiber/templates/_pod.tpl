@@ -83,7 +83,8 @@ tls:
 
 {{- define "wiber.podSettings" -}}
 {{- $values := .root.Values -}}
-automountServiceAccountToken: false
+{{- /* A node gets the credentials for the Kubernetes API only if its configuration names one of their files. */ -}}
+automountServiceAccountToken: {{ and (not .isJob) (contains "/run/secrets/kubernetes.io/serviceaccount/" (toJson $values.config)) }}
 enableServiceLinks: false
 securityContext: {{- toYaml $values.podSecurityContext | nindent 2 }}
 {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}

@@ -1,6 +1,7 @@
 import Synchronization
-import WiberAdminClient
+import WiberBase
 import WiberNATSProtocol
+import WiberNodeClient
 
 extension Bench {
     /// Measures request latency, with one outstanding request per client.
@@ -143,7 +144,8 @@ extension Bench {
             }
             try session.receive(until: { answers > 0 }, each: take)
             guard !hasNoResponders else {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .badState,
                     "No responders (503) on \(load.subject). Run `wiber bench service` on"
                         + " that subject, or leave --services at 1."
                 )

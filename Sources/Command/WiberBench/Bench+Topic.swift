@@ -1,6 +1,7 @@
 import Synchronization
-import WiberAdminClient
+import WiberBase
 import WiberNATSProtocol
+import WiberNodeClient
 
 extension Bench {
     /// Publishes to a topic or a JetStream stream, and waits for each acknowledgement.
@@ -126,13 +127,14 @@ struct StoreBenchmark {
     /// Counts an acknowledgement, or returns an error for any other reply.
     private mutating func take(_ answer: NATSDelivery) -> ClientError? {
         if answer.status == 503 {
-            return .refused(
+            return .failed(
+                .badState,
                 "No topic captures \(load.subject) (503). List topics with `wiber topic ls`,"
                     + " or create one with `wiber topic add`."
             )
         }
         guard Self.has("\"seq\":", in: answer.payload), !Self.has("\"error\":", in: answer.payload)
-        else { return .refused(String(decoding: answer.payload, as: UTF8.self)) }
+        else { return .failed(.badState, String(decoding: answer.payload, as: UTF8.self)) }
         if Self.has("\"duplicate\":true", in: answer.payload) { duplicates += 1 }
         let digits = answer.subject.dropFirst(inbox.utf8.count + 1)
         guard let number = Int(String(decoding: digits, as: UTF8.self)), number >= 0, number < sent

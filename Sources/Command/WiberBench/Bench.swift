@@ -1,5 +1,7 @@
 import Synchronization
 import WiberAdminClient
+import WiberBase
+import WiberNodeClient
 
 /// Benchmarks that work with any NATS server.
 package enum Bench {
@@ -153,7 +155,8 @@ package enum Bench {
             } else if let timeoutSeconds,
                 ContinuousClock.now - lastReceivedAt > .seconds(timeoutSeconds)
             {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .badState,
                     "Received only \(received) of \(load.messages) messages."
                 )
             }

@@ -1,5 +1,5 @@
 import Synchronization
-package import WiberAdminClient
+package import WiberNodeClient
 
 /// The workload of a benchmark.
 package struct BenchLoad: Sendable {

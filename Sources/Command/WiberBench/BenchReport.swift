@@ -1,4 +1,5 @@
 import Foundation
+package import WiberManagementAPI
 
 /// Formats benchmark results as text, JSON or CSV.
 package struct BenchReport {
@@ -34,7 +35,7 @@ package struct BenchReport {
     }
 
     /// An object whose `results` list has `role`, the throughput and, if measured, `latency_ms`.
-    package var json: [String: Any] {
+    package var json: some Document {
         ["results": results.map(Self.fields)]
     }
 
@@ -57,19 +58,30 @@ package struct BenchReport {
         return ([heading] + rows).map { $0.joined(separator: ",") }.joined(separator: "\n")
     }
 
-    private static func fields(_ result: BenchResult) -> [String: Any] {
-        var fields: [String: Any] = [
-            "role": result.role, "clients": result.clients, "messages": result.messages,
-            "size": result.size, "seconds": result.seconds, "per_second": result.rate,
-            "bytes_per_second": result.rate * Double(result.size),
-        ]
-        if result.duplicates > 0 { fields["duplicates"] = result.duplicates }
-        if let latencies = result.latencies {
-            fields["latency_ms"] = Dictionary(
-                uniqueKeysWithValues: shares.map { ($0.0, milliseconds(latencies, $0.1)) }
-            )
-        }
-        return fields
+    private struct Fields: Document {
+        let role: String
+        let clients, messages, size: Int
+        let seconds, perSecond, bytesPerSecond: Double
+        let duplicates: Int?
+        let latencyMs: [String: Double]?
+    }
+
+    private static func fields(_ result: BenchResult) -> Fields {
+        Fields(
+            role: result.role,
+            clients: result.clients,
+            messages: result.messages,
+            size: result.size,
+            seconds: result.seconds,
+            perSecond: result.rate,
+            bytesPerSecond: result.rate * Double(result.size),
+            duplicates: result.duplicates > 0 ? result.duplicates : nil,
+            latencyMs: result.latencies.map { latencies in
+                Dictionary(
+                    uniqueKeysWithValues: shares.map { ($0.0, milliseconds(latencies, $0.1)) }
+                )
+            }
+        )
     }
 
     private static func milliseconds(_ latencies: LatencyHistogram, _ share: Double) -> Double {

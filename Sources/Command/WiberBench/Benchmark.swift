@@ -1,4 +1,4 @@
-package import WiberAdminClient
+package import WiberNodeClient
 
 /// Publishes one message repeatedly, as fast as the server acknowledges it.
 package struct Benchmark {
@@ -35,7 +35,9 @@ package struct Benchmark {
             } else if pipeline.isFull || pipeline.sent == messages {
                 pipeline.wait()
             }
-            if let refusal = pipeline.firstRefusal { throw ClientError.refused(refusal.line) }
+            if let refusal = pipeline.firstRefusal {
+                throw ClientError.failed(refusal.code, refusal.text)
+            }
         }
         return (ContinuousClock.now - start) / .seconds(1)
     }

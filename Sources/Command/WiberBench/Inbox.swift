@@ -1,4 +1,4 @@
-import WiberAdminClient
+import WiberNodeClient
 
 /// Generates the subjects on which a benchmark receives replies.
 enum Inbox {

@@ -1,5 +1,6 @@
-import WiberAdminClient
+import WiberBase
 import WiberNATSProtocol
+import WiberNodeClient
 
 /// A fast, single-threaded connection to any NATS server.
 ///
@@ -67,7 +68,10 @@ final class NATSSession {
                     case .pong: pongs += 1
                     case .ok, .info: break
                     case .error(let reason):
-                        failure = .refused("-ERR '\(String(decoding: reason, as: UTF8.self))'")
+                        failure = .failed(
+                            .badState,
+                            "-ERR '\(String(decoding: reason, as: UTF8.self))'"
+                        )
                     }
                 }
             }

@@ -1,6 +1,10 @@
 import ArgumentParser
+import CSignals
 import Glibc
+import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberServer
 import WiberSimCommand
 import WiberTerminal
 
@@ -37,6 +41,10 @@ struct Wiber: AsyncParsableCommand {
                     TopicCommand.self, ConsumerCommand.self, ApplyCommand.self, ExportCommand.self,
                     RemoteCommand.self, Topics.self, Stats.self,
                 ]
+            ),
+            CommandGroup(
+                name: "Job",
+                subcommands: [QueueCommand.self, JobCommand.self, ScheduleCommand.self]
             ),
             CommandGroup(name: "Bucket", subcommands: [KeyValueCommand.self, ObjectCommand.self]),
             CommandGroup(
@@ -88,16 +96,30 @@ package func runCommandLine() async {
     if isDropIn || typed.first == "serve" || typed.starts(with: ["cluster", "up"]) {
         signal(SIGHUP, SIG_IGN)
         signal(SIGUSR1, SIG_IGN)
+        wiber_report_crashes(Version.current, Journal.marked("", .critical))
     }
+    if !isDropIn, typed.first == "serve" { wiber_exit_on_stop() }
     if isDropIn { exit(await DropInServer.main(typed)) }
     do {
         try await run(try Invocation.arguments(from: typed, root: Wiber.self))
     } catch let error where error is UnknownCommand || error is UnknownOption {
         Terminal.printError("wiber: \(error)")
+        reportAsJSON("\(error)", ifRequestedIn: typed)
         Wiber.exit(withError: ExitCode.validationFailure)
     } catch {
+        if !(error is ExitCode), Wiber.exitCode(for: error) == .validationFailure {
+            reportAsJSON(Wiber.message(for: error), ifRequestedIn: typed)
+        }
         Wiber.exit(withError: error)
     }
+}
+
+/// Gives a usage error its code, although the options could not be parsed.
+private func reportAsJSON(_ text: String, ifRequestedIn arguments: [String]) {
+    let forms = [["--json"], ["--output=json"], ["--output", "json"], ["-o", "json"]]
+    let options = Array(arguments.prefix { $0 != "--" })
+    guard forms.contains(where: { options.firstRange(of: $0) != nil }) else { return }
+    Terminal.printJSON(APIFailure(.badArguments, text))
 }
 
 private func run(_ arguments: [String]) async throws {

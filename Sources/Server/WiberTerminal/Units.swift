@@ -1,21 +1,16 @@
 import Foundation
+import WiberBase
 
 /// Formats numbers, sizes and durations for display.
 package enum Units {
     /// A number with thousands separators: `1,234,567`.
     package static func count(_ number: some BinaryInteger) -> String {
-        let digits = Array(String(number.magnitude))
-        var text = number < 0 ? "-" : ""
-        for (index, digit) in digits.enumerated() {
-            if index > 0, (digits.count - index).isMultiple(of: 3) { text += "," }
-            text.append(digit)
-        }
-        return text
+        CountText(number).description
     }
 
     /// A number of things: `1 message`, `1,234 messages`.
     package static func count(_ number: some BinaryInteger, _ noun: String) -> String {
-        "\(count(number)) \(noun)\(number == 1 ? "" : "s")"
+        CountText(number, noun).description
     }
 
     /// A size in binary units, with at most one decimal: `512 B`, `1.5 KiB`, `1 GiB`.

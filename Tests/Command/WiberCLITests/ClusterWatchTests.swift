@@ -1,8 +1,8 @@
 import Glibc
 import Testing
-import WiberAdminClient
 import WiberConfig
 import WiberNode
+import WiberNodeClient
 import WiberProcess
 import WiberShardContext
 

@@ -3,6 +3,7 @@ import Testing
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
 
 @Suite("The plan of `wiber apply`")
 struct PlanTests {
@@ -53,12 +54,10 @@ struct PlanTests {
     }
 
     @Test(arguments: [
-        ("", "counter: true"), ("schedules: true", ""), ("", "retention: { policy: work-queue }"),
         ("mirror: { name: x }", "mirror: { name: y }"),
         ("mirror: { name: x, start_sequence: 4 }", "mirror: { name: x }"),
-        ("consumers: [{ name: c }]", "consumers: [{ name: c, deliver_policy: new }]"),
     ])
-    func `an impossible change is refused before any request`(old: String, new: String) throws {
+    func `a change that no request can express is refused`(old: String, new: String) throws {
         let found = try steps(
             from: "topics: [{ name: a, \(old) }]",
             to: "topics: [{ name: a, \(new) }]"
@@ -78,17 +77,16 @@ struct PlanTests {
         )
         let requests = found.flatMap(\.requests).sorted { $0.phase < $1.phase }
         let expected = [
-            "POST ", "POST /i/consumers", "PATCH /i", "DELETE /old", "PATCH /new", "PATCH /i",
-            "DELETE /other",
+            "createTopic new", "createConsumer i", "updateTopic i", "deleteTopic old",
+            "updateTopic new", "updateTopic i", "deleteTopic other",
         ]
-        #expect(
-            requests.map { "\($0.method) \($0.path.dropFirst("/api/topics".count))" } == expected
-        )
-        let twice = try steps(
-            from: "topics: []",
-            to: "topics: [{ name: a }, { name: b, subjects: [a.b] }]"
-        )
-        #expect(twice.allSatisfy { $0.refusal != nil })
+        #expect(requests.map { "\($0.call.action) \($0.call.topic)" } == expected)
+    }
+
+    @Test func `an existing consumer may exceed its topic's limits`() throws {
+        let consumers = "consumers: [{ name: c, max_ack_pending: 50 }]"
+        let file = "topics: [{ name: a, consumer_limits: { max_ack_pending: 5 }, \(consumers) }]"
+        #expect(try steps(from: file, to: file).isEmpty)
     }
 
     @Test func `defaults that a file states are no change`() throws {

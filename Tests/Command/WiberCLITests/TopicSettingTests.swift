@@ -6,6 +6,7 @@ import WiberBase
 import WiberClientProtocols
 import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
 import WiberMeta
 import WiberPeerProtocol
 import WiberSettings
@@ -35,14 +36,12 @@ struct TopicSettingTests {
         }
     }
 
-    private func json(_ body: [String: Any]) throws -> Data {
-        try JSONSerialization.data(withJSONObject: body, options: .sortedKeys)
-    }
+    private func json(_ body: JSONObject) -> Data { Data(TopicEdit(body).json) }
 
     private func changed(_ path: String) throws -> (TopicSetting, TopicConfiguration) {
         let setting = try #require(TopicSetting.named[path])
         let options = try Options.parse([example(of: setting)])
-        #expect(Array(options.settings.keys) == [path])
+        #expect(options.settings.names == [path])
         let topic = try TopicRequest.changes(json(options.body())).applied(to: Self.blank)
         #expect(topic[setting] != Self.blank[setting])
         return (setting, topic)
@@ -58,7 +57,7 @@ struct TopicSettingTests {
     func `an option reaches the log, the report and the output`(path: String) throws {
         let (_, topic) = try changed(path)
         #expect(try MetaCommand.decodeTopic(MetaCommand.encode(topic)) == topic)
-        let read = try #require(EncodedObject(report(of: topic)).flatMap(TopicConfiguration.init))
+        let read = try #require(JSONObject(report(of: topic)).flatMap(TopicConfiguration.init))
         #expect(TopicChanges(from: read, to: topic) == TopicChanges())
         let outputs = try [Self.blank, topic].map {
             try TopicDetails(json: String(decoding: report(of: $0), as: UTF8.self)).sections
@@ -121,12 +120,30 @@ struct TopicSettingTests {
         #expect(sections.last == expected)
     }
 
+    @Test func `a parked copy names the limits that its activation applies`() throws {
+        var topic = Self.blank
+        #expect(try TopicReport(json: report(of: topic.inert)).activationDeletes == false)
+        topic.retention.maxMessages = 7
+        let json = String(decoding: report(of: topic.inert), as: UTF8.self)
+        let parked = try TopicReport(json: json)
+        #expect(parked.activationDeletes == true)
+        #expect(parked.onActivation?.last?.hasSuffix("its limits (maximum messages 7)") == true)
+        let limits = try TopicDetails(json: json).sections[1]
+        #expect(limits.first == "Limits once active")
+        #expect(limits.contains("  Maximum messages      7"))
+        topic.keepFrom = 1
+        #expect(try TopicReport(json: report(of: topic.inert)).activationDeletes == false)
+    }
+
     @Test func `the body groups settings in blocks, and removes a setting with null`() throws {
         let options = try Options.parse([
             "--max-age=none", "--max-msgs=-1", "--max-bytes=5", "--tag=none", "--spread=none",
             "--dedup-window=1h", "--no-rollup",
         ])
-        let body = try json(options.body(adding: ["dedup.by": "content", "replicas": Int?.none]))
+        var defaults = JSONObject()
+        defaults.set("dedup.by", "content")
+        defaults.set("rollup", true)
+        let body = json(options.body(defaults: defaults))
         #expect(
             String(decoding: body, as: UTF8.self) == """
                 {"dedup":{"by":"content","window":"1h"},"placement":{"spread":null,"tags":[]},\

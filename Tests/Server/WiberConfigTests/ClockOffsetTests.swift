@@ -17,7 +17,7 @@ struct ClockOffsetTests {
         #expect(try ClockOffset.read(from: [:]) == nil)
     }
 
-    @Test(arguments: ["5", "-", "--2s", "1.5s", "soon", "3651d", "-99999999999w"])
+    @Test(arguments: ["5", "-", "--2s", "1.5", "soon", "3651d", "-99999999999w"])
     func `any other value is refused`(text: String) {
         #expect(throws: ClockOffset.Invalid.self) { try nanoseconds(text) }
     }

@@ -1,5 +1,6 @@
 import Foundation
 import Testing
+import WiberAuth
 import WiberBase
 import WiberNode
 import WiberShardContext
@@ -22,7 +23,12 @@ struct ConfigurationTests {
         let cluster = try parse(String(yaml))
         #expect(cluster.warnings == [])
         #expect(cluster.nodes.count == 3 && cluster.topics.map(\.name) == ["orders", "events"])
-        #expect(cluster.memory == MemoryLimits() && cluster.autoCreateTopics)
+        let large = AvailableMemory(bytes: 4 << 30, source: .machine)
+        let budgets = [cluster.memory, MemorySettings()].map {
+            MemoryPlan($0, clients: cluster.limits, available: large).sizes.prefix(6).map(\.bytes)
+        }
+        #expect(budgets[0] == budgets[1])
+        #expect(cluster.autoCreateTopics)
     }
 
     @Test func `every documented key is read`() throws {
@@ -109,6 +115,16 @@ struct ConfigurationTests {
         #expect(!cluster.warnings.contains { $0.contains("clock") || $0.contains("http") })
     }
 
+    @Test func `trusted proxies are addresses or networks, and apply to both HTTP ports`() throws {
+        let nodes = "nodes: [{ id: n1, host: 127.0.0.1, port: 9101, app_port: 8080 }]\n"
+        let cluster = try parse(nodes + "http: { trusted_proxies: [10.0.0.0/24, '::1'] }")
+        #expect(cluster.http.trustedProxies.networks.count == 2)
+        #expect(try cluster.node("n1").app?.trustedProxies == cluster.http.trustedProxies)
+        #expect(throws: ConfigurationError.self) {
+            try parse(nodes + "http: { trusted_proxies: [proxy.example] }")
+        }
+    }
+
     @Test func `monitoring is public only if the file says so`() throws {
         let nodes = "nodes: [{ id: n1, host: 127.0.0.1, port: 9101 }]\n"
         #expect(try !parse(nodes).http.hasPublicMonitoring)
@@ -124,9 +140,9 @@ struct ConfigurationTests {
 
     @Test func `memory limits can be raised and lowered`() throws {
         let nodes = "nodes: [{ id: a, host: 10.0.0.1, port: 4222 }]\n"
-        let memory = try parse(nodes + "dedup_memory: 64MiB\nsubject_memory: 4GiB").node("a").memory
+        let memory = try parse(nodes + "dedup_memory: 64MiB\nsubject_memory: 4GiB").memory
         #expect(memory.ids == 64 << 20 && memory.subjects == 4 << 30)
-        #expect(memory.timesToLive == MemoryLimits().timesToLive)
+        #expect(memory.timesToLive == nil)
     }
 
     @Test func `feature_level_max caps the level, and may exceed the supported levels`()

@@ -16,7 +16,7 @@ struct JetStreamConfigurationTests {
         #expect(!node.jetStream.isEnabled)
         #expect(node.jetStream.domain == "hub-1")
         #expect(node.jetStream.defaultReplicas == 2)
-        #expect(node.memory.consumers == 8 << 20)
+        #expect(try parse(yaml + Self.nodes).memory.consumers == 8 << 20)
         #expect(try parse(Self.nodes).node("a").jetStream == JetStreamSettings())
     }
 

@@ -23,13 +23,14 @@ struct QuantitiesTests {
     @Test(arguments: [
         ("100ms", 100_000_000), ("2m", 120_000_000_000), ("24h", 86_400_000_000_000),
         ("7d", 604_800_000_000_000), ("1h30m", 5_400_000_000_000), ("5 us", 5_000), ("1ns", 1),
+        ("1.5h", 5_400_000_000_000), ("2MIN", 120_000_000_000),
     ])
     func `a duration has numbers with units`(text: String, nanoseconds: UInt64) {
         #expect(Quantities.nanoseconds(text) == nanoseconds)
     }
 
     @Test(arguments: [
-        "", "5", "m", "-2m", "1.5h", "2 minutes ago", "NaN", "1h30", "999999999999w",
+        "", "5", "m", "-2m", "1.5", "2 minutes ago", "NaN", "1h30", "999999999999w",
         "290y", "9223372036s9223372036s",
     ])
     func `an invalid duration is refused`(text: String) {

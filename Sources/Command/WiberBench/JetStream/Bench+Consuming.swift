@@ -1,5 +1,8 @@
-package import WiberAdminClient
+import WiberAdminClient
+import WiberBase
+import WiberJetStream
 import WiberNATSProtocol
+package import WiberNodeClient
 
 extension Bench {
     /// Reads the first `messages` of a stream through an ordered push consumer.
@@ -67,9 +70,10 @@ private final class ConsumeBenchmark {
         api = try BenchAPI(servers, name: "bench consumer")
         self.stream = stream
         self.messages = messages
-        let stored = try api.call("STREAM.INFO.\(stream)").state?.messages ?? 0
+        let stored = try api.call(Endpoint.streamInfo.path(stream)).state?.messages ?? 0
         guard stored >= messages else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badState,
                 "Stream \(stream) has only \(stored) of \(messages) messages. Fill it with"
                     + " `wiber bench topic`, or lower --messages."
             )
@@ -91,7 +95,10 @@ private final class ConsumeBenchmark {
         // The consumer sequence is the seventh of 9 tokens, or the ninth in the longer form.
         let tokens = lastAckSubject.split(separator: ".")
         guard tokens.count >= 9, Int(tokens[tokens.count == 9 ? 6 : 8]) == messages else {
-            throw ClientError.refused("The server skipped deliveries. Run the benchmark again.")
+            throw ClientError.failed(
+                .badState,
+                "The server skipped deliveries. Run the benchmark again."
+            )
         }
         return result
     }
@@ -106,7 +113,7 @@ private final class ConsumeBenchmark {
         while received < messages {
             let count = min(batch, messages - received)
             let json = #"{"batch":\#(count),"expires":\#(2 * Self.patience)000000000}"#
-            let subject = "$JS.API.CONSUMER.MSG.NEXT.\(stream).\(name)"
+            let subject = Endpoint.pull.subject(stream, name)
             output += "PUB \(subject) \(inbox) \(json.utf8.count)\r\n\(json)\r\n".utf8
             try receive(through: received + count, progress)
         }
@@ -115,7 +122,7 @@ private final class ConsumeBenchmark {
         return result(since: start)
     }
 
-    func deleteConsumer() throws { try api.call("CONSUMER.DELETE.\(stream).\(name)") }
+    func deleteConsumer() throws { try api.call(Endpoint.consumerDelete.path(stream, name)) }
 
     private func receive(through count: Int, _ progress: BenchProgress) throws {
         var lastProgress = ContinuousClock.now
@@ -127,7 +134,10 @@ private final class ConsumeBenchmark {
                 lastProgress = .now
                 progress(received)
             } else if ContinuousClock.now - lastProgress > .seconds(Self.patience) {
-                throw ClientError.refused("Received only \(received) of \(messages) messages.")
+                throw ClientError.failed(
+                    .badState,
+                    "Received only \(received) of \(messages) messages."
+                )
             }
         }
     }

@@ -1,4 +1,5 @@
-package import WiberAdminClient
+import WiberJetStream
+package import WiberNodeClient
 
 extension Bench {
     /// Creates streams one after another, and then deletes them unless `keeps` is set.
@@ -21,7 +22,7 @@ extension Bench {
             }
         } with: {
             for number in 0..<created where !keeps {
-                try api.call("STREAM.DELETE.\(prefix)-\(number)")
+                try api.call(Endpoint.streamDelete.path("\(prefix)-\(number)"))
             }
         }
     }
@@ -47,7 +48,7 @@ extension Bench {
                 try api.createConsumer("c\(number)", of: stream, settings)
             }
         } with: {
-            if !keeps { try api.call("STREAM.DELETE.\(stream)") }
+            if !keeps { try api.call(Endpoint.streamDelete.path(stream)) }
         }
     }
 

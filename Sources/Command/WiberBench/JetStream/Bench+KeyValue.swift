@@ -1,7 +1,8 @@
 import Synchronization
-import WiberAdminClient
 import WiberBase
+import WiberJetStream
 import WiberNATSProtocol
+import WiberNodeClient
 
 /// The requests of a key-value benchmark.
 package struct KeyValueLoad: Sendable {
@@ -31,15 +32,16 @@ extension Bench {
         progress: BenchProgress = { _ in }
     ) throws -> [BenchResult] {
         let api = try BenchAPI(load.servers, name: "bench kv")
-        let stream = "KV_\(bucket.bucket)"
-        let info = try api.ask("$JS.API.STREAM.INFO.\(stream)", "")
+        let stream = TopicKind.keyValue.topic(bucket.bucket)
+        let info = try api.ask(Endpoint.streamInfo.subject(stream), "")
         if String(decoding: info, as: UTF8.self).contains(#""err_code":10059"#) {
+            let keys = TopicKind.subject(ofKey: ">", in: stream)
             let json = """
-                {"name":"\(stream)","subjects":["$KV.\(bucket.bucket).>"],"max_msgs_per_subject":1,\
+                {"name":"\(stream)","subjects":["\(keys)"],"max_msgs_per_subject":1,\
                 "discard":"new","allow_rollup_hdrs":true,"deny_delete":true,"allow_direct":true,\
                 "num_replicas":\(replicas)}
                 """
-            try api.call("STREAM.CREATE.\(stream)", json)
+            try api.call(Endpoint.streamCreate.path(stream), json)
         }
         return try measure(.put, load, bucket, progress)
     }
@@ -115,10 +117,12 @@ private struct KeyValueBenchmark {
         self.load = load
         self.bucket = bucket
         self.worker = worker
-        let api = operation == .get ? "$JS.API.DIRECT.GET.KV_\(bucket.bucket)." : ""
+        let topic = TopicKind.keyValue.topic(bucket.bucket)
+        let api = operation == .get ? Endpoint.directGet.subject(topic) + "." : ""
         let size = operation == .put ? load.size : 0
         let end = " \(size)\r\n\(String(repeating: "x", count: size))\r\n"
-        parts = ["PUB \(api)$KV.\(bucket.bucket).", " \(inbox).", end].map { Array($0.utf8) }
+        let keyStart = TopicKind.subject(ofKey: "", in: topic)
+        parts = ["PUB \(api)\(keyStart)", " \(inbox).", end].map { Array($0.utf8) }
         random = UInt64(worker)
         sentAt = Array(repeating: .now, count: bucket.window)
         freePlaces = Array(0..<bucket.window)
@@ -168,7 +172,8 @@ private struct KeyValueBenchmark {
     /// Counts a reply, or returns an error if it reports a failure.
     private mutating func take(_ answer: NATSDelivery) -> ClientError? {
         if let status = answer.status {
-            return .refused(
+            return .failed(
+                .badState,
                 "The bucket \(bucket.bucket) answered with the status \(status). Fill it first with"
                     + " `wiber bench kv put`, with the same --keys and at least as many --messages."
             )
@@ -176,7 +181,7 @@ private struct KeyValueBenchmark {
         if operation == .get {
             valueSize = answer.payload.count
         } else if !answer.payload.starts(with: #"{"stream""#.utf8) {
-            return .refused(String(decoding: answer.payload, as: UTF8.self))
+            return .failed(.badState, String(decoding: answer.payload, as: UTF8.self))
         }
         let digits = answer.subject.dropFirst(inbox.utf8.count + 1)
         guard let number = Int(String(decoding: digits, as: UTF8.self)), number >= 0 else {

@@ -1,14 +1,17 @@
-import WiberAdminClient
+import WiberBase
+import WiberJetStream
+import WiberManagementAPI
 import WiberNATSProtocol
+import WiberNodeClient
 
 /// A connection for requests to the JetStream API of any NATS server.
 ///
 /// It builds its JSON by hand, so that both servers get the same bytes.
 final class BenchAPI {
     /// The fields of all responses that the benchmarks read.
-    struct Response: JSONReply {
-        struct Failure: JSONReply { let description: String? }
-        struct State: JSONReply { let messages: Int }
+    struct Response: Document {
+        struct Failure: Document { let description: String? }
+        struct State: Document { let messages: Int }
 
         let error: Failure?
         let state: State?
@@ -39,11 +42,11 @@ final class BenchAPI {
         _ json: String = "",
         other: (NATSDelivery) throws -> Void = { _ in }
     ) throws -> Response {
-        let reply = try ask("$JS.API." + request, json, other: other)
+        let reply = try ask(Endpoint.apiRoot + request, json, other: other)
         let response = try Response(json: String(decoding: reply, as: UTF8.self))
         guard let error = response.error else { return response }
         let reason = error.description ?? "no reason given"
-        throw ClientError.refused("The request \(request) failed: \(reason).")
+        throw ClientError.failed(.badState, "The request \(request) failed: \(reason).")
     }
 
     /// Sends a request to any subject, and returns the payload of its reply.
@@ -60,7 +63,8 @@ final class BenchAPI {
             each: { message in
                 guard message.sid.first == UInt8(ascii: "1") else { return try other(message) }
                 guard message.status == nil else {
-                    throw ClientError.refused(
+                    throw ClientError.failed(
+                        .badState,
                         "Nothing answers \(subject). Check that JetStream is enabled."
                     )
                 }
@@ -73,7 +77,7 @@ final class BenchAPI {
     /// Creates a stream that captures the subjects below its name.
     func createStream(_ name: String, replicas: Int) throws {
         let json = #"{"name":"\#(name)","subjects":["\#(name).>"],"num_replicas":\#(replicas)}"#
-        try call("STREAM.CREATE.\(name)", json)
+        try call(Endpoint.streamCreate.path(name), json)
     }
 
     /// Creates a consumer, whose `settings` are JSON members without the braces.
@@ -84,6 +88,6 @@ final class BenchAPI {
         other: (NATSDelivery) throws -> Void = { _ in }
     ) throws {
         let json = #"{"stream_name":"\#(stream)","config":{"name":"\#(name)",\#(settings)}}"#
-        try call("CONSUMER.CREATE.\(stream).\(name)", json, other: other)
+        try call(Endpoint.consumerCreate.path(stream, name), json, other: other)
     }
 }

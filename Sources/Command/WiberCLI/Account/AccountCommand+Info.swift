@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 extension AccountCommand {
@@ -20,66 +21,47 @@ extension AccountCommand {
         func run() async throws {
             try await client.guarded {
                 let line = try ManagementClient(servers: client.serverWithAccount)
-                let reply = try await line.read("/api/account")
-                guard client.output == .text else { return Terminal.say(reply) }
-                DetailSection.print(try Details(json: reply).sections)
+                let reply = try await line.call(API.cluster.account)
+                guard client.output == .text else { return Terminal.say(reply.text) }
+                DetailSection.print(try reply.value.sections)
             }
         }
     }
+}
 
-    private struct Details: JSONReply {
-        struct Tier: Decodable {
-            let replicas: UInt64
-            let limits: [String: UInt64]
+extension AccountDetail {
+    fileprivate var sections: [[String]] {
+        let missing =
+            unreachable.isEmpty ? "" : " (without \(unreachable.joined(separator: ", ")))"
+        let usage: [DetailSection.Row] = [
+            ("Connections", Units.count(UInt64(clamping: connections)) + missing),
+            ("Topics", Units.count(topics)),
+            ("Messages", Units.count(messages)), ("Size", Units.bytes(bytes)),
+        ]
+        let exported = exports.map { share -> DetailSection.Row in
+            let importers = share.accounts?.joined(separator: ", ") ?? "all accounts"
+            return (share.type, "\(share.subject) to \(importers)")
         }
-
-        struct Share: Decodable {
-            let type, subject: String
-            let account, localSubject: String?
-            let accounts: [String]?
-            let invalid: Bool?
+        let imported = imports.map { share -> DetailSection.Row in
+            let source =
+                "\(share.subject) from \(share.account) as \(share.localSubject)"
+            return (share.type, source + (share.invalid ? " (INVALID)" : ""))
         }
-
-        let name: String
-        let topics, messages, bytes, connections: UInt64
-        let unreachable: [String]
-        let limits: [String: UInt64]
-        let tiers: [Tier]
-        let exports, imports: [Share]
-
-        var sections: [[String]] {
-            let missing =
-                unreachable.isEmpty ? "" : " (without \(unreachable.joined(separator: ", ")))"
-            let usage: [DetailSection.Row] = [
-                ("Connections", Units.count(connections) + missing),
-                ("Topics", Units.count(topics)),
-                ("Messages", Units.count(messages)), ("Size", Units.bytes(bytes)),
-            ]
-            let exported = exports.map { share -> DetailSection.Row in
-                let importers = share.accounts?.joined(separator: ", ") ?? "all accounts"
-                return (share.type, "\(share.subject) to \(importers)")
-            }
-            let imported = imports.map { share -> DetailSection.Row in
-                let source =
-                    "\(share.subject) from \(share.account ?? "") as \(share.localSubject ?? "")"
-                return (share.type, source + (share.invalid == true ? " (INVALID)" : ""))
-            }
-            var parts = [("Account " + Terminal.safe(name), usage), ("Limits", Self.rows(limits))]
-            parts += tiers.map {
-                (
-                    "Limits of topics with \(Units.count($0.replicas, "replica"))",
-                    Self.rows($0.limits)
-                )
-            }
-            parts += [("Exports", exported), ("Imports", imported)]
-            return parts.map { DetailSection.lines($0, $1.isEmpty ? [("none", "")] : $1) }
+        var parts = [("Account " + Terminal.safe(name), usage), ("Limits", Self.rows(limits))]
+        parts += tiers.map {
+            (
+                "Limits of topics with \(Units.count($0.replicas, "replica"))",
+                Self.rows($0.limits)
+            )
         }
+        parts += [("Exports", exported), ("Imports", imported)]
+        return parts.map { DetailSection.lines($0, $1.isEmpty ? [("none", "")] : $1) }
+    }
 
-        private static func rows(_ limits: [String: UInt64]) -> [DetailSection.Row] {
-            limits.sorted { $0.key < $1.key }.map { name, value in
-                let isSize = name.contains("bytes") || name == "max_payload"
-                return (name, isSize ? Units.bytes(value) : Units.count(value))
-            }
+    private static func rows(_ limits: [String: UInt64]) -> [DetailSection.Row] {
+        limits.sorted { $0.key < $1.key }.map { name, value in
+            let isSize = name.contains("bytes") || name == "max_payload"
+            return (name, isSize ? Units.bytes(value) : Units.count(value))
         }
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber account`.
@@ -35,33 +36,29 @@ struct AccountCommand: ParsableCommand {
             aliases: ["list"]
         )
 
-        private struct Entry: JSONReply {
-            let name: String
-            let configured, system, jetstream: Bool
-            let topics, messages, bytes: UInt64
-
-            var row: [String] {
-                let kind = system ? "system" : jetstream ? "ok" : "no JetStream"
-                return [
-                    name, Units.count(topics), Units.count(messages), Units.bytes(bytes),
-                    configured ? kind : "NOT CONFIGURED",
-                ]
-            }
-        }
-
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.serverWithAccount)
-                let reply = try await api.read("/api/accounts")
-                guard client.output == .text else { return Terminal.say(reply) }
+                let reply = try await api.call(API.cluster.accounts)
+                guard client.output == .text else { return Terminal.say(reply.text) }
                 let heading = ["ACCOUNT", "TOPICS", "MESSAGES", "SIZE", "STATUS"]
                 Table(
                     columns: [.text, .number, .number, .number, .label],
-                    rows: [heading] + (try [Entry](json: reply).map(\.row))
+                    rows: [heading] + (try reply.value.map(\.row))
                 ).print()
             }
         }
+    }
+}
+
+extension AccountSummary {
+    fileprivate var row: [String] {
+        let kind = system ? "system" : jetstream ? "ok" : "no JetStream"
+        return [
+            name, Units.count(topics), Units.count(messages), Units.bytes(bytes),
+            configured ? kind : "NOT CONFIGURED",
+        ]
     }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
-import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber console`.
@@ -21,6 +22,11 @@ struct ConsoleCommand: AsyncParsableCommand {
 
     @OptionGroup var client: ClientOptions
 
+    private struct Output: Document {
+        let url: String
+        @Nullable var expiresIn: UInt64?
+    }
+
     func run() async throws {
         try await client.guarded {
             let (url, lifetime) = try await ManagementClient(servers: client.server).consoleURL()
@@ -30,12 +36,7 @@ struct ConsoleCommand: AsyncParsableCommand {
                 }
                 return Terminal.say(url)
             }
-            var json = JSONWriter()
-            json.object { json in
-                json.field("url", url)
-                json.field("expires_in", lifetime)
-            }
-            Terminal.say(String(decoding: json.bytes, as: UTF8.self))
+            Terminal.printJSON(Output(url: url, expiresIn: lifetime))
         }
     }
 }

@@ -1,5 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber user`.
@@ -38,9 +40,12 @@ struct UserCommand: ParsableCommand {
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.serverWithAccount)
-                let reply = try await api.read("/api/users" + (allAccounts ? "?account=*" : ""))
-                guard client.output == .text else { return Terminal.say(reply) }
-                let listing = try Listing(json: reply)
+                let reply = try await api.call(
+                    API.access.users,
+                    query: ["account": allAccounts ? "*" : nil]
+                )
+                guard client.output == .text else { return Terminal.say(reply.text) }
+                let listing = try reply.value
                 let heading = [
                     "USER", "ACCOUNT", "CREDENTIAL", "ROLE", "CONNECTIONS", "PERMISSIONS",
                 ]
@@ -52,58 +57,41 @@ struct UserCommand: ParsableCommand {
             }
         }
     }
+}
 
-    private struct Listing: JSONReply {
-        let authentication: String
-        let callout: Bool
-        let users: [Entry]
-        let unreachable: [String]
-
-        var notes: [String] {
-            var notes = unreachable.map {
-                "Node \($0) did not answer, so its connections are missing."
-            }
-            if authentication == "none" {
-                notes.append("Authentication is off, so every client may do everything.")
-            } else if authentication == "operator" || callout {
-                let source = callout ? "from the auth callout" : "with a JWT"
-                notes.append("A user \(source) is listed only while it is connected.")
-            }
-            return notes
+extension UserListing {
+    fileprivate var notes: [String] {
+        var notes = unreachable.map {
+            "Node \($0) did not answer, so its connections are missing."
         }
+        if authentication == "none" {
+            notes.append("Authentication is off, so every client may do everything.")
+        } else if authentication == "operator" || callout {
+            let source = callout ? "from the auth callout" : "with a JWT"
+            notes.append("A user \(source) is listed only while it is connected.")
+        }
+        return notes
     }
+}
 
-    private struct Entry: Decodable {
-        struct Rules: Decodable {
-            let allow: [String]?
-            let deny: [String]
+extension UserEntry.Rules {
+    fileprivate var text: String {
+        let allowed = allow.map { $0.isEmpty ? "nothing" : $0.joined(separator: ", ") }
+        return (allowed ?? "all")
+            + (deny.isEmpty ? "" : " except " + deny.joined(separator: ", "))
+    }
+}
 
-            var text: String {
-                let allowed = allow.map { $0.isEmpty ? "nothing" : $0.joined(separator: ", ") }
-                return (allowed ?? "all")
-                    + (deny.isEmpty ? "" : " except " + deny.joined(separator: ", "))
-            }
+extension UserEntry {
+    fileprivate var row: [String] {
+        let grants = permissions.map {
+            "publish \($0.publish.text); subscribe \($0.subscribe.text)"
+                + ($0.responses ? "; reply to requests" : "")
         }
-
-        struct Grants: Decodable {
-            let publish, subscribe: Rules
-            let responses: Bool
-        }
-
-        let name, account, credential: String
-        let label, role: String?
-        let permissions: Grants?
-        let connections: UInt64
-
-        var row: [String] {
-            let grants = permissions.map {
-                "publish \($0.publish.text); subscribe \($0.subscribe.text)"
-                    + ($0.responses ? "; reply to requests" : "")
-            }
-            return [
-                label.map { "\($0) (\(name))" } ?? (name.isEmpty ? "(anonymous)" : name), account,
-                credential, role ?? "-", Units.count(connections), grants ?? "all",
-            ]
-        }
+        return [
+            label.map { "\($0) (\(name))" } ?? (name.isEmpty ? "(anonymous)" : name), account,
+            credential, role?.wrappedValue ?? "-", Units.count(UInt64(clamping: connections)),
+            grants ?? "all",
+        ]
     }
 }

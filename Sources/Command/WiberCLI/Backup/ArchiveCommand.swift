@@ -3,6 +3,8 @@ import WiberAdminClient
 import WiberBackup
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber archive`.
@@ -41,11 +43,13 @@ struct ArchiveCommand: AsyncParsableCommand {
         do {
             listing = try await list()
         } catch {
-            throw ClientError(reporting: error).map { output.failure("\($0)") } ?? error
+            throw ClientError(reporting: error).map {
+                output.failure($0.failure.code, $0.failure.error)
+            } ?? error
         }
         switch output {
         case .text: Terminal.say(listing.text)
-        case .json: Terminal.printJSON(listing.fields)
+        case .json: Terminal.printJSON(listing.document)
         }
         if listing.problemCount > 0 { throw ExitCode(1) }
     }

@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberManagementAPI
 import WiberTerminal
 
 /// The output of `wiber archive`.
@@ -54,11 +55,36 @@ struct ArchiveListing {
             + "\(Units.count(topics.count, "topic")) (\(Units.count(objects.count, "object")), \(size))."
     }
 
-    var fields: [String: Any] {
-        [
-            "topics": topics.map(Self.fields), "verified": isVerified, "problems": problemCount,
-            "unreadable": unreadable.map { ["folder": $0.folder, "error": $0.reason] },
-        ]
+    /// The listing with `--json`.
+    struct Output: Document {
+        struct Topic: Document {
+            let clusterId, folder, topic: String
+            let replaced: Bool
+            let messages, bytes, firstSequence, lastSequence, notArchived, ageSeconds: UInt64
+            let consumers: UInt32
+            let objects: Int
+            let storedBytes: UInt64
+            let encrypted: String
+            let problems, borrowers: [String]
+        }
+
+        struct Unreadable: Document {
+            let folder, error: String
+        }
+
+        let topics: [Topic]
+        let verified: Bool
+        let problems: Int
+        let unreadable: [Unreadable]
+    }
+
+    var document: Output {
+        Output(
+            topics: topics.map(Self.entry),
+            verified: isVerified,
+            problems: problemCount,
+            unreadable: unreadable.map { .init(folder: $0.folder, error: $0.reason) }
+        )
     }
 
     private static func row(_ topic: ArchivedTopic) -> [String] {
@@ -72,18 +98,25 @@ struct ArchiveListing {
         ]
     }
 
-    private static func fields(_ topic: ArchivedTopic, _ problems: [String]) -> [String: Any] {
+    private static func entry(_ topic: ArchivedTopic, _ problems: [String]) -> Output.Topic {
         let (totals, objects) = (topic.estimate, topic.objects)
-        return [
-            "cluster_id": topic.cluster, "folder": topic.folder, "topic": topic.name.description,
-            "replaced": topic.isReplaced, "messages": totals.messages, "bytes": totals.bytes,
-            "first_sequence": topic.sequences.lowerBound.rawValue,
-            "last_sequence": topic.sequences.upperBound.previous.rawValue,
-            "not_archived": topic.unarchived.sequenceCount, "age_seconds": topic.ageSeconds,
-            "consumers": topic.manifest.consumerCount, "objects": objects.count,
-            "stored_bytes": objects.reduce(0) { $0 + UInt64($1.size) },
-            "encrypted": topic.encryption.rawValue, "problems": problems,
-            "borrowers": topic.borrowers,
-        ]
+        return Output.Topic(
+            clusterId: topic.cluster,
+            folder: topic.folder,
+            topic: topic.name.description,
+            replaced: topic.isReplaced,
+            messages: totals.messages,
+            bytes: totals.bytes,
+            firstSequence: topic.sequences.lowerBound.rawValue,
+            lastSequence: topic.sequences.upperBound.previous.rawValue,
+            notArchived: topic.unarchived.sequenceCount,
+            ageSeconds: topic.ageSeconds,
+            consumers: topic.manifest.consumerCount,
+            objects: objects.count,
+            storedBytes: objects.reduce(0) { $0 + UInt64($1.size) },
+            encrypted: topic.encryption.rawValue,
+            problems: problems,
+            borrowers: topic.borrowers
+        )
     }
 }

@@ -4,6 +4,8 @@ import Glibc
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber backup`.
@@ -90,7 +92,8 @@ struct BackupCommand: AsyncParsableCommand {
     private func backUp(to destination: String) async throws {
         let isStream = destination == "-"
         guard !isStream || isatty(STDOUT_FILENO) == 0 else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badArguments,
                 "Cannot write a backup to a terminal. Redirect it to a file or a command."
             )
         }
@@ -100,14 +103,22 @@ struct BackupCommand: AsyncParsableCommand {
         }
         var coversAll = allAccounts
         if all, !coversAll, api.servers.account == nil {
-            coversAll = try await ClusterReport(json: api.read("/api/cluster")).account == nil
+            coversAll = try await api.call(API.cluster.status).value.account == nil
         }
         let (names, skipped) = try await selection(api, ofAllAccounts: coversAll)
-        guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
+        guard !names.isEmpty else {
+            throw ClientError.failed(.notFound, "There are no topics to back up.")
+        }
         let target = try target(at: destination)
         var report = BackupReport(doing: "Backing up")
         var run = BackupOperation(client: api, target: target) { report.show($0) }
         let saved = try await run.run(names, areOptional: topics.isEmpty)
+        for name in run.unsettled {
+            Terminal.printError(
+                "The dead jobs of queue \(name) were canceled or retried without a pause. The backup"
+                    + " may lack a job that both died and was retried at the moment of its capture."
+            )
+        }
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
@@ -124,10 +135,10 @@ struct BackupCommand: AsyncParsableCommand {
     /// Tells the cluster about a complete backup, for `backup_max_age`.
     private func record(ofAllAccounts: Bool, _ api: ManagementClient) async {
         do {
-            try await api.post("/api/backups", ["all": ofAllAccounts])
+            try await api.call(API.backups.record, body: BackupRecord(all: ofAllAccounts))
         } catch {
             // Below level 2 there are no records, which the doctor says if it is to watch backups.
-            let cluster = try? await ClusterReport(json: api.read("/api/cluster"))
+            let cluster = try? await api.call(API.cluster.status).value
             guard cluster?.featureLevel != 1 else { return }
             Terminal.printError("The doctor does not count this backup. \(error)")
         }
@@ -155,7 +166,8 @@ struct BackupCommand: AsyncParsableCommand {
             "Topic \(topic) is \(report.lost == nil ? "being restored" : "lost"), so the backup lacks it."
         }
         guard skipped.isEmpty || without.contains(.unavailableTopics) else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badState,
                 (skipped + [Omission.unavailableTopics.advice]).joined(separator: "\n")
             )
         }
@@ -172,7 +184,8 @@ struct BackupCommand: AsyncParsableCommand {
         let isEncrypted = try store.hasKey
         guard destination != "-" else {
             guard isEncrypted else { return BackupTarget(stream: STDOUT_FILENO) }
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badArguments,
                 "Cannot encrypt a backup on standard output. Write it to a directory or a bucket."
             )
         }
@@ -212,13 +225,14 @@ struct BackupCommand: AsyncParsableCommand {
     private func say(_ summary: BackupReport.Summary) {
         switch client.output {
         case .text: Terminal.say(summary.text)
-        case .json: Terminal.printJSON(summary.fields)
+        case .json: Terminal.printJSON(summary.document)
         }
     }
 }
 
 extension ClientError {
-    static let bothAccountOptions = refused(
+    static let bothAccountOptions = failed(
+        .badArguments,
         "--all-accounts cannot be combined with --account or WIBER_ACCOUNT. Remove one of them."
     )
 }

@@ -2,6 +2,7 @@ import Foundation
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberManagementAPI
 import WiberTerminal
 
 /// Prints the progress of a backup or restore to standard error, and builds its summary.
@@ -36,15 +37,38 @@ struct BackupReport {
         show(progress)
     }
 
-    /// The final report, as text and as JSON fields.
+    /// The final report with `--json`.
+    struct Output: Document {
+        struct Topic: Document {
+            let topic: String
+            let messages, bytes: UInt64
+            let consumers: UInt32
+        }
+
+        struct Loss: Document {
+            let topic: String
+            let first, last: UInt64
+        }
+
+        let topics: [Topic]
+        let messages, bytes: UInt64
+        let seconds: Double
+        let to: String?
+        var lacks: [String]?
+        var inert: [String]?
+        var clusterId: String?
+        var notArchived: [Loss]?
+    }
+
+    /// The final report, as text and as JSON.
     struct Summary {
         private(set) var text: String
-        private(set) var fields: [String: Any]
+        private(set) var document: Output
 
         /// Adds a sentence for each thing that is left out.
         mutating func add(lacking sentences: [String]) {
             text = ([text] + sentences.map(Terminal.safe)).joined(separator: "\n")
-            if !sentences.isEmpty { fields["lacks"] = sentences }
+            if !sentences.isEmpty { document.lacks = sentences }
         }
     }
 
@@ -71,24 +95,29 @@ struct BackupReport {
             "\(what) \(Units.count(topics.count, "topic")) (\(size))\(suffix)"
                 + " in \(String(format: "%.1f", seconds))s, \(rate) messages/s."
         )
-        let list = topics.map { entry -> [String: Any] in
-            [
-                "topic": entry.name.text, "messages": entry.totals.messages,
-                "bytes": entry.totals.bytes, "consumers": entry.consumers,
-            ]
+        let list = topics.map {
+            Output.Topic(
+                topic: $0.name.text,
+                messages: $0.totals.messages,
+                bytes: $0.totals.bytes,
+                consumers: $0.consumers
+            )
         }
-        var fields: [String: Any] = [
-            "topics": list, "messages": messages, "bytes": bytes, "seconds": seconds,
-        ]
-        if let destination { fields["to"] = destination }
-        return Summary(text: lines.joined(separator: "\n"), fields: fields)
+        let document = Output(
+            topics: list,
+            messages: messages,
+            bytes: bytes,
+            seconds: seconds,
+            to: destination
+        )
+        return Summary(text: lines.joined(separator: "\n"), document: document)
     }
 
     /// The report of a restore from an archive, with the messages that the archive lacked.
     func summary(of outcome: RestoreOperation.ArchiveOutcome) -> Summary {
         let all = summary("Restored", outcome.topics.map(\.entry), to: nil)
         var lines = [all.text]
-        var losses: [[String: Any]] = []
+        var losses: [Output.Loss] = []
         for (entry, origin) in outcome.topics where !origin.unarchived.isEmpty {
             let (first, last) = (
                 origin.unarchived.lowerBound, origin.unarchived.upperBound.previous
@@ -96,9 +125,7 @@ struct BackupReport {
             lines.append(
                 "Topic \(entry.name) lacks the messages \(first) to \(last), which were not archived yet."
             )
-            losses.append([
-                "topic": entry.name.text, "first": first.rawValue, "last": last.rawValue,
-            ])
+            losses.append(.init(topic: entry.name.text, first: first.rawValue, last: last.rawValue))
         }
         if let age = outcome.topics.map(\.origin.ageSeconds).min() {
             lines.append(
@@ -106,7 +133,9 @@ struct BackupReport {
                     + " were published after a topic's manifest are missing."
             )
         }
-        let more: [String: Any] = ["cluster_id": outcome.cluster, "not_archived": losses]
-        return Summary(text: lines.joined(separator: "\n"), fields: all.fields.merging(more) { $1 })
+        var document = all.document
+        document.clusterId = outcome.cluster
+        document.notArchived = losses
+        return Summary(text: lines.joined(separator: "\n"), document: document)
     }
 }

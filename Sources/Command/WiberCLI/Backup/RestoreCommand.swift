@@ -2,6 +2,8 @@ import ArgumentParser
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber restore`.
@@ -149,6 +151,7 @@ struct RestoreCommand: AsyncParsableCommand {
                     )
                 )
             }
+            for queue in run.incompleteQueues { Terminal.printError(Self.incompleteNote(queue)) }
             for topic in run.alreadyRestored {
                 Terminal.printError(
                     "Skipped topic \(topic), which was already restored from this backup."
@@ -157,14 +160,24 @@ struct RestoreCommand: AsyncParsableCommand {
             switch client.output {
             case .text: Terminal.say(summary.text + run.parked.map(Self.inertNote).joined())
             case .json:
-                Terminal.printJSON(
-                    summary.fields.merging(["inert": run.parked.map(\.description)]) { $1 }
+                var document = summary.document
+                document.inert = run.parked.map(\.description)
+                Terminal.printJSON(document)
+            }
+            if let first = run.refused.first {
+                throw ClientError.failed(
+                    first.code,
+                    run.refused.map(\.error).joined(separator: "\n")
                 )
             }
-            guard run.refused.isEmpty else {
-                throw ClientError.refused(run.refused.joined(separator: "\n"))
-            }
         }
+    }
+
+    private static func incompleteNote(_ queue: TopicName) -> String {
+        Terminal.safe(
+            "Queue \(queue) is incomplete, because its consumer or one of its topics was not"
+                + " restored. Once it is active, run `wiber queue add \(queue.name)` with its settings."
+        )
     }
 
     private static func inertNote(_ topic: TopicName) -> String {

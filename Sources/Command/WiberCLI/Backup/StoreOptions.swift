@@ -2,7 +2,9 @@ import ArgumentParser
 import Foundation
 import WiberAdminClient
 import WiberArchiveStore
+import WiberBase
 import WiberConfig
+import WiberNodeClient
 
 /// The options that say how to reach and decrypt an archive, or a backup in a bucket.
 struct StoreOptions: ParsableArguments {
@@ -90,7 +92,7 @@ struct StoreOptions: ParsableArguments {
         do {
             return try body()
         } catch {
-            throw ClientError.refused("\(error)")
+            throw ClientError.failed(.badArguments, "\(error)")
         }
     }
 }

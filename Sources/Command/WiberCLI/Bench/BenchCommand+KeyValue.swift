@@ -1,6 +1,6 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBench
+import WiberNodeClient
 
 /// The benchmarks of a key-value bucket.
 extension BenchCommand {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBench
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber bench`.
@@ -101,8 +101,9 @@ struct BenchClientOptions: ParsableArguments {
             case .json: Terminal.printJSON(report.json)
             case .csv: Terminal.say(report.csv)
             }
-        } catch let error as ClientError {
-            throw (output == .json ? OutputFormat.json : .text).failure("\(error)")
+        } catch {
+            guard let error = ClientError(reporting: error) else { throw error }
+            throw (output == .json ? OutputFormat.json : .text).failure(error)
         }
     }
 }

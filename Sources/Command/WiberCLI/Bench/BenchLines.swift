@@ -2,6 +2,8 @@ import ArgumentParser
 import Foundation
 import WiberAdminClient
 import WiberBench
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 extension BenchCommand {
@@ -21,6 +23,13 @@ extension BenchCommand {
                   wiber bench lines load --messages 1000 --window 1
                 """
         )
+        private struct Output: Document {
+            let messages, size, window: Int
+            let seconds, perSecond: Double
+            let latencyMs: [String: Double]
+            let flushesPerSecond: Double?
+        }
+
         @Argument(help: "The topic.") var topic: ProtocolToken
         @Option(help: "Number of messages.") var messages = 100_000
         @Option(help: "Payload size in bytes.") var size = 128
@@ -59,7 +68,8 @@ extension BenchCommand {
 
         /// The number of WAL syncs on the connected node; `nil` if the metric is unavailable.
         private func flushes(_ line: LineClient) async -> Double? {
-            (try? await line.management.get("/metrics")).flatMap {
+            (try? await ManagementClient(info: line.info, servers: line.servers).metrics()).flatMap
+            {
                 MetricSample.value(of: "wiber_log_flushes_total", in: $0)
             }
         }
@@ -90,13 +100,16 @@ extension BenchCommand {
                         )
                 )
             case .json:
-                var fields: [String: Any] = [
-                    "messages": messages, "size": size, "window": window, "seconds": seconds,
-                    "per_second": rate,
-                    "latency_ms": Dictionary(uniqueKeysWithValues: latencies),
-                ]
-                if let flushes { fields["flushes_per_second"] = flushes / seconds }
-                Terminal.printJSON(fields)
+                let output = Output(
+                    messages: messages,
+                    size: size,
+                    window: window,
+                    seconds: seconds,
+                    perSecond: rate,
+                    latencyMs: Dictionary(uniqueKeysWithValues: latencies),
+                    flushesPerSecond: flushes.map { $0 / seconds }
+                )
+                Terminal.printJSON(output)
             }
         }
     }

@@ -1,6 +1,8 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 /// The verbs that `wiber kv` and `wiber object` share.
@@ -13,7 +15,7 @@ struct BucketActions {
             try await bucket.create(with: settings)
             let status = try await bucket.status()
             let replicas = Units.count(status.configuration.replicas ?? 1, "replica")
-            client.report("Created \(bucket) with \(replicas).", status.fields)
+            client.report("Created \(bucket) with \(replicas).", status.report)
         }
     }
 
@@ -27,7 +29,7 @@ struct BucketActions {
                 let action = "delete the entries of \(bucket) that exceed the new limits"
                 try confirmation.require(to: action, output: client.output)
             }
-            client.report("Updated \(bucket).", try await bucket.update(changes.apply).fields)
+            client.report("Updated \(bucket).", try await bucket.update(changes.apply).report)
         }
     }
 
@@ -45,7 +47,7 @@ struct BucketActions {
         try await with(name) { bucket in
             let status = try await bucket.status()
             switch client.output {
-            case .json: Terminal.printJSON(status.fields)
+            case .json: Terminal.printJSON(status.report)
             case .text: DetailSection.print(Self.sections(status, in: bucket.topic.jetStream))
             }
         }
@@ -69,7 +71,7 @@ struct BucketActions {
                 heading: heading,
                 whenEmpty: "There are no \(kind)s. Create one with"
                     + " `wiber \(kind.rawValue) add NAME`."
-            ).print(rows, json: buckets.map(\.fields), namesOnly: namesOnly, as: client.output)
+            ).print(rows, json: buckets.map(\.report), namesOnly: namesOnly, as: client.output)
             let single = buckets.count { Self.isSingle($0, in: jetStream) }
             guard client.output == .text, !namesOnly else { return }
             SingleReplica.printNote(
@@ -154,10 +156,10 @@ extension ClientOptions {
     }
 
     /// Prints the result of a change.
-    func report(_ text: String, _ fields: [String: Any] = ["status": "done"]) {
+    func report(_ text: String, _ result: some Document = Done()) {
         switch output {
         case .text: Terminal.say(Terminal.safe(text))
-        case .json: Terminal.printJSON(fields)
+        case .json: Terminal.printJSON(result)
         }
     }
 }

@@ -1,7 +1,7 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
 import WiberConfig
+import WiberOperations
 
 /// The settings that both kinds of bucket have.
 struct BucketOptions: ParsableArguments {

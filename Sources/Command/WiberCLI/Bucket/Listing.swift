@@ -1,4 +1,6 @@
 import WiberClient
+import WiberJSON
+import WiberManagementAPI
 import WiberTerminal
 
 /// A list of buckets, keys or objects, whose first column is the name.
@@ -12,12 +14,14 @@ struct Listing {
 
     func print(
         _ rows: [[String]],
-        json: @autoclosure () -> [[String: Any]],
+        json: @autoclosure () -> [any Document],
         namesOnly: Bool = false,
         as format: OutputFormat
     ) {
         if format == .json {
-            return Terminal.printJSON(list: namesOnly ? rows.map { $0[0] } : json())
+            let entries = namesOnly ? rows.map { $0[0].encodedJSON } : json().map { $0.json }
+            let texts = entries.map { String(decoding: $0, as: UTF8.self) }
+            return Terminal.say("[\(texts.joined(separator: ","))]")
         }
         guard !namesOnly else {
             let lines = rows.map { Terminal.safe($0[0]) + "\n" }

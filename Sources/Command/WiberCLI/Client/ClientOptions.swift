@@ -1,6 +1,6 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberNodeClient
 import WiberTerminal
 
 // The two forms of `guarded` differ only in `async`, which the compiler resolves by context.
@@ -53,13 +53,6 @@ struct ClientOptions: ParsableArguments {
     /// Prints the failure of a client, and returns the error that ends the command.
     private func reported(_ error: any Error) -> any Error {
         guard let error = ClientError(reporting: error) else { return error }
-        switch output {
-        case .text: Terminal.printError("wiber: \(error)")
-        case .json:
-            var fields = ["error": "\(error)"]
-            fields["code"] = error.code
-            Terminal.printJSON(fields)
-        }
-        return ExitCode(1)
+        return output.failure(error)
     }
 }

@@ -1,6 +1,6 @@
 import Foundation
 import Glibc
-import WiberAdminClient
+import WiberNodeClient
 
 /// Reads lines from a terminal, with editing, history and completion.
 ///

@@ -2,6 +2,8 @@ import ArgumentParser
 import Foundation
 import Synchronization
 import WiberAdminClient
+import WiberBase
+import WiberNodeClient
 
 /// The options that choose a server, and the way to connect to it.
 struct ServerOptions: ParsableArguments {
@@ -27,7 +29,8 @@ struct ServerOptions: ParsableArguments {
     func resolve() throws -> Servers {
         let servers = try resolveWithAccount()
         guard servers.account == nil else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badArguments,
                 "This command cannot use --account or WIBER_ACCOUNT. Remove it. To use the messages,"
                     + " consumers or buckets of an account, log in as one of its users."
             )

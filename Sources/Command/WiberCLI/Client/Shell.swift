@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
-import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber shell`.
@@ -70,7 +71,7 @@ struct Shell: ParsableCommand {
 
     private func show(_ message: MessageLine) {
         switch client.output {
-        case .json: Terminal.printJSON(message.fields)
+        case .json: Terminal.printJSON(message.report)
         case .text:
             let text = Terminal.safe(message.text)
             Terminal.say("\(message.topic) \(message.sequence)  \(message.time)  \(text)")
@@ -81,8 +82,8 @@ struct Shell: ParsableCommand {
         (try? [TopicReport](json: line.request("TOPICS")).map(\.name)) ?? []
     }
 
-    private struct Help: JSONReply {
-        struct Entry: JSONReply { let command, what: String }
+    private struct Help: Document {
+        struct Entry: Document { let command, what: String }
         let commands: [Entry]
     }
 

@@ -1,6 +1,8 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber ping`.
@@ -15,6 +17,11 @@ struct Ping: ParsableCommand {
             """,
         aliases: ["rtt"]
     )
+    private struct Output: Document {
+        let node: String
+        let rttMs: Double
+    }
+
     @Option(help: "Number of pings.") var count = 1
     @OptionGroup var client: ClientOptions
 
@@ -32,7 +39,7 @@ struct Ping: ParsableCommand {
                 switch client.output {
                 case .text:
                     Terminal.say("PONG from \(node) in \(String(format: "%.3f", span)) ms")
-                case .json: Terminal.printJSON(["node": node, "rtt_ms": span])
+                case .json: Terminal.printJSON(Output(node: node, rttMs: span))
                 }
             }
         }

@@ -1,11 +1,14 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberJSON
+import WiberManagementAPI
+import WiberOperations
 import WiberTerminal
 
 extension ConsumerCommand {
-    struct Edit: AsyncParsableCommand {
+    struct Edit: AsyncParsableCommand, TopicAction {
+        static let creates = false
         static let configuration = CommandConfiguration(
             commandName: "edit",
             abstract: "Change a consumer's settings.",
@@ -14,6 +17,9 @@ extension ConsumerCommand {
                 value `none` removes a limit, a backoff, a queue group or a dead-letter topic. \
                 --filter replaces all filters, and --filter '>' selects all messages. The start, \
                 the ack policy, the order, the key and the choice of push or pull cannot be changed.
+
+                A topic with interest retention deletes the messages that no filter selects any \
+                more. The command asks before it narrows the filters there.
 
                 Examples:
                   wiber consumer edit orders billing --max-deliver 5 --dead-letters failed
@@ -25,25 +31,27 @@ extension ConsumerCommand {
         )
 
         @OptionGroup var names: ConsumerNames
-        @OptionGroup var changes: ConsumerChanges
-        @OptionGroup(visibility: .hidden) private var fixed: FixedOptions
+        @OptionGroup var options: ConsumerOptions<Self>
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func validate() throws {
-            guard changes.fields.names.isEmpty else { return }
-            throw ValidationError("Pass at least one setting to change, such as --max-deliver 5.")
-        }
-
         func run() async throws {
+            let edit = ConsumerEdit(try options.changes())
+            let topic = names.topic
             try await client.withConsumers { server in
-                try await server.edit(
-                    topic: names.topic,
-                    consumer: names.consumer,
-                    ConsumerEdit(changes.fields)
-                )
+                if options.has("filter"), !confirmation.isGiven,
+                    try await server.mayDeleteMessages(topic: topic, consumer: names.consumer, edit)
+                {
+                    try confirmation.require(
+                        to: "narrow the filters of \(names), and let interest retention delete the"
+                            + " messages that only the old filters need",
+                        output: client.output
+                    )
+                }
+                try await server.edit(topic: topic, consumer: names.consumer, edit)
                 client.report("Changed \(names).")
             }
-            if changes.deadLetters != nil { await client.warnOfDeadLetterProblem(of: names) }
+            if options.has("dead_letters") { await client.warnOfDeadLetterProblem(of: names) }
         }
     }
 
@@ -104,47 +112,12 @@ extension ConsumerCommand {
                     consumer: consumer,
                     to: targets[0]
                 )
-                if dryRun { return client.report(plan.summary, plan.fields) }
+                if dryRun { return client.report(plan.summary, plan.document) }
                 if client.output == .text { Terminal.say(plan.summary) }
                 try confirmation.require(to: "reset \(names)", output: client.output)
                 try await server.reset(topic: topic, consumer: consumer, plan)
-                client.report("Reset \(names).", plan.fields)
+                client.report("Reset \(names).", plan.document)
             }
-        }
-    }
-}
-
-/// The options of `consumer add` that `consumer edit` knows only to refuse them with a remedy.
-private struct FixedOptions: ParsableArguments {
-    @Option var deliver: String?
-    @Option var from: String?
-    @Option var since: String?
-    @Option var ack: String?
-    @Option var order: String?
-    @Option var window: String?
-    @Option var key: String?
-    @Option var replay: String?
-    @Option var maxWaiting: String?
-    @Option var heartbeat: String?
-    @Flag var flowControl = false
-
-    func validate() throws {
-        let starts = [("deliver", deliver), ("from", from), ("since", since)]
-        let others = [
-            ("ack", ack), ("order", order), ("window", window), ("key", key), ("replay", replay),
-            ("max-waiting", maxWaiting), ("heartbeat", heartbeat),
-            ("flow-control", flowControl ? "" : nil),
-        ]
-        for (name, value) in starts where value != nil {
-            throw ValidationError(
-                "--\(name) cannot be changed. Move the consumer with `wiber consumer reset`."
-            )
-        }
-        for (name, value) in others where value != nil {
-            throw ValidationError(
-                "--\(name) cannot be changed. Create another consumer with `wiber consumer add`,"
-                    + " and use --from to continue where this one is."
-            )
         }
     }
 }

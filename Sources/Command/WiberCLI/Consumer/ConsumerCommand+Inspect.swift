@@ -1,8 +1,11 @@
 import ArgumentParser
-import WiberAdminClient
+import WiberBase
 import WiberConsumer
 import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 extension ConsumerCommand {
@@ -13,7 +16,8 @@ extension ConsumerCommand {
             discussion: """
                 PENDING counts the messages that have not been delivered yet. ACK PENDING counts \
                 those that were delivered and are not acknowledged. PULLS counts the pull requests \
-                that wait for messages. STATUS adds whether the backlog grows, drains or is stuck.
+                that wait for messages. STATUS adds whether the backlog grows, drains or is stuck. \
+                The internal consumers of copies and of MQTT are hidden, unless they are stuck.
 
                 Examples:
                   wiber consumer ls
@@ -23,6 +27,7 @@ extension ConsumerCommand {
         )
         @Argument(help: "The topic. (default: all topics)", transform: ConsumerNames.name)
         var topic: String?
+        @OptionGroup var filter: KindFilter<ConsumerTable.Kind>
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
@@ -36,7 +41,7 @@ extension ConsumerCommand {
                         reports += try await server.list(topic: topic)
                     } catch ClientError.unavailable {
                         missing.append(topic)
-                    } catch let error as ClientError where error.code == "NO_TOPIC" {
+                    } catch let error as ClientError where error.failure.code == .noTopic {
                         continue
                     }
                 }
@@ -50,10 +55,14 @@ extension ConsumerCommand {
             }
         }
 
-        private func print(_ reports: [ConsumerReport]) {
+        private func print(_ all: [ConsumerReport]) {
+            let reports = all.filter { filter.kind == nil || filter.kind == .init(of: $0) }
             switch client.output {
             case .json: Terminal.say("[\(reports.map(\.json).joined(separator: ","))]")
-            case .text: ConsumerTable.print(reports, topic: topic)
+            case .text where reports.isEmpty && !all.isEmpty:
+                Terminal.say("There are no consumers of this kind.")
+            case .text:
+                ConsumerTable.print(reports, topic: topic, hidesInternal: filter.hidesInternal)
             }
         }
     }
@@ -100,7 +109,8 @@ extension ConsumerCommand {
             try await client.withConsumers { server in
                 let report = try await server.info(topic: names.topic, consumer: names.consumer)
                 guard let condition = report.condition, let text = report.explanation else {
-                    throw ClientError.refused(
+                    throw ClientError.failed(
+                        .unsupported,
                         "Only a Wiber server can explain a consumer. Use `wiber consumer info`."
                     )
                 }

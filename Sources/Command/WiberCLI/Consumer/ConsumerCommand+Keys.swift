@@ -1,7 +1,9 @@
 import ArgumentParser
-import WiberAdminClient
+import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 extension ConsumerCommand {
@@ -27,7 +29,8 @@ extension ConsumerCommand {
                 let (topic, consumer) = (names.topic, names.consumer)
                 let settings = try await server.info(topic: topic, consumer: consumer)
                 guard settings.info.configuration.keySource != nil else {
-                    throw ClientError.refused(
+                    throw ClientError.failed(
+                        .badState,
                         "The \(names) has no key. Create a consumer with `wiber consumer add --key`."
                     )
                 }
@@ -37,6 +40,7 @@ extension ConsumerCommand {
                     Terminal.say(String(decoding: KeyReport.table.encode(report), as: UTF8.self))
                 case .text:
                     print(report)
+                    printOverrides(in: report)
                     if settings.pausedUntil != nil { Terminal.say("The consumer is paused.") }
                 }
             }
@@ -78,6 +82,21 @@ extension ConsumerCommand {
             )
         }
 
+        private func printOverrides(in report: KeyReport) {
+            guard !report.overrides.isEmpty else { return }
+            let rows = report.overrides.map { key -> [String] in
+                let limits = [key.ownRate, key.ownInFlight].map { $0.isEmpty ? "-" : $0 }
+                return [Self.name(key), key.limit == .paused ? "yes" : "no"] + limits
+            }
+            Terminal.say("")
+            Table(
+                columns: [.text, .label, .label, .label],
+                rows: [["KEY", "PAUSED", "OWN RATE", "OWN IN FLIGHT"]] + rows
+            ).print()
+            guard report.overrideCount > rows.count else { return }
+            Terminal.say("Listed \(rows.count) of \(Units.count(report.overrideCount)) such keys.")
+        }
+
         private static func row(_ backlog: KeyBacklog) -> [String] {
             let limit =
                 switch backlog.limit {
@@ -86,6 +105,7 @@ extension ConsumerCommand {
                 case .keyRate: "--key-rate"
                 case .ackPending: "--max-ack-pending"
                 case .rate: "--rate"
+                case .paused: "pause"
                 }
             return [
                 name(backlog), Units.count(backlog.waiting), Units.count(backlog.inFlight),

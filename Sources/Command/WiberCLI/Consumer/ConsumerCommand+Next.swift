@@ -1,8 +1,11 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberConsumer
+import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 extension ConsumerCommand {
@@ -84,7 +87,8 @@ extension ConsumerCommand {
             } catch let error as WiberError
                 where [.consumerNotFound, .topicNotFound].contains(error.code)
             {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    error.code == .topicNotFound ? .noTopic : .noConsumer,
                     "Consumer \(names.consumer) of topic \(names.topic) no longer exists."
                 )
             }
@@ -112,19 +116,22 @@ extension ConsumerCommand {
 
         private func check(_ settings: ConsumerConfiguration) throws {
             guard !settings.isPush else {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .badState,
                     "Cannot pull from \(names): it pushes its messages. Subscribe to"
                         + " '\(Terminal.safe(settings.push.subject.text))' instead."
                 )
             }
             guard settings.priority.policy != .pinnedClient else {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .badState,
                     "Cannot pull from \(names): this command would become its pinned worker, and"
                         + " lock out the others. Read the topic with `wiber sub` instead."
                 )
             }
             guard settings.ackPolicy != .none || action == .ack || action == .noAck else {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .badState,
                     "Cannot use --\(action) with \(names): it takes no acknowledgements."
                 )
             }
@@ -135,11 +142,11 @@ extension ConsumerCommand {
             guard client.output == .json else {
                 return MessagePrinter(.text, isRaw: raw).print(message, of: names.topic)
             }
-            let delivery: [String: Any] = [
-                "topic": names.topic, "consumer": names.consumer,
-                "deliveries": next.deliveryCount, "pending": next.pending,
-            ]
-            Terminal.printJSON(message.fields.merging(delivery) { $1 })
+            var delivery = JSONObject()
+            delivery.set("consumer", names.consumer)
+            delivery.set("deliveries", next.deliveryCount)
+            delivery.set("pending", next.pending)
+            MessagePrinter.printJSON(message, of: names.topic, adding: delivery)
         }
 
         private func summary(of delivery: TopicMessage, takesAcks: Bool) -> String {
@@ -163,7 +170,7 @@ extension ConsumerCommand {
             // The explanation is only a help, so a failure to get it must not hide the timeout.
             let report = try? await server.info(topic: names.topic, consumer: names.consumer)
             let reason = report?.explanation.map { " " + Terminal.safe($0) } ?? ""
-            return .refused("ERR NO_MESSAGE No message arrived within \(wait).\(reason)")
+            return .failed(.noMessage, "No message arrived within \(wait).\(reason)")
         }
     }
 }

@@ -1,10 +1,17 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberJetStream
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 extension ConsumerCommand {
     struct SendBack: AsyncParsableCommand {
+        private struct Totals: Document {
+            let redriven: UInt64
+            let skipped: UInt64
+        }
+
         static let configuration = CommandConfiguration(
             commandName: "redrive",
             abstract: "Send a consumer's dead letters back to it.",
@@ -50,7 +57,7 @@ extension ConsumerCommand {
                 let total = redrive.total
                 switch client.output {
                 case .json:
-                    Terminal.printJSON(["redriven": total.redriven, "skipped": total.skipped])
+                    Terminal.printJSON(Totals(redriven: total.redriven, skipped: total.skipped))
                 case .text: Terminal.say(Terminal.safe(summary(total, source: redrive.source)))
                 }
             }
@@ -70,7 +77,7 @@ extension ConsumerCommand {
                 }
                 return redrive
             } catch let failure as Redrive.Failure {
-                throw ClientError.refused(failure.text)
+                throw ClientError.failed(failure.code, failure.text)
             }
         }
 

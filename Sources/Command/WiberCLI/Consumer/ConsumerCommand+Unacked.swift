@@ -1,7 +1,7 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberConsumer
 import WiberJetStream
+import WiberOperations
 import WiberTerminal
 
 extension ConsumerCommand {

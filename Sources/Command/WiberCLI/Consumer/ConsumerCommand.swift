@@ -1,8 +1,10 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
+import WiberOperations
 import WiberTerminal
 
 /// The command `wiber consumer`.
@@ -29,7 +31,8 @@ struct ConsumerCommand: ParsableCommand {
         ]
     )
 
-    struct Create: AsyncParsableCommand {
+    struct Create: AsyncParsableCommand, TopicAction {
+        static let creates = true
         static let configuration = CommandConfiguration(
             commandName: "add",
             abstract: "Create a consumer.",
@@ -52,16 +55,21 @@ struct ConsumerCommand: ParsableCommand {
             aliases: ["create", "new"]
         )
         @OptionGroup var names: ConsumerNames
-        @OptionGroup var options: ConsumerOptions
+        @OptionGroup var options: ConsumerOptions<Self>
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            let request = try options.request(for: names)
-            try await client.send(request) { reply in
+            let edit = ConsumerEdit(try options.changes())
+            try await client.withConsumers { server in
+                let reply = try await server.create(
+                    topic: names.topic,
+                    consumer: names.consumer,
+                    edit
+                )
                 let pending = Units.count(reply.number("num_pending") ?? 0, "pending message")
-                return "Created \(names). It has \(pending)."
+                client.report("Created \(names). It has \(pending).")
             }
-            if options.changeable.deadLetters != nil {
+            if options.has("dead_letters") {
                 await client.warnOfDeadLetterProblem(of: names)
             }
         }
@@ -206,13 +214,13 @@ extension ClientOptions {
     /// Sends a change to the JetStream API, and prints the text from `result` once it is made.
     func send(
         _ request: ConsumerRequest,
-        result: (EncodedObject) -> String
+        result: (JSONObject) -> String
     ) async throws {
         try await withConsumers { server in
             let reply = try await server.send(request)
             switch output {
             case .text: Terminal.say(result(reply))
-            case .json: Terminal.printJSON(["status": "done"])
+            case .json: Terminal.printJSON(Done())
             }
         }
     }

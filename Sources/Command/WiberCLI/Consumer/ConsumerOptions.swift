@@ -1,176 +1,135 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBase
-import WiberConfig
-import WiberConsumer
+import WiberJSON
 import WiberJetStream
+import WiberOperations
 
-/// The settings of `consumer add`, with the option names of the `nats` tool where it has them.
-struct ConsumerOptions: ParsableArguments {
-    enum Start: String, ExpressibleByArgument, CaseIterable {
-        case all, new, last
-        case lastPerSubject = "last-per-subject"
+/// An option for each row of `ConsumerSetting.all`.
+///
+/// ArgumentParser finds a type's options through its mirror, and decodes them by their labels.
+struct ConsumerOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
+    /// The texts of each option that was passed, by its setting's name.
+    private var passed: [String: [String]] = [:]
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        let values = try decoder.container(keyedBy: OptionKey.self)
+        for setting in ConsumerSetting.all {
+            let key = OptionKey(stringValue: setting.name)
+            if setting.kind == .flag {
+                let flag = try values.decode(Flag<Bool?>.self, forKey: key)
+                passed[setting.name] = flag.wrappedValue.map { ["\($0)"] }
+            } else if setting.isRepeatable {
+                let texts = try values.decode(Option<[String]>.self, forKey: key).wrappedValue
+                passed[setting.name] = texts.isEmpty ? nil : texts
+            } else {
+                let option = try values.decode(Option<String?>.self, forKey: key)
+                passed[setting.name] = option.wrappedValue.map { [$0] }
+            }
+        }
     }
 
-    enum Acks: String, ExpressibleByArgument, CaseIterable { case explicit, all, none }
+    var customMirror: Mirror {
+        let children = ConsumerSetting.all.map {
+            (label: Optional($0.name), value: Self.option(for: $0))
+        }
+        return Mirror(self, children: children)
+    }
 
-    enum Replay: String, ExpressibleByArgument, CaseIterable { case instant, original }
+    func has(_ name: String) -> Bool { passed[name] != nil }
 
-    private static let ackPendingDefault: UInt64 = 1_000
-
-    @OptionGroup var changeable: ConsumerChanges
-
-    @Option(help: ArgumentHelp("Where to start. (default: all)", valueName: "start"))
-    var deliver: Start?
-    @Option(help: ArgumentHelp("Start at this sequence.", valueName: "sequence"))
-    var from: UInt64?
-    @Option(
-        help: ArgumentHelp(
-            "Start at this age (30s, 1h, 7d) or time (2026-11-23T08:00:00Z).",
-            valueName: "age-or-time"
-        ),
-        transform: ReadOptions.time
-    )
-    var since: Timestamp?
-    @Option(
-        help: ArgumentHelp(
-            "Require an acknowledgement for each message, one for all earlier messages, or none.",
-            valueName: "policy"
-        )
-    )
-    var ack = Acks.explicit
-
-    @Option(help: "The order in which messages are delivered.")
-    var order = OrderOptions.Order.sequence
-    @Option(
-        name: .customLong("window"),
-        help: ArgumentHelp(
-            "How far event times may be out of order, from 1ms to 1h. Required for event-time.",
-            valueName: "duration"
-        ),
-        transform: OrderOptions.milliseconds
-    )
-    var windowMilliseconds: UInt64?
-    @Option(
-        help: ArgumentHelp(
-            "Serve the keys in turn, by default with one message of each in flight. The key is"
-                + " subject, subject:N for the Nth token, or header:Name.",
-            valueName: "source"
-        )
-    )
-    var key: String?
-    @Option(
-        help: ArgumentHelp("Deliver at once, or with the original intervals.", valueName: "pace")
-    )
-    var replay = Replay.instant
-
-    @Option(
-        help: ArgumentHelp("Let at most n pulls wait. (default: 512)", valueName: "n"),
-        transform: BucketOptions.positive
-    )
-    var maxWaiting: UInt64?
-
-    @Option(
-        help: ArgumentHelp(
-            "With --target, send a heartbeat after this long without a message.",
-            valueName: "duration"
-        ),
-        transform: ConsumerChanges.nanoseconds
-    )
-    var heartbeat: UInt64?
-
-    @Flag(help: "With --heartbeat, wait for the subscriber to keep up.") var flowControl = false
+    func changes() throws -> ConsumerChanges {
+        var changes = ConsumerChanges()
+        for setting in given where setting.kind != .labels {
+            do {
+                try changes.set(setting, to: passed[setting.name] ?? [], now: ConsumerEdit.now)
+            } catch {
+                throw ValidationError("Invalid value for \(setting.flags). Use \(setting.syntax).")
+            }
+        }
+        for label in passed["metadata"] ?? [] {
+            let parts = label.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+                .map { ByteString(String($0)) }
+            guard parts.count == 2, !parts[0].isEmpty else {
+                throw ValidationError("Invalid value for --metadata. Use KEY=VALUE.")
+            }
+            do {
+                try changes.setMetadata(parts[0], to: parts[1].isEmpty ? nil : parts[1])
+            } catch {
+                throw ValidationError(error.text)
+            }
+        }
+        return changes
+    }
 
     func validate() throws {
-        let (given, priority) = (changeable.fields.names, changeable.priority ?? .none)
-        let needsAcks = ["ack_wait", "backoff", "max_deliver", "max_ack_pending"].contains {
-            given.contains($0)
+        if !Action.creates, let fixed = given.first(where: { $0.effect == nil }) {
+            throw ValidationError("\(fixed.flags) cannot be changed. \(fixed.remedy)")
         }
-        let rules = [
-            (
-                [deliver != nil, from != nil, since != nil].count { $0 } > 1,
-                "Pass at most one of --deliver, --from and --since."
-            ),
-            (from == 0, "--from must be at least 1."),
-            (
-                ack == .none && needsAcks,
-                "--ack-wait, --backoff, --max-deliver and --max-ack-pending need acknowledgements."
-                    + " Omit --ack none."
-            ),
-            (
-                key != nil && key.flatMap { KeySource($0) } == nil,
-                "--key must be subject, subject:N (such as subject:2) or header:Name."
-            ),
-            (
-                key == nil && (changeable.keyInFlight != nil || changeable.keyRate != nil),
-                "--key-in-flight and --key-rate require --key, such as --key subject:2."
-            ),
-            (
-                (priority == .none) != changeable.priorityGroup.isEmpty,
-                "Pass --priority and --priority-group together."
-            ),
-            (
-                changeable.pinTimeout != nil && priority != .pinned,
-                "--pin-timeout requires --priority pinned."
-            ),
-            (
-                changeable.deliverGroup != nil && changeable.target == nil,
-                "--deliver-group requires --target SUBJECT."
-            ),
-            (
-                order == .eventTime && windowMilliseconds == nil,
-                "--order event-time requires --window, such as --window 250ms."
-            ),
-            (
-                order == .sequence && windowMilliseconds != nil,
-                "--window requires --order event-time."
-            ),
-        ]
-        for (isBroken, text) in rules where isBroken { throw ValidationError(text) }
+        guard Action.creates || !passed.isEmpty else {
+            throw ValidationError("Pass at least one setting to change, such as --max-deliver 5.")
+        }
+        let config = try changes().creating("")
+        guard config["ack_wait"] == nil || config["backoff"] == nil else {
+            throw ValidationError("Use either --ack-wait or --backoff, not both.")
+        }
+        guard Action.creates else { return }
+        for setting in given where setting.value(in: config) != nil {
+            try setting.checkConditions(in: config)
+        }
     }
 
-    /// The request for a durable consumer; the server supplies the defaults.
-    func request(for names: ConsumerNames) throws -> ConsumerRequest {
-        try ConsumerEdit(changeable.fields).request(
-            "create",
-            topic: names.topic,
-            consumer: names.consumer,
-            settings: EncodedObject(settings(named: names.consumer).snapshotJSON)
+    private var given: [ConsumerSetting] { ConsumerSetting.all.filter { has($0.name) } }
+
+    private static func option(for setting: ConsumerSetting) -> Any {
+        let names = NameSpecification(setting.options.map { .customLong($0) })
+        let choices = setting.kind.choices.map(\.name).joined(separator: ", ")
+        var text = setting.help
+        if setting.kind == .labels { text += " KEY= removes one." }
+        if setting.isRepeatable { text += " Can be repeated." }
+        if !choices.isEmpty { text += " (values: \(choices))" }
+        if Action.creates, setting.kind != .flag, !setting.standard.isEmpty {
+            text += " (default: \(setting.standard))"
+        }
+        // An edit knows a fixed setting only to refuse it with a remedy.
+        let isListed = Action.creates || setting.effect != nil
+        let help = ArgumentHelp(
+            text,
+            valueName: setting.kind == .flag ? nil : setting.kind.noun,
+            visibility: isListed ? .default : .hidden
         )
+        if setting.kind == .flag {
+            return Flag<Bool?>(name: names, inversion: .prefixedNo, help: help)
+        }
+        if setting.isRepeatable {
+            return Option<[String]>(wrappedValue: [], name: names, help: help)
+        }
+        return Option<String?>(name: names, help: help)
+    }
+}
+
+extension ConsumerSetting {
+    /// All names of the option, because the parser does not say which one was used.
+    fileprivate var flags: String { options.map { "--\($0)" }.joined(separator: "/") }
+
+    fileprivate var isRepeatable: Bool { kind == .labels || kind.isList && kind != .durations }
+
+    /// The advice for a fixed setting; those in the general group choose the start.
+    fileprivate var remedy: String {
+        guard group != .general else { return "Move the consumer with `wiber consumer reset`." }
+        return "Create another consumer with `wiber consumer add`, and use --from to continue where"
+            + " this one is. On a work queue, delete this one first and omit --from. The jobs stay."
     }
 
-    private func settings(named name: String) -> ConsumerConfiguration {
-        var settings = ConsumerConfiguration()
-        settings.name = ByteString(name)
-        settings.isDurable = true
-        settings.deliverPolicy = deliverPolicy
-        // The API accepts this policy only with a filter.
-        if deliver == .lastPerSubject { settings.filterSubject = ">" }
-        settings.startSequence = from ?? 0
-        settings.startTime = since
-        settings.ackPolicy =
-            switch ack {
-            case .explicit: .explicit
-            case .all: .all
-            case .none: .none
-            }
-        settings.ackPendingMax = ack == .none ? 0 : Self.ackPendingDefault
-        settings.replayPolicy = replay == .original ? .original : .instant
-        settings.pull.waitingMax = maxWaiting ?? 0
-        (settings.push.heartbeat, settings.push.hasFlowControl) = (heartbeat ?? 0, flowControl)
-        settings.reorderWindow = (windowMilliseconds ?? 0) * 1_000_000
-        settings.metadata[KeySource.metadataKey] = key.map { ByteString($0) }
-        return settings
-    }
-
-    private var deliverPolicy: ConsumerConfiguration.DeliverPolicy {
-        if from != nil { return .byStartSequence }
-        if since != nil { return .byStartTime }
-        return switch deliver ?? .all {
-        case .all: .all
-        case .new: .new
-        case .last: .last
-        case .lastPerSubject: .lastPerSubject
+    /// Checks that the options which this one needs were passed.
+    fileprivate func checkConditions(in config: JSONObject) throws {
+        for condition in conditions where condition.values != [""] {
+            guard let other = Self.named[condition.name] else { continue }
+            let text = other.text(in: config)
+            if condition.values?.contains(text) ?? !text.isEmpty { continue }
+            let values = condition.values.map { " " + $0.joined(separator: " or ") } ?? ""
+            throw ValidationError("\(flags) requires \(other.flags)\(values).")
         }
     }
 }

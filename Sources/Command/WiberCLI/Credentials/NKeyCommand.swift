@@ -33,14 +33,20 @@ struct NKeyCommand: ParsableCommand {
             let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
             guard descriptor >= 0 else {
                 let reason = String(cString: strerror(errno))
-                throw OutputFormat.text.failure("Cannot create \(file): \(reason). Use a new path.")
+                throw OutputFormat.text.failure(
+                    .file,
+                    "Cannot create \(file): \(reason). Use a new path."
+                )
             }
             defer { close(descriptor) }
             let pair = NKeyPair()
             let line = pair.seed.revealed.text + "\n"
             guard write(descriptor, line, line.count) == line.count, fsync(descriptor) == 0 else {
                 unlink(file)
-                throw OutputFormat.text.failure("Cannot write \(file). Check the disk's space.")
+                throw OutputFormat.text.failure(
+                    .file,
+                    "Cannot write \(file). Check the disk's space."
+                )
             }
             Terminal.say(pair.publicKey)
         }
@@ -61,6 +67,7 @@ struct NKeyCommand: ParsableCommand {
             // The errors omit the path, in case the seed itself was passed.
             guard let handle = FileHandle(forReadingAtPath: file) else {
                 throw OutputFormat.text.failure(
+                    .file,
                     "Cannot open the seed file. Check its path and its permissions."
                 )
             }
@@ -68,6 +75,7 @@ struct NKeyCommand: ParsableCommand {
             let words = text.split(whereSeparator: \.isWhitespace)
             guard let pair = words.compactMap({ NKeyPair(seed: Secret(String($0))) }).first else {
                 throw OutputFormat.text.failure(
+                    .badArguments,
                     "The file has no valid user seed. Create one with `wiber nkey generate`."
                 )
             }

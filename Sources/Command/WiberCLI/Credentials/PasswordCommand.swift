@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import Glibc
 import WiberAuth
+import WiberBase
 import WiberCredentials
 import WiberTerminal
 
@@ -41,6 +42,7 @@ struct PasswordCommand: ParsableCommand {
             let hash = PasswordHash.make(Secret(password), cost: cost)
         else {
             throw OutputFormat.text.failure(
+                .badArguments,
                 "Invalid password: use 1 to \(PasswordHash.lengthMax) bytes of UTF-8 text."
             )
         }
@@ -61,14 +63,20 @@ struct PasswordCommand: ParsableCommand {
             _exit(128 + SIGINT)
         }
         guard isKnown, tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent) == 0 else {
-            throw OutputFormat.text.failure("The terminal cannot hide input. Pipe the password in.")
+            throw OutputFormat.text.failure(
+                .unsupported,
+                "The terminal cannot hide input. Pipe the password in."
+            )
         }
         defer { tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved) }
         Terminal.write("Password: ")
         let password = firstLine()
         Terminal.write("Repeat the password: ")
         guard firstLine() == password else {
-            throw OutputFormat.text.failure("The passwords differ. Run the command again.")
+            throw OutputFormat.text.failure(
+                .badArguments,
+                "The passwords differ. Run the command again."
+            )
         }
         return password
     }

@@ -3,17 +3,20 @@ import Foundation
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber apply`.
 struct ApplyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apply",
-        abstract: "Make topics, buckets and consumers match a file.",
+        abstract: "Make topics, buckets, queues and consumers match a file.",
         discussion: """
             The command shows the differences, and then makes the changes. A setting that the file \
             leaves out gets its default. Nothing is deleted without --prune. If a change would \
-            shrink something, and --shrink is missing, no change is made.
+            shrink something, and --shrink is missing, no change is made. The same holds if the \
+            node would refuse one of the changes.
 
             Examples:
               wiber export > wiber.yaml
@@ -30,14 +33,37 @@ struct ApplyCommand: AsyncParsableCommand {
     var prune = false
     @Flag(help: "Allow lower limits, and fewer features, subjects, sources or replicas.")
     var shrink = false
+    @Flag(help: "Do not let the node check the whole plan before the first change.")
+    var noCheck = false
     @OptionGroup var client: ClientOptions
 
     /// A step, and the connection to its account.
     private struct Change {
-        let step: Plan.Step
+        enum Result: String, NamedCases { case planned, kept, partial, done, failed }
+
+        var step: Plan.Step
         let title: String
+        let account: AccountName
         let server: ManagementClient
-        var result = "planned"
+        var result = Result.planned
+        /// The code of the step's refusal.
+        var code = ErrorCode.badState
+    }
+
+    private struct Report: Document {
+        struct Entry: Document {
+            let action, target: String
+            let details: [String]
+            let shrinks: Bool
+            let result: Change.Result
+            let refusal: String?
+        }
+
+        let changes: [Entry]
+        let unchanged: Int
+        let checked: Bool
+        let code: ErrorCode?
+        let error: String?
     }
 
     func run() async throws {
@@ -45,13 +71,13 @@ struct ApplyCommand: AsyncParsableCommand {
         try await client.guarded {
             var (changes, matchCount) = try await plan(declaration)
             for index in changes.indices where changes[index].step.action == .delete && !prune {
-                changes[index].result = "kept"
+                changes[index].result = .kept
             }
-            let todo = changes.indices.filter { changes[$0].result == "planned" }
+            let isChecked = try await check(&changes)
             if client.output == .text { show(changes) }
-            var problem = obstacle(among: todo.map { changes[$0] })
-            if problem == nil, !dryRun { problem = try await perform(todo, of: &changes) }
-            try finish(changes, matchCount: matchCount, problem: problem)
+            var problem = obstacle(among: changes)
+            if problem == nil, !dryRun { problem = try await perform(&changes) }
+            try finish(changes, matchCount: matchCount, isChecked: isChecked, problem: problem)
         }
     }
 
@@ -61,9 +87,15 @@ struct ApplyCommand: AsyncParsableCommand {
             guard let handle else { throw CocoaError(.fileNoSuchFile) }
             return try Declaration(try handle.readToEnd() ?? Data(), path: file)
         } catch let error as ConfigurationError {
-            throw client.output.failure("The file has errors. Nothing was changed.\n\(error)")
+            throw client.output.failure(
+                .badArguments,
+                "The file has errors. Nothing was changed.\n\(error)"
+            )
         } catch {
-            throw client.output.failure("Cannot read \(file). Check its path and its permissions.")
+            throw client.output.failure(
+                .file,
+                "Cannot read \(file). Check its path and its permissions."
+            )
         }
     }
 
@@ -76,12 +108,17 @@ struct ApplyCommand: AsyncParsableCommand {
         for (account, entries) in accounts.sorted(by: { $0.key < $1.key }) {
             let (server, names) = (own.acting(in: account), Set(entries.map(\.topic.name)))
             guard names.count == entries.count else {
-                throw ClientError.refused("The file has a name twice in \(account). Keep only one.")
+                throw ClientError.failed(
+                    .badArguments,
+                    "The file has a name twice in \(account). Keep only one."
+                )
             }
             let state = try await AccountState(from: server, consumersOf: names.contains)
             let plan = Plan(entries, state)
             let place = account.isGlobal ? "" : " in account \(account)"
-            changes += plan.steps.map { Change(step: $0, title: $0.target + place, server: server) }
+            changes += plan.steps.map {
+                Change(step: $0, title: $0.target + place, account: account, server: server)
+            }
             matchCount += plan.matchCount
         }
         return (changes, matchCount)
@@ -90,7 +127,7 @@ struct ApplyCommand: AsyncParsableCommand {
     private func show(_ changes: [Change]) {
         for change in changes {
             let (step, title) = (change.step, Terminal.safe(change.title))
-            guard change.result != "kept" else {
+            guard change.result != .kept else {
                 Terminal.say("? \(title) is not in the file")
                 continue
             }
@@ -102,59 +139,120 @@ struct ApplyCommand: AsyncParsableCommand {
         }
     }
 
-    /// The reason why none of the changes may be made.
-    private func obstacle(among changes: [Change]) -> String? {
-        if let change = changes.first(where: { $0.step.refusal != nil }) {
-            return "Nothing was changed, because \(change.title) cannot match the file."
-        }
-        guard !shrink, let change = changes.first(where: \.step.shrinks) else { return nil }
-        return "Nothing was changed, because \(change.title) would shrink, which can delete or lose"
-            + " messages. To allow that, add --shrink."
+    /// The requests in the order in which they are sent, each with the position of its change.
+    private static func requests(of changes: [Change]) -> [(index: Int, call: PlanStep)] {
+        let todo = changes.indices.filter { changes[$0].result == .planned }
+        let requests = todo.flatMap { index in changes[index].step.requests.map { (index, $0) } }
+        return requests.sorted { $0.1.phase < $1.1.phase }.map { ($0.0, $0.1.call) }
     }
 
-    /// Sends the requests of some changes, and returns the description of the first failure.
-    private func perform(_ todo: [Int], of changes: inout [Change]) async throws -> String? {
-        let requests = todo.flatMap { index in changes[index].step.requests.map { (index, $0) } }
+    /// Notes the first refusal in each account, and returns whether the node has checked the plan.
+    private func check(_ changes: inout [Change]) async throws -> Bool {
+        guard !noCheck, changes.allSatisfy({ $0.step.refusal == nil }) else { return false }
+        let accounts = Dictionary(grouping: Self.requests(of: changes)) {
+            changes[$0.index].account
+        }
+        for (_, requests) in accounts.sorted(by: { $0.key < $1.key }) {
+            let server = changes[requests[0].index].server
+            let verdict: PlanVerdict?
+            do {
+                verdict = try await server.check(requests.map(\.call))
+            } catch let error as ClientError {
+                throw ClientError.failed(
+                    error.failure.code,
+                    "Nothing was changed, because the plan cannot be checked. \(error.failure) To go"
+                        + " on without the check, add --no-check."
+                )
+            }
+            guard let verdict else {
+                Terminal.printError(
+                    "wiber: The plan was not checked, because the node at \(server.address) is older"
+                        + " than this command. If it refuses a change, the earlier changes stay."
+                )
+                return false
+            }
+            guard let refusal = verdict.refusal else { continue }
+            changes[requests[refusal.step].index].step.refusal = refusal.error
+            changes[requests[refusal.step].index].code = refusal.code
+        }
+        return true
+    }
+
+    /// The reason why none of the changes may be made.
+    private func obstacle(among changes: [Change]) -> APIFailure? {
+        if let change = changes.first(where: { $0.step.refusal != nil }) {
+            let keepsSome = changes.contains { $0.result == .kept }
+            return APIFailure(
+                change.code,
+                "Nothing was changed, because \(change.title) cannot match the file."
+                    + (keepsSome ? " Without --prune, all that the file does not list stays." : "")
+            )
+        }
+        guard !shrink, let change = changes.first(where: \.step.shrinks) else { return nil }
+        return APIFailure(
+            .badState,
+            "Nothing was changed, because \(change.title) would shrink, which can delete or lose"
+                + " messages. To allow that, add --shrink."
+        )
+    }
+
+    /// Sends the requests, and returns the first failure.
+    private func perform(_ changes: inout [Change]) async throws -> APIFailure? {
+        let total = Units.count(changes.count { $0.result == .planned }, "change")
         var sentCounts: [Int: Int] = [:]
-        for (index, request) in requests.sorted(by: { $0.1.phase < $1.1.phase }) {
+        for (index, call) in Self.requests(of: changes) {
             let change = changes[index]
             do {
-                try await change.server.send(request.method, request.path, json: request.body)
+                try await change.server.perform(call)
             } catch let error as ClientError {
-                changes[index].result = "failed"
-                let doneCount = changes.count { $0.result == "done" }
+                changes[index].result = .failed
+                let doneCount = changes.count { $0.result == .done }
                 let begunCount = sentCounts.count - doneCount
-                return "Cannot \(change.step.action) \(change.title): \(error)\n"
-                    + "\(doneCount) of \(Units.count(UInt64(todo.count), "change")) made"
+                let text =
+                    "Cannot \(change.step.action) \(change.title): \(error)\n"
+                    + "\(doneCount) of \(total) made"
                     + (begunCount > 0 ? ", and \(begunCount) in part." : ".")
                     + " Correct the cause, and run the command again."
+                return APIFailure(error.failure.code, text)
             }
             sentCounts[index, default: 0] += 1
             changes[index].result =
-                sentCounts[index] == change.step.requests.count ? "done" : "partial"
+                sentCounts[index] == change.step.requests.count ? .done : .partial
         }
         return nil
     }
 
-    private func finish(_ changes: [Change], matchCount: Int, problem: String?) throws {
-        let keptCount = changes.count { $0.result == "kept" }
+    private func finish(
+        _ changes: [Change],
+        matchCount: Int,
+        isChecked: Bool,
+        problem: APIFailure?
+    ) throws {
+        let keptCount = changes.count { $0.result == .kept }
         if client.output == .json {
-            let list = changes.map { change -> [String: Any] in
-                var fields: [String: Any] = [
-                    "action": change.step.action.rawValue, "target": change.title,
-                    "details": change.step.details, "shrinks": change.step.shrinks,
-                    "result": change.result,
-                ]
-                fields["refusal"] = change.step.refusal
-                return fields
+            let list = changes.map {
+                Report.Entry(
+                    action: $0.step.action.rawValue,
+                    target: $0.title,
+                    details: $0.step.details,
+                    shrinks: $0.step.shrinks,
+                    result: $0.result,
+                    refusal: $0.step.refusal
+                )
             }
-            var fields: [String: Any] = ["changes": list, "unchanged": matchCount]
-            fields["error"] = problem
-            Terminal.printJSON(fields)
+            Terminal.printJSON(
+                Report(
+                    changes: list,
+                    unchanged: matchCount,
+                    checked: isChecked,
+                    code: problem?.code,
+                    error: problem?.error
+                )
+            )
             if problem != nil { throw ExitCode(1) }
             return
         }
-        if let problem { throw client.output.failure(problem) }
+        if let problem { throw client.output.failure(problem.code, problem.error) }
         let count = Units.count(UInt64(changes.count - keptCount), "change")
         let result =
             changes.count == keptCount

@@ -3,13 +3,14 @@ import Foundation
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber export`.
 struct ExportCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "export",
-        abstract: "Print the topics, buckets and consumers as a file for `wiber apply`.",
+        abstract: "Print topics, buckets, queues and consumers as a file for `wiber apply`.",
         discussion: """
             The file has the settings that differ from their defaults, and no messages. To save \
             messages, use `wiber backup`. If the file cannot express something, the command says so \
@@ -25,6 +26,11 @@ struct ExportCommand: AsyncParsableCommand {
     var allAccounts = false
     @OptionGroup var client: ClientOptions
 
+    private struct Report: Document {
+        let file: String
+        let omissions: [String]
+    }
+
     func run() async throws {
         try await client.guarded {
             var (entries, omissions) = ([Declaration.Entry](), [String]())
@@ -36,7 +42,7 @@ struct ExportCommand: AsyncParsableCommand {
             }
             let file = Declaration(entries).yaml
             if client.output == .json {
-                Terminal.printJSON(["file": file + "\n", "omissions": omissions])
+                Terminal.printJSON(Report(file: file + "\n", omissions: omissions))
             } else {
                 Terminal.say(file)
                 for text in omissions { Terminal.printError("wiber: " + Terminal.safe(text)) }
@@ -48,9 +54,11 @@ struct ExportCommand: AsyncParsableCommand {
     private func servers() async throws -> [ManagementClient] {
         let own = try ManagementClient(servers: client.serverWithAccount)
         guard allAccounts else { return [own] }
-        let topics = try [TopicReport](
-            json: await own.readAll(ManagementClient.topicsOfAllAccounts)
-        )
+        let topics = try await own.call(
+            API.topics.list,
+            query: ["account": "*"],
+            retrying: .untilConfirmed
+        ).value
         return Set(topics.map(\.qualifiedName.account)).sorted().map(own.acting)
     }
 

@@ -1,5 +1,7 @@
 import Foundation
 import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberProcess
 
 /// The actions and checks of a demo.
@@ -65,16 +67,17 @@ struct DemoSession {
     }
 
     /// Waits until every node sees all nodes up and all replicas in sync.
-    func waitUntilHealthy() async throws {
+    func waitUntilHealthy(hasTopics: Bool = true) async throws {
         for node in cluster.nodes {
             try await cluster.wait(for: "\(node.name) to see all replicas in sync") {
                 () async throws -> Bool? in
                 let client = try TopicClient(servers: node.server)
-                let peers = try await ClusterReport(json: client.management.read("/api/cluster"))
+                let peers = try await client.management.call(API.cluster.status).value
                     .nodes
                 let topics = try [TopicReport](json: client.topicsJSON())
                 let isInSync = topics.allSatisfy { $0.replicas.allSatisfy { $0.isInSync == true } }
-                return peers.allSatisfy(\.isUp) && !topics.isEmpty && isInSync ? true : nil
+                return peers.allSatisfy(\.isUp) && topics.isEmpty != hasTopics && isInSync
+                    ? true : nil
             }
         }
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
-import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber demo failover`.

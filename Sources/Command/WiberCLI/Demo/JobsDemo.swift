@@ -1,6 +1,6 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberNodeClient
 
 /// The command `wiber demo jobs`.
 struct JobsDemo: AsyncParsableCommand {
@@ -20,10 +20,10 @@ struct JobsDemo: AsyncParsableCommand {
     private static let failing = "bill Bob"
 
     func run() async throws {
-        try DemoCommand.say("Starting three nodes, with the topic 'failed' for dead letters.")
-        try await DemoCommand.perform(settings: "topics: [{ name: failed }]") { cluster in
+        try DemoCommand.say("Starting three nodes.")
+        try await DemoCommand.perform(settings: "topics: []") { cluster in
             let demo = DemoSession(cluster: cluster)
-            try await demo.waitUntilHealthy()
+            try await demo.waitUntilHealthy(hasTopics: false)
             try await Self.fill(demo)
             try await Self.withWorkers(on: cluster.nodes[0]) { try await Self.start($0, demo) }
             let survivors = try await Self.killLeader(demo)
@@ -34,38 +34,36 @@ struct JobsDemo: AsyncParsableCommand {
     private static func fill(_ demo: DemoSession) async throws {
         try DemoCommand.say(
             """
-            1. Create a queue whose key is the customer, and add four jobs. The first is delayed.
+            1. Create a queue whose key is the customer, and add three jobs.
             A job gets three attempts, and then becomes a dead letter.
             """
         )
-        try demo.wiber("topic", "add", "jobs", "--retention", "work-queue", "--replicas", "3")
         try demo.wiber(
-            "consumer",
+            "queue",
             "add",
             "jobs",
-            "workers",
             "--key",
             "subject:2",
-            "--max-deliver",
+            "--ordered",
+            "--attempts",
             "3",
-            "--dead-letters",
-            "failed",
+            "--retry",
+            "100ms..1s",
             "--ack-wait",
             "10s"
         )
-        try demo.wiber("pub", "jobs.alice", remind, "--delay", "1h", expecting: "Delayed")
         try demo.wiber("pub", "jobs.alice", bill)
         try demo.wiber("pub", "jobs.alice", ship)
         try demo.wiber("pub", "jobs.bob", failing)
-        try demo.wiber("delayed", "ls", "jobs")
+        try demo.wiber("job", "ls", "jobs")
         try await demo.waitUntilHealthy()
     }
 
     private static func start(_ workers: Consumer, _ demo: DemoSession) async throws {
         try DemoCommand.step(
             """
-            2. Two workers take one job each. The delayed job does not hold Alice's other jobs back.
-            Her shipment waits until her bill is done, so the second worker gets Bob's job.
+            2. Two workers take one job each. Alice's shipment waits until her bill is done,
+               so the second worker gets Bob's job.
             """
         )
         guard let first = try await workers.next(within: .seconds(10)),
@@ -78,9 +76,9 @@ struct JobsDemo: AsyncParsableCommand {
     private static func killLeader(_ demo: DemoSession) async throws -> [TemporaryCluster.Node] {
         let leader = try await demo.leader(of: "jobs", among: demo.cluster.nodes)
         try DemoCommand.step(
-            "3. Make the reminder due in two seconds, and kill the queue's leader, \(leader.name)."
+            "3. Add a reminder that is due in two seconds, and kill the queue's leader, \(leader.name)."
         )
-        try demo.wiber("delayed", "reschedule", "jobs", "1", "2s")
+        try demo.wiber("pub", "jobs.alice", remind, "--delay", "2s", expecting: "Delayed")
         try demo.kill([leader])
         let survivors = demo.cluster.nodes.filter { $0.name != leader.name }
         let successor = try await demo.leader(of: "jobs", among: survivors)
@@ -90,7 +88,7 @@ struct JobsDemo: AsyncParsableCommand {
 
     private static func finish(_ workers: Consumer, _ demo: DemoSession) async throws {
         try DemoCommand.step("4. The workers go on. Bob's job fails at every attempt.")
-        let failed = try workers.topic.jetStream.topic("failed")
+        let failed = try workers.topic.jetStream.topic("DEAD_jobs")
         var done: [TopicMessage] = []
         try await demo.cluster.wait(for: "all jobs to end") { () async throws -> Bool? in
             if let job = try await workers.next(within: .milliseconds(500)) {
@@ -104,7 +102,7 @@ struct JobsDemo: AsyncParsableCommand {
         else {
             throw DemoSession.CheckFailure(expectation: "Alice's jobs in order, and none early")
         }
-        try demo.wiber("topic", "view", "failed")
+        try demo.wiber("job", "ls", "jobs", "--state", "dead")
         try DemoCommand.say(
             "Alice's jobs ran in order, and the reminder ran once it was due. Bob's is a dead letter."
         )

@@ -3,6 +3,8 @@ import CWiber
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber demo time`.
@@ -63,8 +65,8 @@ struct TimeDemo: AsyncParsableCommand {
     {
         try DemoCommand.say("1. The nodes measure each other's clocks.\n\n$ wiber time")
         let overview = try await cluster.wait(for: "the wrong clock to be found") {
-            () async throws -> TimeOverview? in
-            let overview = try TimeOverview(json: try await client.management.read("/timez"))
+            () async throws -> TimeReport? in
+            let overview = try await client.management.call(API.monitoring.timez).value
             let states = overview.peers.sorted { $0.node < $1.node }.map(\.state)
             let isSettled = overview.quality == "synchronized" && overview.state != "unsynchronized"
             return isSettled && states.last == "outlier" ? overview : nil
@@ -114,7 +116,7 @@ struct TimeDemo: AsyncParsableCommand {
         let heading = ["SEQ", "EVENT TIME", "MESSAGE"]
         var rows: [[String]] = [heading + ["|"] + heading]
         for (left, right) in zip(arrived, sorted) {
-            let mark = right.isLate == true ? "LATE" : ""
+            let mark = right.late == true ? "LATE" : ""
             rows.append(cells(left) + ["|"] + cells(right) + [mark])
         }
         let half: [Table.Column] = [.number, .number, .label, .label]

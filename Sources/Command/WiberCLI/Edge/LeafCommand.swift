@@ -1,6 +1,7 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
+import WiberJSON
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber leaf`.
@@ -35,8 +36,9 @@ struct LeafCommand: ParsableCommand {
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.serverWithAccount)
-                let cluster = try ClusterReport(json: await api.read("/api/cluster"))
-                var links: [[String: Any]] = []
+                let cluster = try await api.call(API.cluster.status).value
+                var rows: [[String]] = []
+                var links: [JSONObject] = []
                 for node in cluster.nodes {
                     guard node.isUp else {
                         Terminal.printError(
@@ -44,12 +46,12 @@ struct LeafCommand: ParsableCommand {
                         )
                         continue
                     }
-                    let reply = try await api.read("/api/nodes/\(node.id.inURL)/leafz")
-                    let page = try? JSONSerialization.jsonObject(with: Data(reply.utf8))
-                    guard let rows = (page as? [String: Any])?["leafs"] as? [[String: Any]] else {
-                        throw ClientError.unexpected(reply)
+                    let reply = try await api.call(API.cluster.nodeLeafz, node.id)
+                    rows += try reply.value.leafs.map { [node.id] + $0.row }
+                    for var link in JSONObject(reply.bytes)?.objects("leafs") ?? [] {
+                        link.set("node", node.id)
+                        links.append(link)
                     }
-                    links += rows.map { $0.merging(["node": node.id]) { $1 } }
                 }
                 Listing(
                     columns: [.text, .text, .label, .text, .text, .number, .number, .number],
@@ -57,25 +59,16 @@ struct LeafCommand: ParsableCommand {
                         "NODE", "REMOTE", "ROLE", "ACCOUNT", "ADDRESS", "SUBS", "RECEIVED", "SENT",
                     ],
                     whenEmpty: "No leaf node or hub is connected."
-                ).print(
-                    try [Link](json: encodeJSON(links)).map(\.row),
-                    json: links,
-                    as: client.output
-                )
+                ).print(rows, json: links, as: client.output)
             }
         }
     }
+}
 
-    private struct Link: JSONReply {
-        let node, name, account, ip: String
-        let isSpoke: Bool
-        let isStandby: Bool?
-        let port, subscriptions, inMsgs, outMsgs: UInt64
-
-        var row: [String] {
-            let role = (isSpoke ? "hub" : "leaf") + (isStandby == true ? " (standby)" : "")
-            return [node, name, role, account, "\(ip):\(port)"]
-                + [subscriptions, inMsgs, outMsgs].map { Units.count($0) }
-        }
+extension LeafPage.Link {
+    fileprivate var row: [String] {
+        let role = (isSpoke ? "hub" : "leaf") + (isStandby == true ? " (standby)" : "")
+        return [name, role, account, "\(ip):\(port)"]
+            + [subscriptions, inMsgs, outMsgs].map { Units.count($0) }
     }
 }

@@ -1,6 +1,8 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
+import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber mqtt`.
@@ -44,13 +46,7 @@ struct MQTTSessionCommand: ParsableCommand {
                 let sessions = try await api.mqttSessions(prefix: prefix ?? "").filter {
                     !offline || !$0.connected
                 }
-                guard client.output == .text else {
-                    return Terminal.say(
-                        encodeJSON(
-                            try JSONSerialization.jsonObject(with: JSONEncoder().encode(sessions))
-                        )
-                    )
-                }
+                guard client.output == .text else { return Terminal.printJSON(sessions) }
                 guard !sessions.isEmpty else { return Terminal.say("No MQTT sessions found.") }
                 let heading = [
                     "CLIENT ID", "USER", "NODE", "SUBS", "QUEUED", "DROPPED", "WILL", "EXPIRES",
@@ -68,7 +64,7 @@ struct MQTTSessionCommand: ParsableCommand {
         private static func row(_ session: MQTTSession) -> [String] {
             let unknown = session.consumer == nil ? "-" : "?"
             return [
-                session.clientID, session.user ?? "-", session.connected ? session.node : "offline",
+                session.clientId, session.user ?? "-", session.connected ? session.node : "offline",
                 session.subscriptions.map { Units.count($0) } ?? "-",
                 session.queued.map { Units.count($0) } ?? unknown,
                 session.dropped.map { Units.count($0) } ?? unknown, session.will ? "yes" : "no",
@@ -117,23 +113,26 @@ struct MQTTSessionCommand: ParsableCommand {
                     to: "remove \(label) and its queued messages",
                     output: client.output
                 )
-                try await ManagementClient(servers: client.serverWithAccount).post(
-                    "/api/mqtt/sessions/\(session.id)",
-                    method: "DELETE"
-                )
-                client.report("Removed \(label).", ["client_id": name, "id": session.id])
+                try await ManagementClient(servers: client.serverWithAccount)
+                    .call(API.cluster.removeMQTTSession, session.id)
+                client.report("Removed \(label).", Output(clientId: name, id: session.id))
             }
+        }
+
+        private struct Output: Document {
+            let clientId, id: String
         }
 
         private func find() async throws -> MQTTSession {
             let found = try await ManagementClient(servers: client.serverWithAccount).mqttSessions(
                 prefix: name
             ).filter {
-                $0.clientID.utf8.elementsEqual(name.utf8)
+                $0.clientId.utf8.elementsEqual(name.utf8)
                     && (owner == nil || owner == ($0.user ?? ""))
             }
             guard let session = found.first else {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .notFound,
                     "MQTT session '\(name)'\(owner.map { " of user \($0)" } ?? "") does not exist."
                         + " Run `wiber mqtt sessions` to list the sessions."
                 )
@@ -142,11 +141,32 @@ struct MQTTSessionCommand: ParsableCommand {
                 let users = found.map { "'\(Terminal.safe($0.user ?? ""))'" }.joined(
                     separator: ", "
                 )
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .badArguments,
                     "Several users have the client ID '\(name)'. Add --owner with one of \(users)."
                 )
             }
             return session
+        }
+    }
+}
+
+extension ManagementClient {
+    /// Returns all sessions whose client IDs start with `prefix`, sorted by client ID and user.
+    ///
+    /// - Throws: ``ClientError``
+    fileprivate func mqttSessions(prefix: String) async throws -> [MQTTSession] {
+        // A session that changes meanwhile appears again on a later page.
+        var sessions: [String: MQTTSession] = [:]
+        var next: UInt64? = 1
+        while let start = next {
+            let query = ["limit": "500", "from": "\(start)", "prefix": prefix]
+            let page = try await call(API.cluster.mqttSessions, query: query).value
+            for session in page.sessions { sessions[session.id] = session }
+            next = page.next
+        }
+        return sessions.values.sorted {
+            ($0.clientId, $0.user ?? "") < ($1.clientId, $1.user ?? "")
         }
     }
 }

@@ -3,6 +3,7 @@ import UnixSignals
 import WiberConfig
 import WiberConsole
 import WiberHTTP
+import WiberManagementAPI
 import WiberNIO
 
 /// Serves the guides on this machine, without a cluster.
@@ -25,7 +26,7 @@ struct GuideServer: Sendable {
             let router = Router(options: .autoGenerateHeadEndpoints)
             router.add(middleware: RequestGuard(settings: HTTPSettings()) { [] })
             router.add(middleware: ErrorsAsJSON())
-            ConsoleRoutes(mode: .guides, access: .enabled).add(to: router)
+            ConsoleRoutes(mode: .guides, access: .enabled).add(to: APIRouter(router))
             return router
         }
         let server = HTTPServer()

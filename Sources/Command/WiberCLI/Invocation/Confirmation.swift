@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import Glibc
+import WiberBase
 import WiberTerminal
 
 /// The `--yes` flag of a destructive command, and the question that is asked without it.
@@ -27,13 +28,16 @@ struct Confirmation: ParsableArguments {
     func require(to action: String, output: OutputFormat) throws {
         if isGiven { return }
         guard canAsk else {
-            throw output.failure("This command would \(action). To confirm, add --yes.")
+            throw output.failure(
+                .badArguments,
+                "This command would \(action). To confirm, add --yes."
+            )
         }
         Terminal.write("Really \(action)? [y/N] ")
         let answer = readLine()
         if answer == nil { Terminal.write("\n") }
         guard
             ["y", "yes"].contains(answer?.trimmingCharacters(in: .whitespaces).lowercased() ?? "")
-        else { throw output.failure("Canceled. Nothing was changed.") }
+        else { throw output.failure(.badState, "Canceled. Nothing was changed.") }
     }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberOperations
 import WiberTerminal
 
 extension KeyValueCommand {
@@ -41,7 +42,7 @@ extension KeyValueCommand {
                     whenEmpty: pattern == ">"
                         ? "Bucket \(bucket) has no keys. Add one with `wiber kv put \(bucket) KEY VALUE`."
                         : "No key of bucket \(bucket) matches \(pattern)."
-                ).print(rows, json: entries.map(\.fields), namesOnly: names, as: client.output)
+                ).print(rows, json: entries.map(\.report), namesOnly: names, as: client.output)
             }
         }
     }
@@ -68,7 +69,7 @@ extension KeyValueCommand {
             try await client.withKeys(of: name.bucket.name) { store in
                 let entry = try await store.require(name.key, revision: revision)
                 if raw { return MessagePrinter.write(entry.value.bytes) }
-                if client.output == .json { return Terminal.printJSON(entry.fields) }
+                if client.output == .json { return Terminal.printJSON(entry.report) }
                 let lines = String(validating: entry.value.bytes, as: UTF8.self)?
                     .split(separator: "\n", omittingEmptySubsequences: false)
                 let text = lines?.map { Terminal.safe(String($0)) }.joined(separator: "\n")
@@ -110,7 +111,7 @@ extension KeyValueCommand {
                 Listing(
                     columns: [.number, .label, .label, .text],
                     heading: ["REVISION", "WRITTEN", "OPERATION", "VALUE"]
-                ).print(rows, json: entries.map(\.fields), as: client.output)
+                ).print(rows, json: entries.map(\.report), as: client.output)
             }
         }
     }
@@ -149,7 +150,7 @@ extension KeyValueCommand {
         }
 
         private func print(_ entry: KeyValueEntry) {
-            guard client.output == .text else { return Terminal.printJSON(entry.fields) }
+            guard client.output == .text else { return Terminal.printJSON(entry.report) }
             let words = [
                 "\(entry.revision)", Listing.time(entry.time), entry.operation.rawValue,
                 Terminal.safe(entry.key), entry.shownValue,

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberClient
+import WiberManagementAPI
 import WiberTerminal
 
 extension KeyValueCommand {
@@ -18,6 +19,10 @@ extension KeyValueCommand {
                 """,
             aliases: ["transaction"]
         )
+        private struct Output: Document {
+            let revisions: [String: UInt64]
+        }
+
         @OptionGroup var bucket: BucketName
         @Option(help: ArgumentHelp("Set a key. Can be repeated.", valueName: "key=value"))
         var put: [String] = []
@@ -50,7 +55,7 @@ extension KeyValueCommand {
             try await client.withKeys(of: bucket.name) { store in
                 let revisions = try await store.commit(transaction)
                 guard client.output == .text else {
-                    return Terminal.printJSON(["revisions": revisions])
+                    return Terminal.printJSON(Output(revisions: revisions))
                 }
                 let deleted = try del.map { try Self.revised($0).0 }
                 for (key, revision) in revisions.sorted(by: { $0.value < $1.value }) {

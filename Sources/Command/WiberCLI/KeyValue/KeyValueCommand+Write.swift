@@ -1,7 +1,8 @@
 import ArgumentParser
 import Glibc
-import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberOperations
 import WiberTerminal
 
 extension KeyValueCommand {
@@ -133,7 +134,7 @@ extension KeyValueCommand {
                 let what = "key \(key) of bucket \(bucket.name)"
                 try confirmation.require(to: "delete \(what)", output: client.output)
                 let revision = try await store.delete(key)
-                client.report("Deleted \(what).", ["key": key, "revision": revision])
+                client.report("Deleted \(what).", WriteOutput(key: key, revision: revision))
             }
         }
     }
@@ -162,7 +163,7 @@ extension KeyValueCommand {
                 let what = "key \(name.key) of bucket \(name.bucket.name) and its history"
                 try confirmation.require(to: "permanently delete \(what)", output: client.output)
                 let revision = try await store.purge(name.key, markerTimeToLive: ttl)
-                client.report("Deleted \(what).", ["key": name.key, "revision": revision])
+                client.report("Deleted \(what).", WriteOutput(key: name.key, revision: revision))
             }
         }
     }
@@ -199,7 +200,7 @@ extension KeyValueCommand {
                     keepingMarkersFor: keepMarkers ?? .seconds(1_800)
                 )
                 let text = "Removed the history of \(Units.count(count, "deleted key"))."
-                client.report(text, ["deleted_keys": count])
+                client.report(text, CompactOutput(deletedKeys: count))
             }
         }
     }
@@ -219,6 +220,15 @@ extension KeyValueCommand {
     }
 }
 
+private struct WriteOutput: Document {
+    let key: String
+    let revision: UInt64
+}
+
+private struct CompactOutput: Document {
+    let deletedKeys: Int
+}
+
 extension ClientOptions {
     /// Runs a write that returns its revision, and prints the result.
     fileprivate func write(
@@ -228,7 +238,7 @@ extension ClientOptions {
         try await withKeys(of: name.bucket.name) { store in
             let revision = try await body(store)
             let text = "Stored key \(name.key) with revision \(revision)."
-            report(text, ["key": name.key, "revision": revision])
+            report(text, WriteOutput(key: name.key, revision: revision))
         }
     }
 }

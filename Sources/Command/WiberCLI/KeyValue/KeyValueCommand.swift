@@ -1,6 +1,6 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberOperations
 
 /// The command `wiber kv`.
 struct KeyValueCommand: ParsableCommand {

@@ -9,6 +9,7 @@ import WiberConfig
 import WiberConsole
 import WiberHTTP
 import WiberNIO
+import WiberNodeClient
 import WiberProcess
 import WiberShardContext
 
@@ -212,6 +213,7 @@ final class ClusterLauncher: Sendable {
                 node,
                 configurationPath: configurationPath,
                 dataDirectory: dataDirectory,
+                nodeCount: configuration.nodes.count,
                 logged: { self.forward($0, of: node) },
                 ended: { self.events.continuation.yield(.ended(node: node, $0)) }
             )

@@ -1,4 +1,5 @@
-import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberShardContext
 
 /// Polls each node's metrics, and reports changes of availability, role, term and topic leader.
@@ -29,7 +30,7 @@ struct ClusterWatch {
                 ServerAddress(host: node.host, port: node.httpPort),
                 timeout: 1
             )
-            let response = try? await http.send("GET", "/metrics")
+            let response = try? await http.send("GET", API.monitoring.metrics.row.path)
             isLockedOut = response?.status == 401
             if isLockedOut { return [] }
             guard let metrics = try? await response?.text() else { continue }

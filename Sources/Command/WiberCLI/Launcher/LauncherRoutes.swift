@@ -3,11 +3,12 @@ import HTTPTypes
 import Hummingbird
 import NIOCore
 import Synchronization
-import WiberAdminClient
+import WiberBase
 import WiberConfig
 import WiberConsole
 import WiberHTTP
-import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
 import WiberShardContext
 
 /// The console of `wiber cluster up`.
@@ -36,46 +37,51 @@ final class LauncherRoutes: Sendable {
         router.add(middleware: RequestGuard(settings: settings) { hosts })
         router.add(middleware: ErrorsAsJSON())
         router.add(middleware: Fallback(routes: self))
-        ConsoleRoutes(mode: .launcher, access: settings.console).add(to: router)
-        router.get("/api/processes") { _, _ in self.processes() }
-        router.post("/api/processes/:name/:action") { request, context in
-            await self.control(context.name, context.parameters.get("action") ?? "", request)
-        }
-        router.get("/api/nodes/:name/logs") { request, context in
-            guard let log = self.launcher.log(of: context.name) else { throw HTTPError(.notFound) }
-            return log.response(to: request)
-        }
+        add(to: APIRouter(router))
         return router
     }
 
-    private func processes() -> Response {
-        var json = JSONWriter()
-        json.array(configuration.nodes) { json, node in
-            let process = launcher.process(of: node.name)
-            json.object { json in
-                json.field("node", node.name)
-                json.field("state", process.map { $0.isPaused ? "paused" : "running" } ?? "stopped")
-                json.field("pid", process.map { UInt64($0.id) })
-            }
+    private func add(to router: APIRouter) {
+        ConsoleRoutes(mode: .launcher, access: configuration.http.console).add(to: router)
+        router.on(API.console.processes) { _ in self.processes() }
+        router.respond(to: API.console.controlProcess) { call in
+            // A cross-site form cannot declare its body as JSON.
+            _ = try await call.bytes()
+            return try await self.control(call.name, call["action"])
         }
-        return .json(json.bytes)
+        router.on(API.cluster.nodeLogs) { call in
+            guard let log = self.launcher.log(of: call.name) else { throw HTTPError(.notFound) }
+            return try log.page(for: call)
+        }
     }
 
-    private func control(_ node: String, _ name: String, _ request: Request) async -> Response {
-        guard request.headers[.contentType]?.hasPrefix("application/json") == true else {
-            return .error(.badRequest, "Send Content-Type: application/json and the body {}.")
+    private func processes() -> [ProcessReport] {
+        configuration.nodes.map { node in
+            let process = launcher.process(of: node.name)
+            return ProcessReport(
+                node: node.name,
+                state: process.map { $0.isPaused ? .paused : .running } ?? .stopped,
+                pid: process?.id
+            )
         }
+    }
+
+    private func control(_ node: String, _ name: String) async throws(APIFailure) -> Response {
         guard configuration.nodes.contains(where: { $0.name == node }) else {
-            return .error(.notFound, "This launcher runs no node with this name.")
+            return .failure(
+                .noNode,
+                "This launcher runs no node with this name.",
+                status: .notFound
+            )
         }
         guard let action = ProcessAction(rawValue: name) else {
             let names = ProcessAction.allCases.map(\.rawValue).joined(separator: ", ")
-            return .error(.notFound, "Unknown action. Use one of: \(names).")
+            throw APIFailure(.noRoute, "Unknown action. Use one of: \(names).")
         }
         if let refusal = await launcher.perform(action, on: node) {
-            return .error(.badRequest, refusal)
+            throw APIFailure(.badState, refusal)
         }
-        return AdminRoutes.response(.done)
+        return .json(Done().json)
     }
 
     // MARK: Forwarding
@@ -132,16 +138,16 @@ final class LauncherRoutes: Sendable {
                     return response
                 } catch ClientError.unreachable {
                     continue
-                } catch ClientError.refused(let text) {
-                    return .error(.badRequest, text)
+                } catch ClientError.failed(let code, let text) {
+                    return .failure(code, text, status: .badRequest)
                 } catch {
                     // The node may have made the change, so only a read is sent again.
                     guard method != .get else { continue }
                     let text = "Node \(node.name) did not reply. The change may still take effect."
-                    return .error(.gatewayTimeout, text)
+                    return .failure(APIFailure(.unknown, text))
                 }
             }
-            return .error(.serviceUnavailable, "No node is running. Start or resume one.")
+            return .failure(APIFailure(.unavailable, "No node is running. Start or resume one."))
         }
     }
 }

@@ -3,6 +3,8 @@ import Glibc
 import Synchronization
 import UnixSignals
 import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberProcess
 
 /// Nodes on free ports in a temporary directory, which exist for the duration of one closure.
@@ -187,6 +189,7 @@ final class TemporaryCluster: Sendable {
                 node.name,
                 configurationPath: configurationPath,
                 dataDirectory: directory,
+                nodeCount: nodes.count,
                 adding: node.environment,
                 logged: { line in child.lastLine.withLock { $0 = line } },
                 ended: { _ in child.hasEnded.store(true, ordering: .releasing) }
@@ -203,7 +206,7 @@ final class TemporaryCluster: Sendable {
                 timeout: 2
             )
             try await wait(for: "\(node.name) to become ready") { () async throws -> Int? in
-                let answer = try await http.send("GET", "/healthz")
+                let answer = try await http.send("GET", API.monitoring.healthz.row.path)
                 return answer.status == 200 ? answer.status : nil
             }
         }

@@ -1,6 +1,7 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberOperations
 import WiberTerminal
 
 /// The command `wiber delayed`.
@@ -19,6 +20,11 @@ struct DelayedCommand: ParsableCommand {
             """,
         subcommands: [List.self, Cancel.self, Reschedule.self]
     )
+
+    private struct Output: Document {
+        let topic: String
+        let id: UInt64
+    }
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
@@ -57,7 +63,7 @@ struct DelayedCommand: ParsableCommand {
                     whenEmpty: "Topic \(topic) has no delayed messages"
                         + (from > 1 ? " from ID \(from) on." : ".")
                 )
-                .print(page.map(Self.row), json: page.map(\.fields), as: client.output)
+                .print(page.map(Self.row), json: page.map(\.report), as: client.output)
                 guard let next = found.dropFirst(limit).first, client.output == .text else {
                     return
                 }
@@ -93,7 +99,7 @@ struct DelayedCommand: ParsableCommand {
         func run() async throws {
             try await client.withDelayQueue(of: name.topic) { queue in
                 try await queue.cancel(name.id)
-                client.report("Canceled \(name).", ["topic": name.topic, "id": name.id])
+                client.report("Canceled \(name).", Output(topic: name.topic, id: name.id))
             }
         }
     }
@@ -120,7 +126,7 @@ struct DelayedCommand: ParsableCommand {
                 let id = try await queue.reschedule(name.id, to: delay)
                 client.report(
                     "Rescheduled \(name). Its new ID is \(id).",
-                    ["topic": name.topic, "id": id]
+                    Output(topic: name.topic, id: id)
                 )
             }
         }

@@ -1,6 +1,8 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberConfig
+import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber history`.
@@ -89,7 +91,7 @@ private struct HistoryOutput {
         count += 1
         guard printer == .json else { return printer.print(message, of: topic) }
         let prefix = count == 1 ? opening(from: message.sequence) : ","
-        MessagePrinter.write((prefix + encodeJSON(message.fields)).utf8)
+        MessagePrinter.write(Array(prefix.utf8) + message.json)
     }
 
     func finish(start: UInt64, more: More?) {
@@ -113,6 +115,7 @@ private struct HistoryOutput {
     /// The start of an object with the keys of the text protocol's reply to `HISTORY`.
     private func opening(from: UInt64) -> String {
         let limit = limit.map { "\($0)" } ?? "null"
-        return "{\"topic\":\(encodeJSON(topic)),\"from\":\(from),\"limit\":\(limit),\"messages\":["
+        let name = String(decoding: topic.encodedJSON, as: UTF8.self)
+        return "{\"topic\":\(name),\"from\":\(from),\"limit\":\(limit),\"messages\":["
     }
 }

@@ -1,6 +1,6 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberOperations
 
 /// A header field on the command line.
 struct HeaderArgument: ExpressibleByArgument {

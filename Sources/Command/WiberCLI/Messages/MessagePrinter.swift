@@ -1,6 +1,8 @@
 import Foundation
-import WiberAdminClient
 import WiberClient
+import WiberJSON
+import WiberManagementAPI
+import WiberOperations
 import WiberTerminal
 
 /// Prints stored and live messages as text, as JSON, or as bare payloads.
@@ -18,17 +20,29 @@ enum MessagePrinter {
     func print(_ message: StoredMessage, of topic: String) {
         switch self {
         case .raw: Self.write(message.payload + [UInt8(ascii: "\n")])
-        case .json: Terminal.printJSON(message.fields.merging(["topic": topic]) { $1 })
+        case .json: Self.printJSON(message, of: topic)
         case .text:
             // Text shows milliseconds. JSON has all nine digits.
             let time = Terminal.safe(String(message.time.prefix(23))) + "Z"
             let subject = Terminal.safe(message.subject)
-            let mark = message.isLate == true ? "LATE  " : ""
+            let mark = message.late == true ? "LATE  " : ""
             let payload = Self.oneLine(message.payload)
             let line = "\(message.sequence)  \(time)  \(mark)\(subject)  \(payload)"
             let headers = Self.headerLines(message).map { "    " + Terminal.safe($0) }
             Terminal.say(([line] + headers).joined(separator: "\n"))
         }
+    }
+
+    /// Prints a stored message as JSON, with its topic and any further fields.
+    static func printJSON(
+        _ message: StoredMessage,
+        of topic: String,
+        adding more: JSONObject = JSONObject()
+    ) {
+        var object = JSONObject(message.json) ?? JSONObject()
+        object.set("topic", topic)
+        let fields = (object.fields + more.fields).sorted { $0.name < $1.name }
+        write(JSONObject(fields: fields).bytes + [UInt8(ascii: "\n")])
     }
 
     /// Prints a message received over core NATS.
@@ -37,7 +51,7 @@ enum MessagePrinter {
     func print(_ message: Message, number: Int) {
         switch self {
         case .raw: Self.write(message.payload.bytes + [UInt8(ascii: "\n")])
-        case .json: Terminal.printJSON(Self.fields(of: message))
+        case .json: Terminal.printJSON(Live(message))
         case .text:
             let reply = message.replyTo.map { " (reply to \($0))" } ?? ""
             let headers = message.headers.map { "\($0.name): \($0.value)" }
@@ -60,18 +74,18 @@ enum MessagePrinter {
         return text.components(separatedBy: "\n").map(Terminal.safe).joined(separator: "\\n")
     }
 
-    /// The message as a JSON object, with `data_base64` instead of `data` if it is not UTF-8.
-    private static func fields(of message: Message) -> [String: Any] {
-        var fields: [String: Any] = ["subject": message.subject]
-        if let reply = message.replyTo { fields["reply"] = reply }
-        let headers = Dictionary(grouping: message.headers, by: \.name)
-        if !headers.isEmpty { fields["headers"] = headers.mapValues { $0.map(\.value) } }
-        if let text = String(validating: message.payload.bytes, as: UTF8.self) {
-            fields["data"] = text
-        } else {
-            fields["data_base64"] = Data(message.payload.bytes).base64EncodedString()
+    /// A core NATS message, with `data_base64` instead of `data` if it is not UTF-8.
+    private struct Live: Document {
+        let subject: String
+        let reply, data, dataBase64: String?
+        let headers: [String: [String]]?
+
+        init(_ message: Message) {
+            subject = message.subject
+            reply = message.replyTo
+            headers = message.headers.grouped
+            (data, dataBase64) = message.payload.bytes.textOrBase64
         }
-        return fields
     }
 
     private static func headerLines(_ message: StoredMessage) -> [String] {

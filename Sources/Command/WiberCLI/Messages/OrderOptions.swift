@@ -1,7 +1,7 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberNodeClient
 import WiberTime
 
 /// The options of `wiber sub` that choose the order of delivery.

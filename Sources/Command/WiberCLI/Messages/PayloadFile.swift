@@ -1,6 +1,6 @@
 import Glibc
-import WiberAdminClient
 import WiberBase
+import WiberNodeClient
 
 /// Reads message payloads from a file or from standard input.
 enum PayloadFile {

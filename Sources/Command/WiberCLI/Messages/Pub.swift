@@ -1,13 +1,23 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberBase
 import WiberClient
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 /// The command `wiber pub`.
 struct Pub: AsyncParsableCommand {
     enum Priority: String, ExpressibleByArgument, CaseIterable { case high, normal, low }
+
+    private struct LiveOutput: Document {
+        let subject: String
+        let published: Int
+        var stored: Int?
+    }
 
     private static let priorityHeader = "Wiber-Priority"
 
@@ -18,7 +28,8 @@ struct Pub: AsyncParsableCommand {
             If a topic has this name or captures this subject, the message is stored, and the \
             command prints its sequence once a majority of the replicas has it on disk. A name \
             without dots creates the topic if it is missing. A subject that no topic captures is \
-            only delivered to the current subscribers.
+            only delivered to the current subscribers. For a job queue, the command prints the \
+            job's ID.
 
             Without a payload or --file, each non-empty line of standard input is one message.
 
@@ -135,9 +146,12 @@ struct Pub: AsyncParsableCommand {
                 isNew: found == nil,
                 format: client.output
             )
+            report.isQueue = found?.kind == TopicKind.queue.rawValue
+            report.messageID = headers["Nats-Msg-Id"].flatMap { $0.isEmpty ? nil : $0 }
             if !fitsTextProtocol(body) {
                 try await prepareSubject(found, on: node)
                 try await storeOverNATS(body, at: node.management.servers, report)
+                ScheduleWarning.didPublish(pattern: message.headers["Nats-Schedule"])
             } else if let body {
                 try store(String(decoding: body, as: UTF8.self), on: node, &report)
             } else {
@@ -184,13 +198,14 @@ struct Pub: AsyncParsableCommand {
     /// NATS addresses subjects only, so a topic must capture the name that the user gave.
     private func prepareSubject(_ found: TopicReport?, on node: TopicClient) async throws {
         guard let found else { return try await node.createImplicitTopic(topic.text) }
-        if let reason = found.inertReason { throw ClientError.refused(reason) }
+        if let reason = found.inertReason { throw ClientError.failed(.badState, reason) }
         guard found.name.hasSameBytes(as: topic.text), !found.captures(topic.text) else { return }
         let remedy =
             found.subjects.isEmpty
             ? "Give it a subject with `wiber topic edit`."
             : "Publish to one of its subjects (\(found.subjects.joined(separator: ", ")))."
-        throw ClientError.refused(
+        throw ClientError.failed(
+            .badArguments,
             "Topic \(topic) does not capture its own name, so by name it accepts only one line of "
                 + "text without headers. \(remedy)"
         )
@@ -254,7 +269,8 @@ struct Pub: AsyncParsableCommand {
 
     private func publishLive(_ body: [UInt8]?, isStorageExpected: Bool) async throws {
         guard delay == nil else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .noTopic,
                 "Nothing was published: --delay needs a Wiber topic that captures '\(topic)'."
             )
         }
@@ -262,15 +278,15 @@ struct Pub: AsyncParsableCommand {
         let published = try await client.connected(as: "pub", reconnects: false) { server in
             try await publish(body, on: server)
         }
-        var fields: [String: Any] = ["subject": topic.text, "published": published]
+        var output = LiveOutput(subject: topic.text, published: published)
         var text = "Published \(Plural.of(published, "message")) to \(topic)."
         if isStorageExpected {
-            fields["stored"] = 0
+            output.stored = 0
             text += " Nothing was stored in this account: no topic captures this subject."
         }
         switch client.output {
         case .text: Terminal.say(text)
-        case .json: Terminal.printJSON(fields)
+        case .json: Terminal.printJSON(output)
         }
     }
 

@@ -1,11 +1,26 @@
 import WiberConfig
+import WiberManagementAPI
 import WiberTerminal
 
 /// Prints the result of `wiber pub`, and reports once if the topic was created.
 struct PublishReport {
+    private struct Output: Document {
+        var topic = ""
+        var created = false
+        var sequence, id: UInt64?
+        var jobId: String?
+        var duplicate: Bool?
+        var stored: Int?
+        var lastSequence: UInt64?
+    }
+
     let topic: String
     private let format: OutputFormat
     private var isNew: Bool
+    /// Whether the topic is a job queue, in which each message has an ID.
+    var isQueue = false
+    /// The ID that the publisher has chosen.
+    var messageID: String?
 
     init(topic: String, isNew: Bool, format: OutputFormat) {
         self.topic = topic
@@ -15,15 +30,28 @@ struct PublishReport {
 
     mutating func stored(_ sequence: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already stored" : "Stored"
+        let job = isQueue ? messageID ?? "@\(sequence)" : nil
         print(
-            "\(outcome) in topic \(topic) with sequence \(sequence).",
-            ["sequence": sequence, "duplicate": isDuplicate]
+            job.map { isDuplicate ? duplicate($0) : "Stored job \($0) in queue \(topic)." }
+                ?? "\(outcome) in topic \(topic) with sequence \(sequence).",
+            Output(sequence: sequence, jobId: job, duplicate: isDuplicate)
         )
     }
 
     mutating func delayed(id: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already delayed" : "Delayed"
-        print("\(outcome) for topic \(topic) with ID \(id).", ["id": id, "duplicate": isDuplicate])
+        let job = isQueue ? messageID ?? "@d\(id)" : nil
+        print(
+            job.map { isDuplicate ? duplicate($0) : "Delayed job \($0) in queue \(topic)." }
+                ?? "\(outcome) for topic \(topic) with ID \(id).",
+            Output(id: id, jobId: job, duplicate: isDuplicate)
+        )
+    }
+
+    /// The first job may be canceled or dead, so the text must not suggest that it will run.
+    private func duplicate(_ job: String) -> String {
+        "Duplicate: no job was added, because queue \(topic) remembers the ID \(job). For a new job,"
+            + " use a new ID."
     }
 
     /// Reports the lines of standard input.
@@ -33,18 +61,22 @@ struct PublishReport {
             count == 0
                 ? "Nothing was stored: standard input had no lines."
                 : "Stored \(Plural.of(count, "message")) in topic \(topic), up to sequence \(last).",
-            ["stored": count, "last_sequence": last]
+            Output(stored: count, lastSequence: last)
         )
     }
 
-    private mutating func print(_ text: String, _ fields: [String: Any]) {
+    private mutating func print(_ text: String, _ output: Output) {
         switch format {
         case .text:
             if isNew {
                 Terminal.say("Created topic \(topic). It captures only the subject '\(topic)'.")
             }
             Terminal.say(text)
-        case .json: Terminal.printJSON(fields.merging(["topic": topic, "created": isNew]) { $1 })
+        case .json:
+            var output = output
+            output.topic = topic
+            output.created = isNew
+            Terminal.printJSON(output)
         }
         isNew = false
     }

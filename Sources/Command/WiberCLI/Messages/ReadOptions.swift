@@ -1,9 +1,10 @@
 import ArgumentParser
 import Foundation
-import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The start position, filter and output options that `sub` and `history` share.
@@ -81,7 +82,7 @@ extension ClientError {
     static func noTopic(_ argument: ProtocolToken) -> ClientError {
         let problem =
             argument.isSubject
-            ? "No topic captures the subject '\(argument)'." : "Topic '\(argument)' does not exist."
-        return .refused("ERR NO_TOPIC \(problem) List the topics with `wiber topic ls`.")
+            ? "No topic captures the subject '\(argument)'." : APIFailure.noTopic(argument).error
+        return .failed(.noTopic, problem)
     }
 }

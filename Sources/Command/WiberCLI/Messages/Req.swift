@@ -1,8 +1,12 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
 import WiberClient
 import WiberConfig
+import WiberNodeClient
 import WiberTerminal
+
+import struct WiberClient.Message
 
 /// The command `wiber req`.
 struct Req: AsyncParsableCommand {
@@ -53,7 +57,8 @@ struct Req: AsyncParsableCommand {
         for number in 1...count {
             let answers = try await answers(to: message.expand(body, number: number), on: server)
             guard answers.count == replies else {
-                throw ClientError.refused(
+                throw ClientError.failed(
+                    .unknown,
                     "Received \(answers.count) of \(replies) replies from '\(subject)' within "
                         + "\(timeout.duration). Use --timeout to wait longer."
                 )
@@ -78,7 +83,8 @@ struct Req: AsyncParsableCommand {
         } catch let error as WiberError where error.code == .timeout {
             return []
         } catch let error as WiberError where error.code == .noResponders {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .notFound,
                 "No responders for '\(subject)' (status 503). Start one with `wiber reply`."
             )
         }

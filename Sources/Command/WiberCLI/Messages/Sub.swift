@@ -1,6 +1,8 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber sub`.

@@ -1,5 +1,8 @@
 import Foundation
 import WiberAdminClient
+import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 import WiberTime
 
@@ -67,7 +70,7 @@ struct TopicSubscription {
     private func isTransient(_ error: ClientError) -> Bool {
         if case .closed = error { return true }
         // After an outage of all nodes, the first one that is back has no leader yet.
-        return lostAt != nil && error.code == "NO_LEADER"
+        return lostAt != nil && error.failure.code == .noLeader
     }
 
     private mutating func receive(from node: TopicClient) throws {

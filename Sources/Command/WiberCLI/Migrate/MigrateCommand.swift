@@ -1,9 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
-import WiberBase
-import WiberClient
-import WiberConfig
-import WiberRemote
+import WiberMigration
+import WiberTerminal
 
 /// The command `wiber migrate`.
 struct MigrateCommand: ParsableCommand {
@@ -39,9 +37,10 @@ struct MigrateCommand: ParsableCommand {
         @OptionGroup var options: MigrationOptions
 
         func run() async throws {
-            try await options.run { migration, _, _ in
-                migration.report.conclude("Nothing was changed. Next, run `wiber migrate copy`.")
-            }
+            try await options.run(
+                .plan,
+                conclusion: "Nothing was changed. Next, run `wiber migrate copy`."
+            )
         }
     }
 
@@ -62,13 +61,12 @@ struct MigrateCommand: ParsableCommand {
         @OptionGroup var options: MigrationOptions
 
         func run() async throws {
-            try await options.run { migration, items, _ in
-                try await migration.copy(items)
-                migration.report.conclude(
+            try await options.run(
+                .copy,
+                conclusion:
                     "The mirrors keep following the origin. To cut over, stop its clients, and run"
-                        + " `wiber migrate finish`."
-                )
-            }
+                    + " `wiber migrate finish`."
+            )
         }
     }
 
@@ -96,10 +94,7 @@ struct MigrateCommand: ParsableCommand {
         @OptionGroup var options: MigrationOptions
 
         func run() async throws {
-            try await options.run { migration, items, mqtt in
-                try await migration.finish(items, mqtt: mqtt)
-                migration.report.conclude("Done. Point the clients at this cluster.")
-            }
+            try await options.run(.finish, conclusion: "Done. Point the clients at this cluster.")
         }
     }
 }
@@ -134,89 +129,25 @@ struct MigrationOptions: ParsableArguments {
     private var without: [Omission] = []
     @OptionGroup private var client: ClientOptions
 
-    /// Connects to both clusters and prints the plan, then runs `step` unless a stream cannot move.
-    func run(
-        _ step: (Migration, [Migration.Item], MQTTMigration?) async throws -> Void
-    ) async throws {
+    /// Runs a step, and then prints `conclusion` for a person.
+    func run(_ step: MigrationRun.Step, conclusion: String) async throws {
         try await client.guarded {
-            let settings = try readRemote()
-            let origin = MigrationOrigin(
-                jetStream: try await connect(to: settings),
-                choices: .init(replicas: replicas, imports: keepImport, omissions: Set(without))
+            let choices = MigrationChoices(
+                replicas: replicas,
+                imports: keepImport,
+                omissions: Set(without)
             )
+            let run = try await MigrationRun(from: remote, in: config, choices)
             try await client.connected(as: "migrate") { target in
-                guard target.server.isWiber else {
-                    throw ClientError.notWiber(address: target.server.address)
-                }
-                try await checkAccount(of: target, against: settings)
-                let migration = Migration(
-                    remote: remote,
-                    origin: origin,
-                    target: target.jetStream,
+                try await run.perform(
+                    step,
+                    streams: stream,
+                    excluding: exclude,
+                    into: target,
                     report: MigrationReport(format: client.output)
                 )
-                let names = try await origin.explained(as: remote) {
-                    try await origin.streamNames(chosen: stream, excluded: exclude)
-                }
-                let items = try await migration.survey(
-                    names.filter { !$0.hasPrefix(MQTTMigration.prefix) }
-                )
-                let mqtt = try await origin.explained(as: remote) {
-                    try await MQTTMigration(among: names, on: origin.jetStream)
-                }
-                let isBlocked = mqtt?.loss != nil && !without.contains(.mqttSessions)
-                migration.report.show(items)
-                if let mqtt { migration.report.show(mqtt, isBlocked: isBlocked) }
-                guard !isBlocked else {
-                    throw ClientError.refused(
-                        "MQTT sessions cannot move. \(Omission.mqttSessions.advice)"
-                    )
-                }
-                guard items.allSatisfy(\.plan.obstacles.isEmpty) else {
-                    throw ClientError.refused(
-                        "Some streams cannot move. Follow the advice above, or leave them out with --exclude."
-                    )
-                }
-                if stream.isEmpty { try await migration.reportOrphans(besides: names + exclude) }
-                try await step(migration, items, mqtt)
             }
-        }
-    }
-
-    /// Refuses a user whose account cannot copy from the remote.
-    private func checkAccount(of target: WiberClient, against settings: RemoteSettings) async throws
-    {
-        // If the user's permissions forbid the question, the mirrors report the problem later.
-        guard let reply = try? await target.request("$SYS.REQ.USER.INFO"),
-            let account = EncodedObject(reply.payload.bytes)?.object("data")?.text("account"),
-            account != settings.account.description
-        else { return }
-        throw ClientError.refused(
-            "The remote \(remote) belongs to the account \(settings.account), but this user is in"
-                + " \(account). Log in as a user of \(settings.account), or change the remote's `account`."
-        )
-    }
-
-    private func readRemote() throws -> RemoteSettings {
-        let remotes: [RemoteSettings]
-        do {
-            remotes = try ClusterConfiguration.remotes(in: config)
-        } catch {
-            throw ClientError.refused(
-                "\(error)\n--config needs the nodes' cluster.yaml, or their `remotes_file`."
-            )
-        }
-        guard let settings = remotes.first(where: { $0.name == remote }) else {
-            throw ClientError.refused("\(config) has no remote '\(remote)'. Add it to `remotes`.")
-        }
-        return settings
-    }
-
-    private func connect(to settings: RemoteSettings) async throws -> JetStream {
-        do {
-            return try await settings.connect(as: "wiber migrate", reconnectTimeout: .seconds(60))
-        } catch let error as WiberError {
-            throw ClientError.refused("Cannot use the remote \(remote): \(error.message)")
+            if client.output == .text { Terminal.say(conclusion) }
         }
     }
 }

@@ -1,21 +1,56 @@
 import Foundation
 import WiberAdminClient
+import WiberManagementAPI
+import WiberMigration
 import WiberTerminal
 
 /// Prints the steps of a migration, as text or as one JSON object on each line.
-struct MigrationReport {
-    let format: OutputFormat
+final class MigrationReport: MigrationObserver {
+    /// One line of JSON, with the fields of its kind of event.
+    private struct Event: Document {
+        let event: String
+        var stream, kind, stage: String?
+        var messages, bytes: UInt64?
+        var consumers, notes, obstacles, repeating: [String]?
+        var sessions: Int?
+        var compared, removed, retimed: UInt64?
+        var checksum: String?
+    }
+
+    private let format: OutputFormat
+    private var bar: ProgressBar?
+
+    init(format: OutputFormat) { self.format = format }
+
+    func beginProgress(_ label: String, goal: Int) { bar = ProgressBar(what: label, goal: goal) }
+
+    func showProgress(_ count: Int) { bar?.show(count) }
+
+    func endProgress() { bar?.finish() }
+
+    func didFindOrphan(_ name: String) {
+        Terminal.printError(
+            Terminal.safe("\(name): The origin has deleted it. Run `wiber topic rm \(name)`.")
+        )
+    }
 
     func show(_ items: [Migration.Item]) {
         guard format == .text else {
             for item in items {
                 let plan = item.plan
-                Terminal.printJSON([
-                    "event": "plan", "stream": plan.name, "kind": plan.kind,
-                    "stage": item.stage.rawValue, "messages": plan.messages, "bytes": plan.bytes,
-                    "consumers": plan.consumers.map(\.name), "notes": plan.notes,
-                    "obstacles": plan.obstacles,
-                ])
+                Terminal.printJSON(
+                    Event(
+                        event: "plan",
+                        stream: plan.name,
+                        kind: plan.kind,
+                        stage: item.stage.rawValue,
+                        messages: plan.messages,
+                        bytes: plan.bytes,
+                        consumers: plan.consumers.map(\.name),
+                        notes: plan.notes,
+                        obstacles: plan.obstacles
+                    )
+                )
             }
             return
         }
@@ -40,9 +75,9 @@ struct MigrationReport {
         let loss =
             mqtt.loss.map { [isBlocked ? "\($0) \(Omission.mqttSessions.advice)" : $0] } ?? []
         guard format == .text else {
-            return Terminal.printJSON([
-                "event": "mqtt", "notes": mqtt.notes + loss, "sessions": mqtt.sessionCount,
-            ])
+            return Terminal.printJSON(
+                Event(event: "mqtt", notes: mqtt.notes + loss, sessions: mqtt.sessionCount)
+            )
         }
         for line in mqtt.notes + loss { Terminal.say(Terminal.safe("MQTT: \(line)")) }
     }
@@ -50,11 +85,17 @@ struct MigrationReport {
     func didVerify(_ plan: StreamPlan, _ result: StreamComparison) {
         let checksum = String(format: "%08x", result.checksum)
         guard format == .text else {
-            return Terminal.printJSON([
-                "event": "verified", "stream": plan.name, "messages": result.total,
-                "compared": result.verified, "removed": result.removed, "retimed": result.retimed,
-                "checksum": checksum,
-            ])
+            return Terminal.printJSON(
+                Event(
+                    event: "verified",
+                    stream: plan.name,
+                    messages: result.total,
+                    compared: result.verified,
+                    removed: result.removed,
+                    retimed: result.retimed,
+                    checksum: checksum
+                )
+            )
         }
         var text = "Verified \(Units.count(result.verified, "message")), checksum \(checksum)."
         if result.total > result.verified {
@@ -72,17 +113,16 @@ struct MigrationReport {
 
     func didConvert(_ count: Int) {
         guard format == .text else {
-            return Terminal.printJSON(["event": "retained", "messages": count])
+            return Terminal.printJSON(Event(event: "retained", messages: UInt64(count)))
         }
         Terminal.say("MQTT: Converted \(Units.count(count, "retained message")).")
     }
 
-    /// `inexact` has the consumers whose acknowledgements above the ack floor are unknown.
     func didMove(_ plan: StreamPlan, inexact: [ConsumerPlan]) {
         guard format == .text else {
-            return Terminal.printJSON([
-                "event": "moved", "stream": plan.name, "repeating": inexact.map(\.name),
-            ])
+            return Terminal.printJSON(
+                Event(event: "moved", stream: plan.name, repeating: inexact.map(\.name))
+            )
         }
         say(plan, "Moved with \(Units.count(plan.consumers.count, "consumer")).")
         for consumer in inexact {
@@ -97,9 +137,6 @@ struct MigrationReport {
             )
         }
     }
-
-    /// Prints the next step, which only a person needs.
-    func conclude(_ text: String) { if format == .text { Terminal.say(text) } }
 
     private func say(_ plan: StreamPlan, _ text: String) {
         Terminal.say(Terminal.safe("\(plan.name): \(text)"))

@@ -1,6 +1,7 @@
 import Glibc
 import Synchronization
-import WiberAdminClient
+import WiberBase
+import WiberNodeClient
 
 /// Turns Ctrl-C and SIGTERM into an error, so that a transfer can clean up.
 enum Interruption {
@@ -20,10 +21,10 @@ enum Interruption {
         }
     }
 
-    /// - Throws: ``ClientError/refused(_:)`` if a signal has arrived.
+    /// - Throws: ``ClientError`` if a signal has arrived.
     static func check() throws {
         if isRequested.load(ordering: .relaxed) {
-            throw ClientError.refused("Interrupted. Nothing was changed.")
+            throw ClientError.failed(.rejected, "Interrupted. Nothing was changed.")
         }
     }
 }

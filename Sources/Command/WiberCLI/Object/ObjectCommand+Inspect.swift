@@ -1,6 +1,7 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberOperations
 import WiberTerminal
 
 extension ObjectCommand {
@@ -37,7 +38,7 @@ extension ObjectCommand {
                     heading: ["OBJECT", "SIZE", "WRITTEN", "DESCRIPTION"],
                     whenEmpty: "Bucket \(bucket) has no objects. Add one with"
                         + " `wiber object put \(bucket) FILE`."
-                ).print(rows, json: objects.map(\.fields), namesOnly: names, as: client.output)
+                ).print(rows, json: objects.map(\.report), namesOnly: names, as: client.output)
             }
         }
     }
@@ -63,7 +64,7 @@ extension ObjectCommand {
             }
             try await client.withObjects(of: bucket.name) { store in
                 let info = try await store.require(object)
-                guard client.output == .text else { return Terminal.printJSON(info.fields) }
+                guard client.output == .text else { return Terminal.printJSON(info.report) }
                 let headers = info.headers.map { "\($0.name): \($0.value)" }
                 let rows: [DetailSection.Row] = [
                     ("Name", info.name),
@@ -100,7 +101,7 @@ extension ObjectCommand {
                     let change =
                         info.isDeleted
                         ? "delete  \(info.name)" : "put  \(info.name)  \(Units.bytes(info.size))"
-                    client.report("\(Listing.time(info.time))  \(change)", info.fields)
+                    client.report("\(Listing.time(info.time))  \(change)", info.report)
                 }
             }
         }

@@ -1,6 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 extension ObjectCommand {
@@ -62,7 +65,7 @@ extension ObjectCommand {
                 input.hideProgress()
                 client.report(
                     "Stored object \(name) (\(Units.bytes(info.size))).",
-                    ["name": name, "size": info.size, "digest": info.digest]
+                    TransferOutput(name: name, size: info.size, digest: info.digest)
                 )
             }
         }
@@ -130,8 +133,20 @@ extension ObjectCommand {
             guard to != "-" else { return }
             client.report(
                 "Wrote \(output.path) (\(Units.bytes(info.size))). The digest is correct.",
-                ["name": object, "size": info.size, "digest": info.digest, "path": output.path]
+                TransferOutput(
+                    name: object,
+                    size: info.size,
+                    digest: info.digest,
+                    path: output.path
+                )
             )
         }
     }
+}
+
+private struct TransferOutput: Document {
+    let name: String
+    let size: UInt64
+    let digest: String
+    var path: String?
 }

@@ -1,6 +1,8 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberClient
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 /// The command `wiber object`.
@@ -125,7 +127,7 @@ struct ObjectCommand: ParsableCommand {
                 _ = try await bucket.status()
                 let action = "make \(bucket) permanently read-only"
                 try confirmation.require(to: action, output: client.output)
-                client.report("Sealed \(bucket).", try await bucket.seal().fields)
+                client.report("Sealed \(bucket).", try await bucket.seal().report)
             }
         }
     }

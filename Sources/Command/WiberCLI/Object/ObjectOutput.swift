@@ -1,6 +1,8 @@
 import Foundation
 import Glibc
 import WiberAdminClient
+import WiberBase
+import WiberNodeClient
 
 /// The file, device or standard output that `wiber object get` writes.
 struct ObjectOutput {
@@ -20,7 +22,10 @@ struct ObjectOutput {
             guard let name = last.flatMap(String.init), ![".", ".."].contains(name),
                 !name.utf8.contains(0)
             else {
-                throw ClientError.refused("The object's name is not a file name. Pass -O FILE.")
+                throw ClientError.failed(
+                    .badArguments,
+                    "The object's name is not a file name. Pass -O FILE."
+                )
             }
             path = (path.hasSuffix("/") ? path : path + "/") + name
         }

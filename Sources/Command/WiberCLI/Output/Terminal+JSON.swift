@@ -1,8 +1,8 @@
-import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 extension Terminal {
-    static func printJSON(_ value: [String: Any]) { say(encodeJSON(value)) }
-
-    static func printJSON(list: [Any]) { say(encodeJSON(list)) }
+    static func printJSON(_ document: some Document) {
+        say(String(decoding: document.json, as: UTF8.self))
+    }
 }

@@ -1,6 +1,8 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 extension ClusterCommand {
@@ -43,13 +45,17 @@ extension ClusterCommand {
             output: OutputFormat,
             willRetry: Bool = false
         ) async throws -> Bool {
-            let body = leadersOnly ? ["leaders_only": true] : [:]
+            let body = BalanceRequest(leadersOnly: leadersOnly ? true : nil)
             while true {
-                let json = try await api.post("/api/cluster/balance", body)
-                let reply = try Progress(json: json)
+                let received = try await api.call(API.cluster.balance, body: body)
+                let reply = try received.value
                 guard let moving = reply.topicsMoving else {
                     if willRetry, reply.topicsMissingReplicas != nil { return false }
-                    if output == .text { report(reply, leadersOnly) } else { Terminal.say(json) }
+                    if output == .text {
+                        report(reply, leadersOnly)
+                    } else {
+                        Terminal.say(received.text)
+                    }
                     return true
                 }
                 if output == .text {
@@ -58,9 +64,7 @@ extension ClusterCommand {
             }
         }
 
-        private struct Progress: JSONReply { let topicsMoving, topicsMissingReplicas: Int? }
-
-        private static func report(_ reply: Progress, _ leadersOnly: Bool) {
+        private static func report(_ reply: BalanceProgress, _ leadersOnly: Bool) {
             Terminal.say(
                 "The \(leadersOnly ? "leaders" : "replicas and leaders") are spread evenly."
             )

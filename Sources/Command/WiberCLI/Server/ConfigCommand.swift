@@ -2,6 +2,8 @@ import ArgumentParser
 import Foundation
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberServer
 import WiberShardContext
 import WiberTerminal
 
@@ -19,7 +21,8 @@ struct ConfigCommand: ParsableCommand {
             abstract: "List all errors in a configuration file.",
             discussion: """
                 Each error has its line and column. The command exits with status 1 if there is an \
-                error. For a valid file, it prints the limits on clients, including the defaults.
+                error. For a valid file, it prints the limits on clients and the memory budgets, \
+                including the defaults on this machine.
 
                 Examples:
                   wiber config check cluster.yaml
@@ -33,42 +36,73 @@ struct ConfigCommand: ParsableCommand {
 
         private var output: OutputFormat { outputOptions.format }
 
+        private struct Valid: Document {
+            var good = true
+            let nodes, topics, warnings: [String]
+            let limits, memory: [String: Int]
+        }
+
+        private struct Invalid: Document {
+            struct Problem: Document {
+                let line, column: Int
+                let text: String
+            }
+
+            var good = false
+            let errors: [Problem]
+        }
+
         func run() throws {
             guard let path = file ?? config, file == nil || config == nil else {
                 throw ValidationError(
                     "Pass exactly one file, as in `wiber config check cluster.yaml`."
                 )
             }
+            let available = try AvailableMemory.read(from: ProcessInfo.processInfo.environment)
             do {
                 let cluster = try ClusterConfiguration.read(path)
                 // This is no error, because the nodes may run in another environment.
                 let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment)
                 let exposure = refusal.map { [$0] } ?? cluster.exposureWarnings
-                let warnings = cluster.warnings + exposure.map { "\(path): warning: \($0)" }
+                let plan = MemoryPlan(cluster.memory, clients: cluster.limits, available: available)
+                let budgets = plan.effectiveSizes(
+                    hasIndexFiles: (cluster.levelMax ?? .third) >= .third
+                )
+                let problems = exposure + (plan.warning.map { [$0] } ?? [])
+                let warnings = cluster.warnings + problems.map { "\(path): warning: \($0)" }
                 switch output {
                 case .text:
-                    for warning in warnings { Terminal.say(warning) }
+                    for warning in warnings { Terminal.say(Journal.marked(warning, .warning)) }
                     let nodes = Plural.of(cluster.nodes.count, "node")
                     let topics = Plural.of(cluster.topics.count, "topic")
                     Terminal.say("\(path) is valid: \(nodes), \(topics).")
-                    let limits = cluster.limits.settings.map { "\($0.key) \($0.value)" }
+                    let limits = plan.clients.settings.map { "\($0.key) \($0.value)" }
                     Terminal.say("Limits: \(limits.joined(separator: ", ")).")
+                    let sizes = budgets.map { "\($0.key) \(MemoryPlan.text($0.bytes))" }
+                    let source = plan.total.source.rawValue
+                    Terminal.say("Budgets, from the \(source): \(sizes.joined(separator: ", ")).")
+                    if let note = plan.levelNote { Terminal.say(note) }
                 case .json:
-                    Terminal.printJSON([
-                        "good": true, "nodes": cluster.nodes.map(\.name),
-                        "topics": cluster.topics.map(\.qualifiedName.description),
-                        "warnings": warnings,
-                        "limits": Self.json(cluster.limits),
-                    ])
+                    Terminal.printJSON(
+                        Valid(
+                            nodes: cluster.nodes.map(\.name),
+                            topics: cluster.topics.map(\.qualifiedName.description),
+                            warnings: warnings,
+                            limits: Self.json(plan.clients),
+                            memory: Dictionary(
+                                uniqueKeysWithValues: budgets.map { ($0.key, $0.bytes) }
+                            )
+                        )
+                    )
                 }
             } catch {
                 switch output {
-                case .text: Terminal.printError("\(error)")
+                case .text: Terminal.printError(Journal.marked("\(error)", .error))
                 case .json:
                     let problems = error.problems.map {
-                        ["line": $0.line, "column": $0.column, "text": $0.text] as [String: Any]
+                        Invalid.Problem(line: $0.line, column: $0.column, text: $0.text)
                     }
-                    Terminal.printJSON(["good": false, "errors": problems])
+                    Terminal.printJSON(Invalid(errors: problems))
                 }
                 throw ExitCode(1)
             }

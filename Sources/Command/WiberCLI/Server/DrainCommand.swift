@@ -1,6 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 extension ClusterCommand {
@@ -24,31 +27,43 @@ extension ClusterCommand {
         @Flag(inversion: .prefixedNo, help: "Wait until nothing more can move.") var wait = true
         @OptionGroup var client: ClientOptions
 
+        private struct Output: Document {
+            let node, text: String
+            let done: Bool
+            let topicsLeft: Int?
+        }
+
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.server)
-                try await api.post("/api/nodes/\(node.inPath)/drain", ["drained": !undo])
+                try await api.call(
+                    API.cluster.drainNode,
+                    node.text,
+                    body: DrainRequest(drained: !undo)
+                )
                 guard !undo else {
-                    return say("Node \(node) is no longer drained.", ["done": true])
+                    return say("Node \(node) is no longer drained.", isDone: true)
                 }
-                guard wait else { return say("Started draining \(node).", ["done": false]) }
+                guard wait else { return say("Started draining \(node).", isDone: false) }
                 let left = try await settled(api)
                 say(
                     left == 0
                         ? "Drained \(node). It has no replicas and leads no topics."
                         : "Drained \(node). It leads no topics, but keeps"
                             + " \(Plural.of(left, "replica")) that no other node can take.",
-                    ["done": left == 0, "topics_left": left]
+                    isDone: left == 0,
+                    left: left
                 )
             }
         }
 
-        private func say(_ text: String, _ details: [String: Any]) {
+        private func say(_ text: String, isDone: Bool, left: Int? = nil) {
             switch client.output {
             case .text: Terminal.say(text)
             case .json:
-                let fields: [String: Any] = ["node": node.text, "text": text]
-                Terminal.printJSON(fields.merging(details) { first, _ in first })
+                Terminal.printJSON(
+                    Output(node: node.text, text: text, done: isDone, topicsLeft: left)
+                )
             }
         }
 
@@ -71,7 +86,8 @@ extension ClusterCommand {
                     rest.moving == 0 && rest.leads == 0 && unchanged >= (rest.others == 0 ? 4 : 60)
                 if rest.holds == 0 && rest.leads == 0 || isAtRest { return rest.holds }
                 if unchanged == 60 && rest.moving == 0 || unchanged == 1_200 {
-                    throw ClientError.refused(
+                    throw ClientError.failed(
+                        .unknown,
                         "The drain is stuck. \(text) Either no other node can take the rest, or a"
                             + " node is down. Run `wiber cluster status` to check. The drain"
                             + " continues in the background."
@@ -102,15 +118,13 @@ extension ClusterCommand {
             let lacking: Int
 
             init(of node: String, _ api: ManagementClient) async throws {
-                let cluster = try await ClusterReport(json: api.readAll("/api/cluster"))
+                let cluster = try await api.confirmedCluster().value
                 let own = cluster.nodes.first { $0.id == node }
                 (holds, leads) = (own?.replicas ?? 0, own?.leaders ?? 0)
                 var moving = 0
                 var lacking = 0
                 var others = 0
-                for topic in try await [TopicReport](
-                    json: api.readAll(ManagementClient.topicsOfAllAccounts)
-                ) {
+                for topic in try await api.confirmedTopics().value {
                     guard let target = topic.movingTo else { continue }
                     let isHere = topic.replicas.contains { $0.node == node }
                     if isHere && !target.contains(node) { moving += 1 } else { others += 1 }

@@ -1,3 +1,4 @@
+import CSignals
 import Foundation
 import WiberAuth
 import WiberBase
@@ -30,11 +31,12 @@ struct DropInServer {
                 printError("\(programName): configuration file \(arguments.file ?? "") is valid")
             case .signal(let request): try ServerProcess.send(request)
             case .serve:
+                wiber_exit_on_stop()
                 return await Self(arguments: arguments, options: try options(arguments)).serve()
             }
             return 0
         } catch {
-            printError("\(programName): \(error)")
+            printError(Journal.marked("\(programName): \(error)", .error))
             return 1
         }
     }
@@ -104,7 +106,7 @@ struct DropInServer {
             if let address = (error as? ListenError)?.address {
                 text = "Error listening on port: \(address). \(text)"
             }
-            Self.printError(LogFormat.nats.fatalLine(text))
+            Self.printError(Journal.marked(LogFormat.nats.fatalLine(text), .critical))
             return 1
         }
     }
@@ -116,6 +118,7 @@ struct DropInServer {
         defer { process.removePorts() }
         let (host, httpHost) = (options.host, options.httpHost ?? options.host)
         let tls = runner.configuration.tls
+        wiber_copy_crashes_to(runner.logPath)
         try await runner.run { ports in
             let scheme = tls.clients == nil ? "nats" : "tls"
             var urls = ["nats": [ServerProcess.url(scheme, host: host, port: ports.client)]]

@@ -1,6 +1,8 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The options that give a node's address.
@@ -12,16 +14,19 @@ struct NodeOptions: ParsableArguments {
     @Option(help: "The HTTP port. (default: client port + 4000)") var httpPort: Int?
 
     /// The API request body for node `id`; `nil` if no address option was given.
-    func request(_ id: String) throws -> [String: Any]? {
+    func request(_ id: String) throws -> NodeRequest? {
         guard host != nil || port != nil || rpcPort != nil || httpPort != nil else { return nil }
         guard let host, let port else {
             throw ValidationError("The node's address is incomplete. Pass both --host and --port.")
         }
-        var request: [String: Any] = ["id": id, "host": host, "port": port]
-        request["rpc_port"] = rpcPort
-        request["http_port"] = httpPort
-        return request
+        return NodeRequest(id: id, host: host, port: port, rpcPort: rpcPort, httpPort: httpPort)
     }
+}
+
+/// The JSON output of a command about one node, which sets one of the flags.
+struct NodeResult: Document {
+    let node: String
+    var added, done, ready: Bool?
 }
 
 extension ClusterCommand {
@@ -53,10 +58,10 @@ extension ClusterCommand {
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.server)
-                let request = try address.request(node.text) ?? [:]
-                try await api.post("/api/nodes", request)
+                let request = try address.request(node.text) ?? NodeRequest()
+                try await api.call(API.cluster.addNode, body: request)
                 switch client.output {
-                case .json: Terminal.printJSON(["node": node.text, "added": true])
+                case .json: Terminal.printJSON(NodeResult(node: node.text, added: true))
                 case .text:
                     Terminal.say(
                         "Added \(node) to the cluster. If it is not running yet, start it:"
@@ -97,7 +102,7 @@ extension ClusterCommand {
             )
             try await client.guarded {
                 let api = try ManagementClient(servers: client.server)
-                try await api.post("/api/nodes/\(node.inPath)", method: "DELETE")
+                try await api.call(API.cluster.removeNode, node.text)
                 try await NodeProgress(client: client, node: node).run(api, waits: wait)
             }
         }
@@ -142,9 +147,8 @@ extension ClusterCommand {
             )
             try await client.guarded {
                 let api = try ManagementClient(servers: client.server)
-                let request = try address.request(by?.text ?? node.text) ?? [:]
-                let path = "/api/nodes/\(node.inPath)/replace"
-                try await api.post(path, request)
+                let request = try address.request(by?.text ?? node.text) ?? NodeRequest()
+                try await api.call(API.cluster.replaceNode, node.text, body: request)
                 if client.output == .text {
                     Terminal.say(
                         "Start \(by ?? node) with an empty data directory, unless it is running."
@@ -166,7 +170,7 @@ struct NodeProgress {
         var unchanged = 0
         while waits, let leaving = try await ask({ try await leaving(api) }) {
             let topics = try await ask {
-                try await [TopicReport](json: api.readAll(ManagementClient.topicsOfAllAccounts))
+                try await api.confirmedTopics().value
             }
             let moving = topics.count { $0.movingTo != nil }
             let held = leaving.replicas
@@ -187,7 +191,7 @@ struct NodeProgress {
         switch client.output {
         case .text:
             Terminal.say(waits ? "Node \(node) has left the cluster." : "Node \(node) is leaving.")
-        case .json: Terminal.printJSON(["node": node.text, "done": waits])
+        case .json: Terminal.printJSON(NodeResult(node: node.text, done: waits))
         }
     }
 
@@ -196,7 +200,8 @@ struct NodeProgress {
         do {
             return try await question()
         } catch let error as ClientError {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                error.failure.code,
                 "Node \(node) is still leaving, but its progress cannot be read. Run"
                     + " `wiber cluster status` against another node. Cause: \(error)"
             )
@@ -204,7 +209,7 @@ struct NodeProgress {
     }
 
     private func leaving(_ api: ManagementClient) async throws -> ClusterReport.Node? {
-        try await ClusterReport(json: api.readAll("/api/cluster")).nodes
+        try await api.confirmedCluster().value.nodes
             .first { $0.id == node.text && $0.leaving }
     }
 }

@@ -1,14 +1,19 @@
 import Foundation
 import WiberConfig
 import WiberConsole
+import WiberManagementAPI
 import WiberNIO
 import WiberServer
 
 extension NodeRunner {
     /// Adds the web console, and the settings of `cluster` that the shard does not get.
-    mutating func complete(from cluster: ClusterConfiguration) throws(IOThreadSetting.Invalid) {
+    mutating func complete(from cluster: ClusterConfiguration) throws {
         archive = cluster.archive?.location
         limits = cluster.limits
+        memory = NodeMemory(
+            cluster.memory,
+            available: try .read(from: ProcessInfo.processInfo.environment)
+        )
         var threads = cluster.ioThreads
         if threads == nil {
             threads = try IOThreadSetting.read(from: ProcessInfo.processInfo.environment)

@@ -1,6 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberShardContext
 import WiberTerminal
 
@@ -32,7 +35,10 @@ extension ClusterCommand {
         func run() async throws {
             let cluster = try readConfiguration(config)
             guard cluster.nodes.contains(where: { $0.name == node }) else {
-                throw client.output.failure("\(config) has no node \(node). Add it to `nodes`.")
+                throw client.output.failure(
+                    .noNode,
+                    "\(config) has no node \(node). Add it to `nodes`."
+                )
             }
             var stage = Stage.checking
             var (failures, balances) = (0, 0)
@@ -48,7 +54,7 @@ extension ClusterCommand {
                 }
                 if stage != .done { try await Task.sleep(for: .seconds(1)) }
             }
-            if client.output == .json { Terminal.printJSON(["node": node, "done": true]) }
+            if client.output == .json { Terminal.printJSON(NodeResult(node: node, done: true)) }
         }
 
         private func advance(
@@ -58,7 +64,7 @@ extension ClusterCommand {
         ) async throws {
             guard let own = cluster.nodes.first(where: { $0.name == node }) else { return }
             let local = try connect(to: own.host, own.port)
-            let report = try await ClusterReport(json: local.read("/api/cluster"))
+            let report = try await local.call(API.cluster.status).value
             guard !report.isFormed else {
                 // A node that was removed still has its data, and must not add itself again.
                 stage = stage == .checking ? .done : .balancing
@@ -79,19 +85,23 @@ extension ClusterCommand {
             }
             for other in cluster.nodes where other.name != node {
                 guard let api = try? connect(to: other.host, other.port),
-                    let seen = try? await ClusterReport(json: api.read("/api/cluster")),
+                    let seen = try? await api.call(API.cluster.status).value,
                     seen.isFormed, seen.metaLeader != nil
                 else { continue }
-                let members = try await ClusterReport(json: api.readAll("/api/cluster")).nodes
+                let members = try await api.confirmedCluster().value.nodes
                 guard !members.contains(where: { $0.id == node }) else {
                     if stage == .checking { stage = .done }
                     return
                 }
                 stage = .adding
-                var request: [String: Any] = ["id": node, "host": own.host, "port": own.port]
-                request["rpc_port"] = own.rpcPort
-                request["http_port"] = own.httpPort
-                try await api.post("/api/nodes", request)
+                let request = NodeRequest(
+                    id: node,
+                    host: own.host,
+                    port: own.port,
+                    rpcPort: own.rpcPort,
+                    httpPort: own.httpPort
+                )
+                try await api.call(API.cluster.addNode, body: request)
                 if client.output == .text { Terminal.say("Added \(node) to the cluster.") }
                 return
             }
@@ -136,13 +146,13 @@ extension ClusterCommand {
                 }
                 let names = surplus.map(\.id).joined(separator: ", ")
                 if let refusal = view.refusal(ofKeeping: keep) {
-                    throw ClientError.refused("Cannot remove \(names). \(refusal)")
+                    throw ClientError.failed(.badState, "Cannot remove \(names). \(refusal)")
                 }
                 try confirmation.ask(to: "permanently remove \(names)", output: client.output)
                 for member in surplus.reversed() {
                     guard let node = ProtocolToken(argument: member.id) else { continue }
                     if !member.leaving {
-                        try await api.post("/api/nodes/\(node.inPath)", method: "DELETE")
+                        try await api.call(API.cluster.removeNode, node.text)
                     }
                     try await NodeProgress(client: client, node: node).run(api, waits: true)
                 }
@@ -156,7 +166,7 @@ extension ClusterCommand {
             abstract: "Check that one node is ready, and that its replicas have caught up.",
             discussion: """
                 The command exits with status 1 unless the node that it connects to has caught up. \
-                /readyz succeeds earlier, as soon as the node knows the leaders of its topics. In a \
+                /readyz and /healthz succeed earlier, because they ignore replicas that lag. In a \
                 rolling restart, wait for this command before you stop the next node.
 
                 Examples:
@@ -168,15 +178,15 @@ extension ClusterCommand {
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.server)
-                _ = try await api.read("/readyz")
+                try await api.call(API.monitoring.healthz)
                 let view = try await ClusterView(of: api)
                 let node = view.cluster.node
                 if let lag = view.lag {
-                    throw ClientError.refused("Node \(node) is not ready: \(lag).")
+                    throw ClientError.failed(.unavailable, "Node \(node) is not ready: \(lag).")
                 }
                 switch client.output {
                 case .text: Terminal.say("Node \(node) is ready, and has caught up.")
-                case .json: Terminal.printJSON(["node": node, "ready": true])
+                case .json: Terminal.printJSON(NodeResult(node: node, ready: true))
                 }
             }
         }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CSignals
 import CWiber
 import Foundation
 import WiberBase
@@ -31,6 +32,9 @@ struct Serve: AsyncParsableCommand {
 
             WIBER_IO_THREADS sets the number of threads for the sockets of clients, unless the \
             configuration has one in io_threads.
+
+            WIBER_MEMORY sets the memory from which the default budgets follow, such as 512MiB, \
+            unless the configuration sets memory.
 
             For demos and tests, the environment variable WIBER_CLOCK_OFFSET shifts the node's \
             clock by a signed duration, such as +2s or -300ms.
@@ -119,10 +123,11 @@ struct Serve: AsyncParsableCommand {
             try runner.complete(from: cluster)
             runner.finishesLameDuck = finishLameDuck
             runner.advice = Advice(environment: ProcessInfo.processInfo.environment)
+            wiber_copy_crashes_to(runner.logPath)
             try await runner.run { _ in watcher.start() }
         } catch {
             ExitDeadline.set(seconds: 2)
-            Terminal.printError("wiber: \(error)")
+            Terminal.printError(Journal.marked("wiber: \(error)", .critical))
             if error is UnknownNode || error is ClockOffset.Invalid
                 || error is IOThreadSetting.Invalid
             {
@@ -214,7 +219,7 @@ struct Serve: AsyncParsableCommand {
 /// Exits with status 1 if the peer ports would be open to the network by accident.
 func requireProtectedPeers(_ cluster: ClusterConfiguration) throws {
     if let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment) {
-        throw OutputFormat.text.failure(refusal)
+        throw OutputFormat.text.failure(.badArguments, refusal)
     }
 }
 
@@ -223,7 +228,7 @@ func readConfiguration(_ path: String) throws -> ClusterConfiguration {
     do {
         return try ClusterConfiguration.read(path)
     } catch {
-        Terminal.printError("\(error)")
+        Terminal.printError(Journal.marked("\(error)", .error))
         throw ExitCode(1)
     }
 }

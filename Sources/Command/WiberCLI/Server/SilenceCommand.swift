@@ -1,6 +1,8 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber silence`.
@@ -40,15 +42,16 @@ struct SilenceCommand: AsyncParsableCommand {
     func run() async throws {
         try await client.guarded {
             let api = try ManagementClient(servers: client.serverWithAccount)
-            let fields: [String: String?] = [
-                "kind": kind, "duration": duration ?? "0s", "node": node, "topic": topic,
-                "consumer": consumer, "reason": reason,
-                "account": api.servers.account?.description,
-            ]
-            let json = try await api.post("/api/silences", fields.compactMapValues(\.self))
-            guard client.output == .text else { return Terminal.say(json) }
+            var request = SilenceRequest(kind: kind, duration: duration ?? "0s")
+            request.node = node
+            request.topic = topic
+            request.consumer = consumer
+            request.reason = reason
+            request.account = api.servers.account?.description
+            let reply = try await api.call(API.cluster.silence, body: request)
+            guard client.output == .text else { return Terminal.say(reply.text) }
             guard let duration else { return Terminal.say("Ended the silence.") }
-            let silenced = try DoctorReport(json: await api.read("/api/doctor")).silenced ?? []
+            let silenced = try await api.call(API.cluster.doctor).value.silenced ?? []
             let count = Units.count(silenced.count { $0.kind == kind }, "finding")
             Terminal.say(
                 "Silenced \(kind) for \(duration). Silences now cover \(count) of this kind."

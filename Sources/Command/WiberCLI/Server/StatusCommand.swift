@@ -1,5 +1,8 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 extension ClusterCommand {
@@ -36,17 +39,18 @@ extension ClusterCommand {
                 let deadline = ContinuousClock.now + Self.electionWait
                 while true {
                     // The node answers without a quorum. The first request may wait, so it goes first.
-                    let doctor = try await api.read("/api/doctor")
-                    let cluster = try await api.read("/api/cluster")
-                    let report = try ClusterReport(json: cluster)
+                    let doctor = try await api.call(API.cluster.doctor)
+                    let cluster = try await api.call(API.cluster.status)
+                    let report = try cluster.value
                     let seesAll = report.account == nil && api.servers.account == nil
-                    let topics = try await api.read(
-                        seesAll ? ManagementClient.topicsOfAllAccounts : "/api/topics"
+                    let topics = try await api.call(
+                        API.topics.list,
+                        query: ["account": seesAll ? "*" : nil]
                     )
                     let overview = ClusterOverview(
                         report: report,
-                        topics: try [TopicReport](json: topics),
-                        doctor: try DoctorReport(json: doctor)
+                        topics: try topics.value,
+                        doctor: try doctor.value
                     )
                     if overview.isChanging, ContinuousClock.now < deadline {
                         try await Task.sleep(for: .milliseconds(100))
@@ -54,9 +58,11 @@ extension ClusterCommand {
                     }
                     switch client.output {
                     case .json:
-                        Terminal.say(
-                            "{\"cluster\":\(cluster),\"topics\":\(topics),\"doctor\":\(doctor)}"
-                        )
+                        let all = JSONObject(fields: [
+                            ("cluster", cluster.bytes), ("topics", topics.bytes),
+                            ("doctor", doctor.bytes),
+                        ])
+                        Terminal.say(String(decoding: all.bytes, as: UTF8.self))
                     case .text: overview.print()
                     }
                     guard overview.hasQuorum else { throw ExitCode(1) }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber time`.
@@ -33,16 +34,17 @@ struct TimeCommand: AsyncParsableCommand {
         try await client.guarded {
             while true {
                 // Each refresh connects again, so that it moves on to another node after a failure.
-                try show(try await ManagementClient(servers: client.server).read("/timez"))
+                let api = try ManagementClient(servers: client.server)
+                try show(await api.call(API.monitoring.timez))
                 guard watch else { return }
                 try await Task.sleep(for: .seconds(1))
             }
         }
     }
 
-    private func show(_ json: String) throws {
-        guard client.output == .text else { return Terminal.say(json) }
-        let text = try TimeOverview(json: json).text
+    private func show(_ reply: Received<TimeReport>) throws {
+        guard client.output == .text else { return Terminal.say(reply.text) }
+        let text = try reply.value.text
         guard watch else { return Terminal.say(text) }
         let clearScreen = "\u{1B}[H\u{1B}[2J"
         Terminal.say(isatty(STDOUT_FILENO) == 1 ? clearScreen + text : text + "\n")

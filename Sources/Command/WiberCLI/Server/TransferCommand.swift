@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 extension ClusterCommand {
@@ -20,13 +21,21 @@ extension ClusterCommand {
         @Argument(help: "The node that becomes the leader.") var node: ProtocolToken
         @OptionGroup var client: ClientOptions
 
+        private struct Output: Document {
+            let topic, leader: String
+        }
+
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.serverWithAccount)
-                try await api.post("/api/topics/\(topic.inPath)/transfer", ["node": node.text])
+                try await api.call(
+                    API.topics.transfer,
+                    topic.text,
+                    body: TopicTransfer(node: node.text)
+                )
                 switch client.output {
                 case .text: Terminal.say("Node \(node) now leads \(topic).")
-                case .json: Terminal.printJSON(["topic": topic.text, "leader": node.text])
+                case .json: Terminal.printJSON(Output(topic: topic.text, leader: node.text))
                 }
             }
         }

@@ -2,6 +2,7 @@ import ArgumentParser
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber upgrade`.
@@ -19,7 +20,8 @@ struct UpgradeCommand: ParsableCommand {
             discussion: """
                 All nodes must be up, no node may be leaving, and no topic may be moving or \
                 incomplete. This binary must support the cluster's feature level and its protocol \
-                between nodes.
+                between nodes. A note names the topics that a restart would stop, because they \
+                have fewer than three replicas.
 
                 Run the check with the binary that you want to switch to, and again before you \
                 restart each node. It applies to upgrades and downgrades. The command exits with \
@@ -38,12 +40,20 @@ struct UpgradeCommand: ParsableCommand {
         var first: String?
         @OptionGroup var client: ClientOptions
 
+        private struct Output: Document {
+            let ready: Bool
+            let problems, notes, interruptedTopics: [String]
+            var version = Version.current
+            var featureLevelMin = Int(Version.levels.min.rawValue)
+            var featureLevelMax = Int(Version.levels.max.rawValue)
+        }
+
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.server)
                 let check = try UpgradeCheck(
-                    cluster: try await api.readAll("/api/cluster"),
-                    topics: try await api.readAll(ManagementClient.topicsOfAllAccounts),
+                    cluster: try await api.confirmedCluster().text,
+                    topics: try await api.confirmedTopics().text,
                     first: first
                 )
                 show(check)
@@ -54,12 +64,14 @@ struct UpgradeCommand: ParsableCommand {
         private func show(_ check: UpgradeCheck) {
             switch client.output {
             case .json:
-                Terminal.printJSON([
-                    "ready": check.isReady, "problems": check.problems, "notes": check.notes,
-                    "version": Version.current,
-                    "feature_level_min": Int(Version.levels.min.rawValue),
-                    "feature_level_max": Int(Version.levels.max.rawValue),
-                ])
+                Terminal.printJSON(
+                    Output(
+                        ready: check.isReady,
+                        problems: check.problems,
+                        notes: check.notes,
+                        interruptedTopics: check.interruptedTopics
+                    )
+                )
             case .text:
                 Terminal.say(Terminal.safe(check.summary))
                 Terminal.say(

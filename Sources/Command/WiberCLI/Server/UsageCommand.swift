@@ -1,5 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberJSON
+import WiberManagementAPI
 import WiberTerminal
 
 extension ClusterCommand {
@@ -10,7 +12,8 @@ extension ClusterCommand {
             discussion: """
                 DATA is the size of the node's own files. A budget is a resource that all topics \
                 and clients of a node share. The node refuses the work that needs it while it is \
-                EXHAUSTED. The command exits with status 1 if a node does not answer.
+                EXHAUSTED. A full cache is normal. The command exits with status 1 if a node does \
+                not answer.
 
                 Examples:
                   wiber cluster usage
@@ -20,31 +23,36 @@ extension ClusterCommand {
 
         @OptionGroup var client: ClientOptions
 
+        private struct Output: Document {
+            let nodes: [JSONObject]
+            let unavailable: [String]
+        }
+
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.server)
-                let cluster = try ClusterReport(json: try await api.read("/api/cluster"))
+                let cluster = try await api.call(API.cluster.status).value
                 // This request comes first, because its refusal applies to all nodes.
-                let own = try await api.read("/api/usage")
-                var (documents, silent) = ([String](), [String]())
+                let own = try await api.call(API.monitoring.usage)
+                var documents: [Received<UsageReport>] = []
+                var silent: [String] = []
                 for node in cluster.nodes {
                     if node.id == cluster.node {
                         documents.append(own)
                     } else if node.isUp,
-                        let json = try? await api.read("/api/nodes/\(node.id.inURL)/usage")
+                        let reply = try? await api.call(API.cluster.nodeUsage, node.id)
                     {
-                        documents.append(json)
+                        documents.append(reply)
                     } else {
                         silent.append(node.id)
                     }
                 }
                 switch client.output {
                 case .json:
-                    Terminal.say(
-                        #"{"nodes":[\#(documents.joined(separator: ","))],"unavailable":\#(encodeJSON(silent))}"#
-                    )
+                    let nodes = documents.compactMap { JSONObject($0.bytes) }
+                    Terminal.printJSON(Output(nodes: nodes, unavailable: silent))
                 case .text:
-                    Self.print(try documents.map(UsageReport.init(json:)))
+                    Self.print(try documents.map { try $0.value })
                     for name in silent {
                         Terminal.printError("Node \(Terminal.safe(name)) is not responding.")
                     }
@@ -57,21 +65,23 @@ extension ClusterCommand {
             let disks = reports.map { report in
                 let (total, free) = (report.disk.totalBytes, report.disk.freeBytes)
                 let use = total.map { percent($0 - min($0, free ?? 0), of: $0) }
+                let memory = report.memory.map { Units.bytes($0.totalBytes) }
                 return [report.node, Units.bytes(report.disk.dataBytes)]
-                    + [free.map(Units.bytes), total.map(Units.bytes), use].map { $0 ?? "-" }
+                    + [free.map(Units.bytes), total.map(Units.bytes), use, memory].map { $0 ?? "-" }
             }
             Table(
-                columns: [.text, .number, .number, .number, .number],
-                rows: [["NODE", "DATA", "DISK FREE", "DISK SIZE", "USE"]] + disks
+                columns: [.text, .number, .number, .number, .number, .number],
+                rows: [["NODE", "DATA", "DISK FREE", "DISK SIZE", "USE", "MEMORY"]] + disks
             ).print()
             let budgets = reports.flatMap { report in
                 report.budgets.map { budget in
                     let amounts = [budget.used, budget.limit].map {
                         budget.unit == "bytes" ? Units.bytes($0) : Units.count($0)
                     }
+                    let isCache = (budget.cached ?? 0) > budget.limit / 2
                     let state = [
                         percent(budget.used, of: budget.limit),
-                        budget.exhausted ? "EXHAUSTED" : "ok",
+                        budget.exhausted ? "EXHAUSTED" : isCache ? "ok (cache)" : "ok",
                     ]
                     return [report.node, budget.name] + amounts + state
                 }

@@ -1,8 +1,7 @@
 import ArgumentParser
-import WiberAdminClient
 import WiberBase
-import WiberJetStream
-import WiberPeerProtocol
+import WiberManagementAPI
+import WiberStandby
 import WiberTerminal
 
 /// The command `wiber standby`.
@@ -53,7 +52,11 @@ struct StandbyCommand: ParsableCommand {
             try await client.guarded {
                 let standbys = try await Standby.start(remotes, on: client.serverWithAccount)
                 let results = await AccountResults(for: standbys) { [replace, noWait] in
-                    try await $0.awaitStart(replaces: replace, isBrief: noWait)
+                    try await $0.awaitStart(
+                        replaces: replace,
+                        isBrief: noWait,
+                        progress: StandbyReport.showProgress
+                    )
                 }
                 if !results.values.isEmpty {
                     StandbyReport(results.values).print(as: client.output)
@@ -88,7 +91,16 @@ struct StandbyCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let all = try await Standby.all(on: client.serverWithAccount)
+                let all = try await Standby.statuses(on: client.serverWithAccount)
+                // A standby that has lost its disks looks like a first primary, and must not pass a check.
+                guard all.contains(where: \.hasHistory) else {
+                    let failure = APIFailure(
+                        .notFound,
+                        "This cluster is no standby. To check a standby, run the command there."
+                    )
+                    StandbyReport(all).print(as: client.output, failure: failure)
+                    throw ExitCode(1)
+                }
                 StandbyReport(all).print(as: client.output)
                 if !all.allSatisfy(\.isHealthy) { throw ExitCode(1) }
             }
@@ -136,45 +148,25 @@ struct StandbyCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let all = try await Standby.all(on: client.serverWithAccount).filter {
-                    !$0.isPrimary || $0.role.epoch > 0
+                let all = try await Standby.promotable(on: client.serverWithAccount)
+                guard !undo else {
+                    let results = await AccountResults(for: all) { try await $0.undoSwitchover() }
+                    return try results.report(as: client.output)
                 }
-                guard !all.isEmpty else { throw Standby.notStandby }
-                guard !undo else { return try await cancel(all) }
                 let mode: Failover.Mode =
                     force
                     ? .forced
                     : clientsStopped ? .plannedWithoutClients : planned ? .planned : .afterLoss
-                let failovers = try await Failover.prepare(all, mode)
+                let failovers = try await Failover.prepare(
+                    all,
+                    mode,
+                    progress: StandbyReport.showProgress
+                )
                 let results = await AccountResults(for: failovers) { try await $0.perform() }
-                for outcome in results.values { outcome.print(as: client.output) }
-                try results.check()
+                for outcome in results.values { StandbyReport.print(outcome, as: client.output) }
+                try results.check(escaping: Terminal.safe)
                 if client.output == .text { Terminal.say("Point the clients at this cluster.") }
             }
-        }
-
-        private func cancel(_ all: [StandbyState]) async throws {
-            try await AccountResults(for: all) { try await Self.cancel($0) }.report(
-                as: client.output
-            )
-        }
-
-        /// Undoes the switchover of one account, and returns the outcome.
-        private static func cancel(_ state: StandbyState) async throws -> String {
-            guard state.role.state != .standby, state.role.state != .primary || state.isPrimary
-            else {
-                return "Account \(state.account) has no switchover to undo."
-            }
-            try await state.standby.change(RoleRequest(.undo))
-            let last = try await state.standby.wait(seconds: 15) { $0.role.state != .cancelling }
-            guard last.role.state == .standby else {
-                throw ClientError.refused(
-                    "The primary of account \(last.account) may still be closed, and the nodes keep trying"
-                        + " to open it. To do so yourself, run `wiber standby promote"
-                        + " --force\(last.standby.option)` on the primary. \(last.role.note)"
-                )
-            }
-            return "Undid the switchover of account \(last.account). It remains the standby."
         }
     }
 
@@ -206,12 +198,9 @@ struct StandbyCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let all = try await Standby.all(on: client.serverWithAccount).filter {
-                    !$0.isPrimary || $0.role.owesNotice
-                }
-                guard !all.isEmpty else { throw Standby.notStandby }
+                let all = try await Standby.stoppable(on: client.serverWithAccount)
                 if deleteTopics {
-                    for state in all where !discardOnlyCopy { try await requireOriginal(of: state) }
+                    for state in all where !discardOnlyCopy { try await state.requireOriginal() }
                     let names = all.map { "\($0.account)" }.joined(separator: ", ")
                     try confirmation.require(
                         to: "delete all standby topics of \(names)",
@@ -219,43 +208,9 @@ struct StandbyCommand: ParsableCommand {
                     )
                 }
                 try await AccountResults(for: all) { [deleteTopics] state in
-                    let count = try await state.standby.stop(state, deletesTopics: deleteTopics)
-                    return
-                        "Account \(state.account) \(Self.outcome(of: state, deleted: deleteTopics ? count : nil))"
+                    try await state.stop(deletesTopics: deleteTopics)
                 }.report(as: client.output)
             }
-        }
-
-        private static func outcome(of state: StandbyState, deleted count: Int?) -> String {
-            if state.isPrimary { return "no longer tries to close its old primary." }
-            if state.role.state == .closed { return "stays closed, and keeps its topics." }
-            let text = "no longer follows its primary."
-            if let count { return "\(text) Deleted \(Units.count(count, "topic"))." }
-            guard state.report.copyCount > 0 else { return text }
-            let command =
-                state.report.storesRoles ? "standby promote --force" : "topic promote NAME"
-            return "\(text) Its topics remain as mirrors, which get only new messages. To make them"
-                + " writable, run `wiber \(command)\(state.standby.option)`."
-        }
-
-        /// Refuses to delete a standby unless its primary answers now.
-        private func requireOriginal(of state: StandbyState) async throws {
-            guard state.report.copyCount > 0 else { return }
-            let start = state.status?.now ?? .zero
-            let last = try await state.standby.wait(seconds: 15) {
-                $0.status.map { $0.lastContact ?? .zero > start || !$0.problem.isEmpty } ?? true
-            }
-            if let status = last.status, status.primary == .answers,
-                status.lastContact ?? .zero > start,
-                !status.topics.contains(where: { $0.problem == OriginStatus.Problem.behind.text })
-            {
-                return
-            }
-            throw ClientError.refused(
-                "Nothing was changed. Account \(state.account) is in the state \(last.label), so it may have the only"
-                    + " copy of its messages. Let it follow its primary, promote it, or back it up. To delete"
-                    + " them anyway, add --discard-only-copy."
-            )
         }
     }
 }
@@ -265,6 +220,6 @@ extension AccountResults<String> {
     fileprivate func report(as format: OutputFormat) throws {
         for line in values where format == .text { Terminal.say(line) }
         try check()
-        if format == .json { Terminal.printJSON(["status": "done"]) }
+        if format == .json { Terminal.printJSON(Done()) }
     }
 }

@@ -1,21 +1,33 @@
-import Foundation
 import WiberBase
 import WiberJetStream
+import WiberManagementAPI
+import WiberStandby
 import WiberTerminal
 
 /// The output of `wiber standby status`.
 struct StandbyReport {
+    private struct Accounts: Document {
+        let accounts: [StandbySummary]
+        let code: ErrorCode?
+        let error: String?
+    }
+
     private let all: [StandbyState]
 
     init(_ all: [StandbyState]) { self.all = all }
 
-    func print(as format: OutputFormat) {
-        guard format == .text else { return Terminal.printJSON(["accounts": all.map(\.fields)]) }
+    func print(as format: OutputFormat, failure: APIFailure? = nil) {
+        guard format == .text else {
+            let accounts = all.map { StandbySummary($0) }
+            return Terminal.printJSON(
+                Accounts(accounts: accounts, code: failure?.code, error: failure?.error)
+            )
+        }
         let rows = all.map { state -> [String] in
             let progress = state.status.map {
                 [
                     $0.remote.text, Units.count($0.topicCount),
-                    $0.lag.map(Self.seconds) ?? "everything",
+                    state.lagText ?? "everything",
                 ]
             }
             return [state.account.description, "\(state.role.epoch)"]
@@ -32,10 +44,14 @@ struct StandbyReport {
                 Terminal.say(Terminal.safe(line))
             }
         }
+        if let failure { Terminal.printError("wiber: \(failure.error)") }
     }
 
-    /// Rounds up, because the figure is a promise.
-    static func seconds(_ nanoseconds: UInt64) -> String {
-        String(format: "%.1f s", (Double(nanoseconds) / 1e8).rounded(.up) / 10)
+    /// Prints the end of a promotion.
+    static func print(_ outcome: Failover.Outcome, as format: OutputFormat) {
+        guard format == .text else { return Terminal.printJSON(StandbySummary(outcome)) }
+        for line in outcome.lines { Terminal.say(Terminal.safe(line)) }
     }
+
+    static func showProgress(_ line: String) { Terminal.printError(Terminal.safe(line)) }
 }

@@ -1,4 +1,4 @@
-import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 extension ClusterReport.Certificate {

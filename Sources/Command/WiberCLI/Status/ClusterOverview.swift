@@ -1,6 +1,6 @@
-import WiberAdminClient
 import WiberBase
 import WiberLog
+import WiberManagementAPI
 import WiberTerminal
 
 /// The nodes, the topics and the verdict that `cluster status` prints.
@@ -8,7 +8,7 @@ struct ClusterOverview {
     /// The kinds of findings that the tables already show.
     private static let evidentKinds: Set = [
         "no_quorum", "node_down", "topic_lost", "topic_leaderless", "topic_under_replicated",
-        "copy_stopped", "archive_behind", "clock_wrong",
+        "copy_stopped", "archive_behind", "clock_wrong", "topic_single_replica",
     ]
 
     let report: ClusterReport

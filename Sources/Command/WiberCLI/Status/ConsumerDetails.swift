@@ -1,12 +1,22 @@
-import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
+import WiberOperations
 import WiberTerminal
 
 /// The grouped description of one consumer that `consumer info` prints.
 struct ConsumerDetails {
     private typealias Row = DetailSection.Row
+
+    /// The settings that the rows below combine, or show in words.
+    private static let described: Set = [
+        "description", "deliver_subject", "deliver_group", "filter", "deliver_policy",
+        "opt_start_seq", "opt_start_time", "order", "window", "priority_policy", "priority_groups",
+        "priority_timeout", "inactive_threshold", "ack_policy", "ack_wait", "backoff",
+        "max_deliver",
+        "max_ack_pending", "dead_letters",
+    ]
 
     private let report: ConsumerReport
     private var info: ConsumerInfo { report.info }
@@ -36,7 +46,7 @@ struct ConsumerDetails {
         let group = settings.push.group.isEmpty ? "" : ", queue group \(settings.push.group)"
         let window = Self.duration(settings.reorderWindow)
         let filters = settings.filters.map(\.text).joined(separator: ", ")
-        return [
+        let first: [Row] = [
             ("Topic", report.topic),
             ("Name", settings.name.text),
             ("Description", settings.description.isEmpty ? nil : settings.description.text),
@@ -45,15 +55,13 @@ struct ConsumerDetails {
             ("Filters", filters.isEmpty ? nil : filters),
             ("Start", start),
             ("Order", window.map { "event time, within \($0)" } ?? order),
-            ("Key", settings.metadata[KeySource.metadataKey]?.text),
-            ("In flight for each key", inFlightLimit),
-            ("Rate for each key", rate(Scheduling.keyRateKey)),
-            ("Rate", rate(Scheduling.rateKey)),
-            ("Message priorities", settings.scheduling.hasPriorities ? "yes" : nil),
+        ]
+        let last: [Row] = [
             ("Priority", priority),
             ("Inactive threshold", Self.duration(settings.inactiveThreshold)),
             ("Created", Self.time(info.created)),
         ]
+        return first + others + last
     }
 
     private var acknowledgements: [Row] {
@@ -75,6 +83,7 @@ struct ConsumerDetails {
             ("Paused", report.pausedUntil.map(Self.pause)),
             ("Pending", Units.count(info.pending)),
             ("Ack pending", Units.count(info.ackPending)),
+            ("Waiting for a retry", info.retrying > 0 ? Units.count(info.retrying) : nil),
             ("Redelivered", Units.count(info.redelivered)),
             ("Dead letters", deadLetters),
             ("Waiting pulls", settings.isPush ? nil : Units.count(info.waiting)),
@@ -93,13 +102,15 @@ struct ConsumerDetails {
         return "turns among keys" + (scheduling.keepsKeyOrder ? ", each in sequence" : "")
     }
 
-    private var inFlightLimit: String? {
-        let scheduling = settings.scheduling
-        return scheduling.keySource.map { _ in Self.limit(UInt64(scheduling.keyInFlightMax ?? 0)) }
-    }
-
-    private func rate(_ key: ByteString) -> String? {
-        settings.metadata[key].map { $0.text + ($0.text.contains("/") ? "" : "/s") }
+    /// The settings that no other row describes, unless they have their defaults.
+    private var others: [Row] {
+        let config = JSONObject(settings.snapshotJSON) ?? JSONObject()
+        return ConsumerSetting.all.filter { !Self.described.contains($0.name) }.map { setting in
+            let text = setting.text(in: config)
+            return (
+                setting.label, text == setting.standard ? nil : setting.kind == .flag ? "yes" : text
+            )
+        }
     }
 
     private var priority: String? {

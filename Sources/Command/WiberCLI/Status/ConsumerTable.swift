@@ -1,18 +1,33 @@
-import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberOperations
 import WiberTerminal
 
 /// The list that `consumer ls` prints.
 enum ConsumerTable {
+    enum Kind: String, CaseIterable {
+        case pull, push, `internal`
+
+        init(of report: ConsumerReport) {
+            let settings = report.info.configuration
+            let isInternal = settings.servesCopy || TopicKind(name: report.topic) == .mqtt
+            self = isInternal ? .internal : settings.isPush ? .push : .pull
+        }
+    }
+
     /// Prints the consumers of `topic`, or of all topics if it is `nil`.
-    static func print(_ reports: [ConsumerReport], topic: String?) {
-        guard !reports.isEmpty else {
+    static func print(_ all: [ConsumerReport], topic: String?, hidesInternal: Bool) {
+        let reports = all.filter {
+            !hidesInternal || Kind(of: $0) != .internal || $0.info.activity?.isStuck == true
+        }
+        defer { Terminal.sayHidden(all.count - reports.count, "consumer") }
+        guard !all.isEmpty else {
             let problem = topic.map { "Topic \($0) has no consumers." } ?? "There are no consumers."
             return Terminal.say(
                 "\(problem) Create one with `wiber consumer add \(topic ?? "TOPIC") NAME`."
             )
         }
+        guard !reports.isEmpty else { return }
         let heading = [
             "TOPIC", "CONSUMER", "MODE", "PENDING", "ACK PENDING", "REDELIVERED", "PULLS", "STATUS",
         ]
@@ -25,11 +40,9 @@ enum ConsumerTable {
     private static func row(_ report: ConsumerReport) -> [String] {
         let info = report.info
         let isPush = info.configuration.isPush
-        let isInternal = info.configuration.servesCopy || report.topic.hasPrefix("$MQTT_")
-        let kind = isInternal ? "internal" : isPush ? "push" : "pull"
         let trend = info.activity.flatMap { ActivityText($0).trend }.map { ", " + $0 } ?? ""
         return [
-            report.topic, info.configuration.name.text, kind,
+            report.topic, info.configuration.name.text, Kind(of: report).rawValue,
             Units.count(info.pending), Units.count(info.ackPending), Units.count(info.redelivered),
             isPush ? "-" : Units.count(info.waiting),
             report.condition.map { $0.replacing("_", with: " ") + trend }

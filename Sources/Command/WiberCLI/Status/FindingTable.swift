@@ -1,4 +1,4 @@
-import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 /// The findings that `doctor` and `cluster status` print.

@@ -1,5 +1,5 @@
 import Foundation
-import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 /// The list of nodes that `cluster status` prints.
@@ -59,9 +59,9 @@ enum NodeTable {
 
     /// The offset is shown only if something is wrong with it.
     private static func clock(of node: ClusterReport.Node) -> String {
-        guard node.isUp, let state = node.clock else { return "-" }
-        let text = TimeOverview.label(state)
-        guard state != "ok", let offset = node.clockOffsetMs else { return text }
+        guard node.isUp else { return "-" }
+        let text = TimeReport.label(node.clock)
+        guard node.clock != "ok", let offset = node.clockOffsetMs else { return text }
         return "\(text) \(Units.offset(milliseconds: offset))"
     }
 

@@ -1,5 +1,8 @@
 import WiberAdminClient
 import WiberBase
+import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
 import WiberSettings
 import WiberTerminal
 
@@ -7,71 +10,33 @@ import WiberTerminal
 struct TopicDetails {
     private typealias Row = DetailSection.Row
 
-    /// The fields of `/api/topics/<name>` that no other command reads.
-    private struct Fields: JSONReply {
-        let firstTime, lastTime: String?
-        let erasuresPending, subjectCount: UInt64?
-        let term, removed, subscribers, consumers: UInt64
-        let origins: [Origin]?
-    }
-
-    /// A filter or a transform of subjects.
-    private struct Rule: JSONReply {
-        let source, destination: String?
-
-        /// `nil` if the rule keeps all subjects as they are.
-        var text: String? {
-            guard let destination = destination?.unlessEmpty else { return source?.unlessEmpty }
-            return "\(source?.unlessEmpty ?? ">") as \(destination)"
-        }
-    }
-
-    /// The mirror, or one source.
-    private struct Origin: JSONReply {
-        let kind, name: String
-        let remote, api: String?
-        let consume: Bool?
-        let rules: [Rule]
-        let sequence, lag: UInt64?
-        let lastContact, error: String?
-
-        var section: [String] {
-            let place = remote ?? api
-            let isLagKnown = place == nil || error?.unlessEmpty == nil && lastContact != nil
-            let rows: [Row] = [
-                ("Subjects", list(rules.compactMap(\.text)) ?? "all"),
-                ("Consumes origin", consume.map(flag)), ("Read up to", count(sequence)),
-                ("Lag", isLagKnown ? count(lag) : "unknown"),
-                ("Last contact", lastContact.map { "\($0.prefix(19))Z" } ?? "never"),
-                ("Error", error?.unlessEmpty),
-            ]
-            let title = "\(kind == "mirror" ? "Mirror of" : "Source") \(name)"
-            return DetailSection.lines(title + (place.map { " at \($0)" } ?? ""), rows)
-        }
-    }
-
     private let topic: TopicReport
-    private let fields: Fields
     private let settings: TopicConfiguration
+    /// The settings of a parked or saved topic once it is active.
+    private let activeSettings: TopicConfiguration?
     private let isClustered: Bool
 
     /// Reads the object of `/api/topics/<name>`.
     init(json: String, isClustered: Bool = false) throws {
         self.isClustered = isClustered
-        (topic, fields) = try (TopicReport(json: json), Fields(json: json))
+        topic = try TopicReport(json: json)
         guard
-            let settings = EncodedObject(Array(json.utf8)).flatMap(TopicConfiguration.init(report:))
+            let settings = JSONObject(Array(json.utf8)).flatMap(TopicConfiguration.init(report:))
         else { throw ClientError.unexpected(json) }
         self.settings = settings
+        var active = topic.activeSettings
+        active?.set("name", topic.name)
+        activeSettings = active.flatMap(TopicConfiguration.init(report:))
     }
 
     /// The lines of each section.
     var sections: [[String]] {
         [
             DetailSection.lines("Configuration", configuration),
-            DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
+            DetailSection.lines(activeSettings == nil ? "Limits" : "Limits once active", limits),
+            DetailSection.lines("State", state),
             ["Replicas"] + replicas.lines + singleReplicaNote,
-        ] + tiering + (fields.origins ?? []).map(\.section)
+        ] + tiering + (topic.origins ?? []).map(\.section)
     }
 
     private var singleReplicaNote: [String] {
@@ -102,25 +67,29 @@ struct TopicDetails {
     }
 
     private var configuration: [Row] {
-        [("Name", topic.name), ("Account", topic.account)] + rows(of: [.general])
-            + [("Deduplication", deduplication)] + rows(of: [.storage, .features, .compatibility])
+        [("Name", topic.name), ("Account", topic.account)] + rows(of: [.general], in: settings)
+            + [("Deduplication", deduplication)]
+            + rows(of: [.storage, .features, .compatibility], in: settings)
             + [
                 ("Sealed", settings.stream.isSealed ? "yes" : nil),
                 ("Restored from", topic.restoredFrom),
             ]
     }
 
-    private var limits: [Row] { rows(of: [.retention, .tiering, .limits]) }
+    private var limits: [Row] {
+        rows(of: [.retention, .tiering, .limits], in: activeSettings ?? settings)
+    }
 
-    private func rows(of groups: Set<TopicSetting.Group>) -> [Row] {
+    private func rows(of groups: Set<TopicSetting.Group>, in settings: TopicConfiguration) -> [Row]
+    {
         TopicSetting.all.filter { groups.contains($0.group) && $0.block != "dedup" }.map {
             setting in
             let isShown = setting.isAlwaysReported || settings[setting] != setting.standard
-            return (setting.label, isShown ? text(of: setting) : nil)
+            return (setting.label, isShown ? text(of: setting, in: settings) : nil)
         }
     }
 
-    private func text(of setting: TopicSetting) -> String? {
+    private func text(of setting: TopicSetting, in settings: TopicConfiguration) -> String? {
         switch (setting.kind, settings[setting]) {
         case (_, .unset): "unlimited"
         case (_, .flag(let isOn)): flag(isOn)
@@ -135,7 +104,7 @@ struct TopicDetails {
 
     private var state: [Row] {
         let hasDetails = topic.isCopyingStopped || topic.isArchiveBehind
-        let first = sequence(topic.firstSequence, at: fields.firstTime)
+        let first = sequence(topic.firstSequence, at: topic.firstTime)
         return [
             ("Status", topic.status + (hasDetails ? " (see below)" : "")),
             ("Inert", topic.inertReason),
@@ -143,14 +112,14 @@ struct TopicDetails {
             ("Messages", count(topic.messages)),
             ("Size", size(topic.bytes)),
             ("First sequence", topic.messages == 0 ? nil : first),
-            ("Last sequence", sequence(topic.lastSequence, at: fields.lastTime)),
-            ("Removed messages", fields.removed > 0 ? count(fields.removed) : nil),
-            ("Pending erasures", count(fields.erasuresPending)),
-            ("Distinct subjects", count(fields.subjectCount)),
+            ("Last sequence", sequence(topic.lastSequence, at: topic.lastTime)),
+            ("Removed messages", topic.removed > 0 ? count(topic.removed) : nil),
+            ("Pending erasures", count(topic.erasuresPending)),
+            ("Distinct subjects", count(topic.subjectCount)),
             ("Publish rate", "\(Units.rate(topic.publishRate)) messages/s"),
-            ("Subscribers", "\(Units.count(fields.subscribers)) on this node"),
-            ("Consumers", count(fields.consumers)),
-            ("Leader", topic.leader.map { "\($0) (term \(Units.count(fields.term)))" } ?? "none"),
+            ("Subscribers", "\(Units.count(topic.subscribers)) on this node"),
+            ("Consumers", count(topic.consumers)),
+            ("Leader", topic.leader.map { "\($0) (term \(Units.count(topic.term)))" } ?? "none"),
             ("Moving to", list(topic.movingTo)),
         ]
     }
@@ -174,6 +143,30 @@ struct TopicDetails {
     /// A sequence, with the time of its message to the second.
     private func sequence(_ number: UInt64, at time: String?) -> String {
         Units.count(number) + (time.map { " at \($0.prefix(19))Z" } ?? "")
+    }
+}
+
+extension TopicReport.Rule {
+    /// `nil` if the rule keeps all subjects as they are.
+    fileprivate var text: String? {
+        guard let destination = destination.unlessEmpty else { return source.unlessEmpty }
+        return "\(source.unlessEmpty ?? ">") as \(destination)"
+    }
+}
+
+extension TopicReport.Origin {
+    fileprivate var section: [String] {
+        let place = remote ?? api
+        let isLagKnown = place == nil || error?.unlessEmpty == nil && lastContact != nil
+        let rows: [DetailSection.Row] = [
+            ("Subjects", list(rules.compactMap(\.text)) ?? "all"),
+            ("Consumes origin", consume.map(flag)), ("Read up to", count(sequence)),
+            ("Lag", isLagKnown ? count(lag) : "unknown"),
+            ("Last contact", lastContact.map { "\($0.prefix(19))Z" } ?? "never"),
+            ("Error", error?.unlessEmpty),
+        ]
+        let title = "\(kind == "mirror" ? "Mirror of" : "Source") \(name)"
+        return DetailSection.lines(title + (place.map { " at \($0)" } ?? ""), rows)
     }
 }
 

@@ -1,4 +1,4 @@
-import WiberAdminClient
+import WiberManagementAPI
 
 extension TopicReport.Replica {
     /// Whether it has all committed messages, or `nil` before the leader has reported that.

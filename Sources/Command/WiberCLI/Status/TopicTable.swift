@@ -1,15 +1,20 @@
-import WiberAdminClient
 import WiberBase
+import WiberManagementAPI
 import WiberTerminal
 
 /// The list of topics that `topic ls`, `stats` and `cluster status` print.
 enum TopicTable {
     /// With `namesAccounts`, a topic outside the global account appears as `account/name`.
     static func print(
-        _ topics: [TopicReport],
+        _ all: [TopicReport],
         namesAccounts: Bool = false,
-        isClustered: Bool = false
+        isClustered: Bool = false,
+        hidesInternal: Bool = false
     ) {
+        let topics = all.filter {
+            !hidesInternal || $0.internal != true || $0.health != .healthy || $0.isCopyingStopped
+        }
+        defer { Terminal.sayHidden(all.count - topics.count, "topic") }
         guard !topics.isEmpty else {
             return Terminal.say("There are no topics. Create one with `wiber topic add NAME`.")
         }

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import Glibc
 import WiberAdminClient
+import WiberBase
 import WiberNode
 import WiberServer
 import WiberTerminal
@@ -44,7 +45,7 @@ extension DataCommand {
             }
             let report = SalvageReport(salvage: salvage)
             guard !salvage.topics.isEmpty else {
-                throw output.failure("\(path) has no replica to export.\n\(report.text)")
+                throw output.failure(.badState, "\(path) has no replica to export.\n\(report.text)")
             }
             let destination = to == "-" ? "" : " to \(to)"
             let text =
@@ -53,7 +54,10 @@ extension DataCommand {
             guard to != "-" else { return Terminal.printError(text) }
             switch output {
             case .text: Terminal.say(text)
-            case .json: Terminal.printJSON(report.fields.merging(["to": to]) { $1 })
+            case .json:
+                var document = SalvageOutput(salvage)
+                document.to = to
+                Terminal.printJSON(document)
             }
         }
 
@@ -61,6 +65,7 @@ extension DataCommand {
             guard to != "-" else {
                 guard isatty(STDOUT_FILENO) == 1 else { return }
                 throw output.failure(
+                    .badArguments,
                     "Cannot write a backup to a terminal. Redirect it to a file or a command."
                 )
             }
@@ -68,7 +73,10 @@ extension DataCommand {
             let target = URL(filePath: to)
             let candidates = [target, target.deletingLastPathComponent()]
             guard candidates.contains(where: { Self.isInside($0, source) }) else { return }
-            throw output.failure("\(to) is inside the data directory. Choose another --to.")
+            throw output.failure(
+                .badArguments,
+                "\(to) is inside the data directory. Choose another --to."
+            )
         }
 
         private static func isInside(_ url: URL, _ directory: String) -> Bool {

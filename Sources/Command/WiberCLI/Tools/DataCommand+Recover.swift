@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import WiberBase
 import WiberLog
 import WiberNIO
 import WiberNode
@@ -46,7 +47,7 @@ extension DataCommand {
             do {
                 data = try DataDirectory(path: path)
             } catch {
-                guard case .inUse = error else { throw output.failure("\(error)") }
+                guard case .inUse = error else { throw output.failure(.file, "\(error)") }
                 throw DataDirectories.inUse(path, output)
             }
             defer { data.removeProcessID() }
@@ -56,14 +57,17 @@ extension DataCommand {
             do {
                 kept = try recovery.finish()
             } catch {
-                throw output.failure("\(error). To finish the recovery, run the command again.")
+                throw output.failure(
+                    .file,
+                    "\(error). To finish the recovery, run the command again."
+                )
             }
             let advice = """
                 Recovered \(path) as a new one-node cluster. Start the node, and never start the \
                 other nodes with their old data directories.
                 The old files are in \(kept). Delete them when you no longer need them.
                 """
-            say(salvage, advice, ["recovered": true, "old_files": kept])
+            say(salvage, advice, oldFiles: kept)
         }
 
         private func preview(_ path: String) throws {
@@ -71,7 +75,7 @@ extension DataCommand {
             let advice =
                 "Nothing was changed. To make this node a new one-node cluster, add --yes. Read"
                 + " \(RecoveryAdvice.page) first."
-            say(salvage, advice, ["recovered": false])
+            say(salvage, advice, oldFiles: nil)
         }
 
         private func prepare(
@@ -93,16 +97,17 @@ extension DataCommand {
                     ? " Recovery needs space for a copy of the data. Free some, or copy the"
                         + " directory to a larger disk."
                     : ""
-                throw output.failure("Nothing was changed: \(error).\(advice)")
+                throw output.failure(.file, "Nothing was changed: \(error).\(advice)")
             }
             throw output.failure(
+                .badState,
                 "\(data.path) has no data of any cluster. Recover another node, or restore a"
                     + " backup into a new cluster."
             )
         }
 
         /// `salvage` is `nil` if this run only finished an interrupted recovery.
-        private func say(_ salvage: NodeSalvage?, _ advice: String, _ details: [String: Any]) {
+        private func say(_ salvage: NodeSalvage?, _ advice: String, oldFiles: String?) {
             let report = salvage.map { SalvageReport(salvage: $0) }
             switch output {
             case .text:
@@ -112,9 +117,11 @@ extension DataCommand {
                 }
                 Terminal.say((lines + [advice]).joined(separator: "\n"))
             case .json:
-                var fields = details.merging(report?.fields ?? [:]) { $1 }
-                fields["warning"] = Self.warning
-                Terminal.printJSON(fields)
+                var document = SalvageOutput(salvage)
+                document.recovered = oldFiles != nil
+                document.oldFiles = oldFiles
+                document.warning = Self.warning
+                Terminal.printJSON(document)
             }
         }
     }

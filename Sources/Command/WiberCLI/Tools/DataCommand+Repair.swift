@@ -1,6 +1,8 @@
 import ArgumentParser
 import Foundation
+import WiberIndexFiles
 import WiberLog
+import WiberManagementAPI
 import WiberTerminal
 
 extension DataCommand {
@@ -22,6 +24,11 @@ extension DataCommand {
                   wiber data repair wiber-data/n1 --yes --json
                 """
         )
+        private struct Output: Document {
+            let repaired: [String]
+            let remaining: [DamageOutput]
+        }
+
         @Argument(help: "A node's data directory, or the parent of several.") var directory: String
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var outputOptions: OutputOptions
@@ -32,12 +39,16 @@ extension DataCommand {
             let paths = try DataDirectories.find(directory, output)
             try confirmation.ask(to: "rewrite damaged files in \(directory)", output: output)
             var repaired: [String] = []
-            var remaining: [[String: Any]] = []
+            var remaining: [DamageOutput] = []
             for path in paths {
-                let report = try DataDirectories.use(path, output) { try LogRepair.run($0) }
+                let report = try DataDirectories.use(path, output) { disk in
+                    var found = try LogRepair.run(disk)
+                    try IndexCheck.repair(disk, into: &found)
+                    return found
+                }
                 repaired += report.repaired.map { "\(path)/\($0)" }
                 for found in report.remaining {
-                    remaining.append(DataDirectories.json(found, in: path))
+                    remaining.append(DamageOutput(found, in: path))
                     if output == .text {
                         Terminal.say("\(path)/\(found.damage): \(found.remedy.text)")
                     }
@@ -50,7 +61,7 @@ extension DataCommand {
                     "Repaired \(Units.count(repaired.count, "problem")),"
                         + " \(remaining.count) remaining."
                 )
-            case .json: Terminal.printJSON(["repaired": repaired, "remaining": remaining])
+            case .json: Terminal.printJSON(Output(repaired: repaired, remaining: remaining))
             }
             if !remaining.isEmpty { throw ExitCode(1) }
         }

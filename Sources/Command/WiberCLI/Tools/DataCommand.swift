@@ -1,7 +1,9 @@
 import ArgumentParser
 import Foundation
 import WiberConfig
+import WiberIndexFiles
 import WiberLog
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber data`.
@@ -27,24 +29,34 @@ struct DataCommand: ParsableCommand {
                   wiber data check wiber-data --json
                 """
         )
+        private struct Output: Document {
+            let directories, files, entries: Int
+            let damaged: [DamageOutput]
+            let notes: [String]
+        }
+
         @Argument(help: "A node's data directory, or the parent of several.") var directory: String
         @OptionGroup var outputOptions: OutputOptions
 
         private var output: OutputFormat { outputOptions.format }
 
         func run() throws {
-            var damage: [[String: Any]] = []
+            var damage: [DamageOutput] = []
             var notes: [String] = []
             var entries = 0
             var files = 0
             let paths = try DataDirectories.find(directory, output)
             for path in paths {
-                let report = try DataDirectories.use(path, output) { try LogCheck.run($0) }
+                let report = try DataDirectories.use(path, output) { disk in
+                    var found = try LogCheck.run(disk)
+                    try IndexCheck.run(disk, into: &found)
+                    return found
+                }
                 entries += report.entries
                 files += report.files
                 notes += report.notes.map { "\(path): \($0)" }
                 for found in report.findings {
-                    damage.append(DataDirectories.json(found, in: path))
+                    damage.append(DamageOutput(found, in: path))
                     if output == .text {
                         Terminal.say("\(path)/\(found.damage): \(found.remedy.text)")
                     }
@@ -61,10 +73,15 @@ struct DataCommand: ParsableCommand {
                         : "Found damage in \(Units.count(damage.count, "place"))."
                 )
             case .json:
-                Terminal.printJSON([
-                    "directories": paths.count, "files": files, "entries": entries,
-                    "damaged": damage, "notes": notes,
-                ])
+                Terminal.printJSON(
+                    Output(
+                        directories: paths.count,
+                        files: files,
+                        entries: entries,
+                        damaged: damage,
+                        notes: notes
+                    )
+                )
             }
             if !damage.isEmpty { throw ExitCode(1) }
         }

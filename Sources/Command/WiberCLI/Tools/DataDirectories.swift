@@ -2,7 +2,9 @@ import ArgumentParser
 import CWiber
 import Foundation
 import Glibc
+import WiberBase
 import WiberLog
+import WiberManagementAPI
 import WiberNIO
 import WiberServer
 import WiberTerminal
@@ -17,6 +19,7 @@ enum DataDirectories {
         let nodes = names.sorted().map { directory + "/" + $0 }.filter(isNode)
         guard !nodes.isEmpty else {
             throw output.failure(
+                .badArguments,
                 "\(directory) is not a data directory. Pass a path such as wiber-data/n1."
             )
         }
@@ -28,6 +31,7 @@ enum DataDirectories {
         let paths = try find(directory, output)
         guard paths.count == 1 else {
             throw output.failure(
+                .badArguments,
                 "\(directory) has the data of several nodes. Choose one, such as \(paths[0])."
             )
         }
@@ -46,7 +50,10 @@ enum DataDirectories {
     /// Reports that a node has locked the directory.
     static func inUse(_ path: String, _ output: OutputFormat) -> any Error {
         let process = DataDirectory.processID(in: path).map { " (process \($0))" } ?? ""
-        return output.failure("\(path) is in use by a running node\(process). Stop it first.")
+        return output.failure(
+            .badState,
+            "\(path) is in use by a running node\(process). Stop it first."
+        )
     }
 
     /// Runs `body` while holding the directory's lock, so that no node can start on it.
@@ -62,15 +69,21 @@ enum DataDirectories {
             try DirectoryRecovery(path: path).requireFinished()
             return try body(PosixDisk(root: path))
         } catch {
-            throw output.failure("\(error)")
+            throw output.failure(.file, "\(error)")
         }
     }
+}
 
-    /// A finding as a JSON object.
-    static func json(_ found: Finding, in path: String) -> [String: Any] {
-        [
-            "path": path + "/" + found.damage.path, "offset": found.damage.offset ?? -1,
-            "what": found.damage.what, "remedy": found.remedy.rawValue,
-        ]
+/// A finding, as `--json` prints it.
+struct DamageOutput: Document {
+    private let path, what, remedy: String
+    /// -1 if the damage has no position.
+    private let offset: Int
+
+    init(_ found: Finding, in directory: String) {
+        path = directory + "/" + found.damage.path
+        what = found.damage.what
+        remedy = found.remedy.rawValue
+        offset = found.damage.offset ?? -1
     }
 }

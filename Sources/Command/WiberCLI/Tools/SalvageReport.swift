@@ -1,5 +1,6 @@
 import WiberBackup
 import WiberBase
+import WiberManagementAPI
 import WiberNode
 import WiberTerminal
 
@@ -19,32 +20,6 @@ struct SalvageReport {
         lines += salvage.lostTopics.map { "\($0.qualifiedName): no local replica" }
         lines += salvage.topics.flatMap(Self.losses) + salvage.warnings + archiveAdvice
         return lines.isEmpty ? "There are no topics." : lines.joined(separator: "\n")
-    }
-
-    var fields: [String: Any] {
-        let topics = salvage.topics.map { topic -> [String: Any] in
-            let gaps = topic.gaps.map {
-                ["first": $0.lowerBound.rawValue, "last": $0.upperBound.rawValue]
-            }
-            let archived = [
-                "first": topic.archived.lowerBound.rawValue,
-                "last": topic.archived.upperBound.previous.rawValue,
-            ]
-            return [
-                "only_in_archive": topic.archived.isEmpty ? [] : [archived],
-                "topic": topic.configuration.qualifiedName.description,
-                "messages": topic.totals.messages,
-                "bytes": topic.totals.bytes, "last_sequence": topic.nextSequence.previous.rawValue,
-                "gaps": gaps, "end_lost": topic.isEndLost, "consumers": topic.consumerCount,
-                "consumers_damaged": topic.areConsumersDamaged,
-            ]
-        }
-        return [
-            "topics": topics,
-            "no_local_replica": salvage.lostTopics.map(\.qualifiedName.description),
-            "warnings": salvage.warnings, "intact": salvage.isIntact,
-            "cluster_id": salvage.clusterID?.description ?? "",
-        ]
     }
 
     /// How to get the messages of tiered topics that this node does not have.
@@ -89,5 +64,50 @@ struct SalvageReport {
             )
         }
         return lines
+    }
+}
+
+/// The output of `data export` and `data recover` with `--json`.
+struct SalvageOutput: Document {
+    private struct Span: Document { let first, last: UInt64 }
+
+    private struct Topic: Document {
+        let topic: String
+        let messages, bytes, lastSequence: UInt64
+        let gaps, onlyInArchive: [Span]
+        let consumers: Int
+        let endLost, consumersDamaged: Bool
+
+        init(_ found: TopicSalvage) {
+            topic = found.configuration.qualifiedName.description
+            messages = found.totals.messages
+            bytes = found.totals.bytes
+            lastSequence = found.nextSequence.previous.rawValue
+            gaps = found.gaps.map {
+                Span(first: $0.lowerBound.rawValue, last: $0.upperBound.rawValue)
+            }
+            onlyInArchive = [found.archived].filter { !$0.isEmpty }.map {
+                Span(first: $0.lowerBound.rawValue, last: $0.upperBound.previous.rawValue)
+            }
+            consumers = found.consumerCount
+            endLost = found.isEndLost
+            consumersDamaged = found.areConsumersDamaged
+        }
+    }
+
+    private let topics: [Topic]?
+    private let noLocalReplica, warnings: [String]?
+    private let intact: Bool?
+    private let clusterId: String?
+    var to, oldFiles, warning: String?
+    var recovered: Bool?
+
+    /// `salvage` is `nil` if the command only finished an interrupted recovery.
+    init(_ salvage: NodeSalvage?) {
+        topics = salvage?.topics.map(Topic.init)
+        noLocalReplica = salvage?.lostTopics.map(\.qualifiedName.description)
+        warnings = salvage?.warnings
+        intact = salvage?.isIntact
+        clusterId = salvage.map { $0.clusterID?.description ?? "" }
     }
 }

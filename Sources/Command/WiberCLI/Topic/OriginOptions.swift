@@ -1,6 +1,8 @@
 import ArgumentParser
 import WiberBase
 import WiberClient
+import WiberJSON
+import WiberManagementAPI
 
 /// The options that make a new topic a mirror, or give it sources.
 struct OriginOptions: ParsableArguments {
@@ -43,24 +45,32 @@ struct OriginOptions: ParsableArguments {
         }
     }
 
-    /// The fields for `POST /api/topics`.
-    var body: [String: Any] {
-        func origins(_ name: String) -> [[String: Any]] {
-            var origin = start.body
-            (origin["name"], origin["remote"], origin["filter"]) = (name, remote, filter)
-            origin["consume"] = effect.consume
-            return domain.isEmpty ? [origin] : domain.map { origin.merging(["domain": $0]) { $1 } }
+    /// The fields of a new topic, by their paths.
+    ///
+    /// The mirror of a bucket gets the settings with which it deletes old values as its origin does.
+    var fields: JSONObject {
+        var fields = JSONObject()
+        if let mirror { fields["mirror"] = origins(mirror)[0].json }
+        if !source.isEmpty { fields["sources"] = source.flatMap(origins).json }
+        guard let kind = mirror.flatMap(Bucket.Kind.init(topic:)) else { return fields }
+        if kind == .keyValue {
+            fields.set("retention.max_per_subject", Bucket.Configuration.historyMax)
         }
-        if let mirror { return ["mirror": origins(mirror)[0]] }
-        return source.isEmpty ? [:] : ["sources": source.flatMap(origins)]
+        fields.set("rollup", true)
+        return fields
     }
 
-    /// The settings with which the mirror of a bucket deletes old values as its origin does.
-    var defaults: [String: Any] {
-        guard let kind = mirror.flatMap(Bucket.Kind.init(topic:)) else { return [:] }
-        let history =
-            kind == .keyValue ? ["retention.max_per_subject": Bucket.Configuration.historyMax] : [:]
-        return (history as [String: Any]).merging(["rollup": true]) { $1 }
+    private func origins(_ name: String) -> [SourceRequest] {
+        var origin = start.body
+        origin.name = name
+        origin.remote = remote
+        origin.filter = filter
+        origin.consume = effect.consume
+        guard !domain.isEmpty else { return [origin] }
+        return domain.map { domain in
+            origin.domain = domain
+            return origin
+        }
     }
 
     /// A sentence that names the origins, or `nil` if there are none.
@@ -107,10 +117,10 @@ struct OriginStart: ParsableArguments {
     }
 
     /// The fields of an origin in the HTTP API.
-    var body: [String: Any] {
-        var body: [String: Any] = [:]
-        body["start_sequence"] = from
-        body["start_time"] = since?.rfc3339
+    var body: SourceRequest {
+        var body = SourceRequest()
+        body.startSequence = from
+        body.startTime = since?.rfc3339
         return body
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber remote`.
@@ -33,11 +34,10 @@ struct RemoteCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let reply = try await ManagementClient(servers: client.serverWithAccount).read(
-                    "/api/remotes"
-                )
-                guard client.output == .text else { return Terminal.say(reply) }
-                let remotes = try Remotes(json: reply).remotes
+                let reply = try await ManagementClient(servers: client.serverWithAccount)
+                    .call(API.topics.remotes)
+                guard client.output == .text else { return Terminal.say(reply.text) }
+                let remotes = try reply.value.remotes
                 Listing(
                     columns: [.text, .text, .label, .label, .label],
                     heading: ["REMOTE", "URLS", "LOGIN", "TLS", "STATE"],
@@ -51,20 +51,13 @@ struct RemoteCommand: ParsableCommand {
             }
         }
     }
+}
 
-    private struct Remotes: JSONReply { let remotes: [Remote] }
-
-    private struct Remote: JSONReply {
-        let name, login, state: String
-        let urls: [String]
-        let tls: Bool
-        let error: String?
-
-        var row: [String] {
-            [
-                name, urls.joined(separator: ","), login, tls ? "yes" : "no",
-                state == "reachable" ? state : state.uppercased(),
-            ]
-        }
+extension RemoteReport {
+    fileprivate var row: [String] {
+        [
+            name, urls.joined(separator: ","), login, tls ? "yes" : "no",
+            state == "reachable" ? state : state.uppercased(),
+        ]
     }
 }

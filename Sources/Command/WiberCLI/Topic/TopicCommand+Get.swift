@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberBase
+import WiberManagementAPI
 import WiberTerminal
 
 extension TopicCommand {
@@ -59,21 +60,26 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
-                let reply = try await ManagementClient(servers: client.serverWithAccount).read(path)
+                let reply = try await read(
+                    from: ManagementClient(servers: client.serverWithAccount)
+                )
                 switch client.output {
-                case .json: Terminal.say(reply)
-                case .text where raw: MessagePrinter.write(try StoredMessage(json: reply).payload)
-                case .text: Terminal.show(try StoredMessage(json: reply))
+                case .json: Terminal.say(reply.text)
+                case .text where raw: MessagePrinter.write(try reply.value.payload)
+                case .text: Terminal.show(try reply.value)
                 }
             }
         }
 
-        private var path: String {
-            let messages = "/api/topics/\(topic.inPath)/messages"
-            if let sequence { return "\(messages)/\(sequence)" }
-            if let since { return "\(messages)?since=\(since.rfc3339)" }
-            if let last { return "\(messages)?last=\(last.inPath)" }
-            return "\(messages)?next=\(next?.inPath ?? "")&from=\(from ?? 1)"
+        private func read(from api: ManagementClient) async throws -> Received<StoredMessage> {
+            if let sequence {
+                return try await api.call(API.messages.read, topic.text, "\(sequence)")
+            }
+            let query = [
+                "since": since?.rfc3339, "last": last?.text, "next": next?.text,
+                "from": from?.description,
+            ]
+            return try await api.call(API.messages.find, topic.text, query: query)
         }
     }
 }

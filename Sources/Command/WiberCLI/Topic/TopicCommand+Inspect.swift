@@ -1,5 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
+import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 extension TopicCommand {
@@ -10,17 +14,22 @@ extension TopicCommand {
             discussion: """
                 The status COPY STOPPED marks a topic whose mirror or source reports an error, \
                 which `wiber topic info` shows. ARCHIVE FAILING and ARCHIVE BEHIND mark a tiered \
-                topic whose uploads fail, or are more than five minutes late.
+                topic whose uploads fail, or are more than five minutes late. Internal topics are \
+                hidden, unless they have a problem.
 
                 Examples:
                   wiber topic ls
+                  wiber topic ls --kind kv
                   wiber topic ls --json
                 """,
             aliases: ["list", "report"]
         )
+        @OptionGroup var filter: KindFilter<TopicKind>
         @OptionGroup var client: ClientOptions
 
-        func run() async throws { try await client.listTopics() }
+        func run() async throws {
+            try await client.listTopics(of: filter.kind, hidesInternal: filter.hidesInternal)
+        }
     }
 
     struct Info: AsyncParsableCommand {
@@ -53,26 +62,41 @@ extension TopicCommand {
 }
 
 extension ClientOptions {
-    /// Prints the list of all topics.
-    func listTopics() async throws {
+    /// Prints the list of topics.
+    func listTopics(of kind: TopicKind? = nil, hidesInternal: Bool = true) async throws {
         try await guarded {
             let node = try TopicClient(servers: serverWithAccount)
-            let reply =
+            let all =
                 node.management.servers.account == nil
-                ? try node.topicsJSON() : try await node.management.read("/api/topics")
+                ? try node.topicsJSON() : try await node.management.call(API.topics.list).text
+            let reply = try kind.map { try Self.topics(of: $0, in: all) } ?? all
             guard output == .text else { return Terminal.say(reply) }
+            if let kind, reply == "[]" {
+                return Terminal.say("There are no topics of the kind \(kind.rawValue).")
+            }
             TopicTable.print(
                 try [TopicReport](json: reply),
-                isClustered: node.management.info.isClustered
+                isClustered: node.management.info.isClustered,
+                hidesInternal: hidesInternal
             )
             // The list is still useful if only the client port is reachable.
-            guard let cluster = try? await node.management.read("/api/cluster"),
-                try ClusterReport(json: cluster).metaLeader == nil
+            guard let cluster = try? await node.management.call(API.cluster.status),
+                try cluster.value.metaLeader == nil
             else { return }
             Terminal.printError(
                 "Warning: this list may be out of date, because the cluster has no quorum. Run `wiber doctor`."
             )
         }
+    }
+
+    private static func topics(of kind: TopicKind, in json: String) throws -> String {
+        let matches = try [JSONObject](json: json).filter { topic in
+            // A node of 0.2 reports no kind.
+            let implied =
+                topic["part_of"] == nil ? TopicKind(name: topic.text("name") ?? "") : .delayQueue
+            return topic.text("kind") ?? implied.rawValue == kind.rawValue
+        }
+        return String(decoding: matches.json, as: UTF8.self)
     }
 
     /// Prints the summary of one topic.
@@ -81,7 +105,7 @@ extension ClientOptions {
             let node = try TopicClient(servers: serverWithAccount)
             let reply: String
             if node.management.servers.account != nil {
-                reply = try await node.management.read("/api/topics/\(topic.inPath)")
+                reply = try await node.management.call(API.topics.info, topic.text).text
             } else if let found = try node.findTopic(topic.text) {
                 reply = try node.topicJSON(found.name)
             } else {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
 extension TopicCommand {
@@ -25,8 +26,8 @@ extension TopicCommand {
         func run() async throws {
             try await client.guarded {
                 try await MoveProgress(client: client, topic: topic).run(
-                    "/api/topics/\(topic.inPath)/move",
-                    ["nodes": nodes],
+                    API.topics.move,
+                    TopicMove(nodes: nodes),
                     waits: wait
                 )
             }
@@ -53,8 +54,8 @@ extension TopicCommand {
         func run() async throws {
             try await client.guarded {
                 try await MoveProgress(client: client, topic: topic).run(
-                    "/api/topics/\(topic.inPath)/replicas",
-                    ["replicas": count],
+                    API.topics.replicas,
+                    TopicReplicaCount(replicas: count),
                     waits: wait
                 )
             }
@@ -67,13 +68,18 @@ struct MoveProgress {
     let client: ClientOptions
     let topic: ProtocolToken
 
-    func run(_ path: String, _ body: [String: Any], waits: Bool) async throws {
+    private struct Output: Document {
+        let topic: String
+        let done: Bool
+    }
+
+    func run<Body: Document>(_ route: Route<Body, Done>, _ body: Body, waits: Bool) async throws {
         let api = try ManagementClient(servers: client.serverWithAccount)
-        try await api.post(path, body)
+        try await api.call(route, topic.text, body: body)
         var last = ""
         var unchanged = 0
         while waits {
-            let status = try await TopicReport(json: api.read("/api/topics/\(topic.inPath)"))
+            let status = try await api.call(API.topics.info, topic.text).value
             guard let target = status.movingTo else { break }
             let text = "Moving \(topic) to \(target.joined(separator: ", ")): \(progress(status))."
             if text != last, client.output == .text { Terminal.say(text) }
@@ -89,7 +95,7 @@ struct MoveProgress {
         }
         switch client.output {
         case .text: Terminal.say(waits ? "Moved topic \(topic)." : "Started moving topic \(topic).")
-        case .json: Terminal.printJSON(["topic": topic.text, "done": waits])
+        case .json: Terminal.printJSON(Output(topic: topic.text, done: waits))
         }
     }
 

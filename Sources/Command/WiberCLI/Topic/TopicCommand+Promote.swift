@@ -1,6 +1,9 @@
 import ArgumentParser
-import WiberAdminClient
+import WiberBase
 import WiberClient
+import WiberManagementAPI
+import WiberNodeClient
+import WiberOperations
 import WiberTerminal
 
 extension TopicCommand {
@@ -35,7 +38,7 @@ extension TopicCommand {
                 if let found = try? TopicClient(servers: client.server).findTopic(topic.text),
                     found.standbyOf == "", let reason = found.inertReason
                 {
-                    throw ClientError.refused(reason)
+                    throw ClientError.failed(.badState, reason)
                 }
                 try await client.connected(as: "topic") { server in
                     try await server.jetStream.topic(topic.text).promote(
@@ -44,7 +47,7 @@ extension TopicCommand {
                 }
                 switch client.output {
                 case .text: Terminal.say("Promoted \(topic). It now accepts publishes.")
-                case .json: Terminal.printJSON(["status": "done"])
+                case .json: Terminal.printJSON(Done())
                 }
             }
         }

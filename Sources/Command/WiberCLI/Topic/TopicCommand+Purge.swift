@@ -1,5 +1,7 @@
 import ArgumentParser
 import Foundation
+import WiberAdminClient
+import WiberManagementAPI
 
 extension TopicCommand {
     struct Purge: AsyncParsableCommand {
@@ -35,12 +37,10 @@ extension TopicCommand {
 
         func run() async throws {
             try confirmation.require(to: "permanently delete \(which)", output: client.output)
-            var body: [String: Any] = [:]
-            if let before { body["before"] = before }
-            if let keep { body["keep"] = keep }
-            if let subject { body["subject"] = subject }
-            try await client.post("/api/topics/\(topic.inPath)/purge", body) { _ in
-                "Deleted \(which)."
+            let body = TopicPurge(before: before, keep: keep, subject: subject)
+            try await client.manage { api in
+                try await api.call(API.topics.purge, topic.text, body: body)
+                return "Deleted \(which)."
             }
         }
 
@@ -84,9 +84,11 @@ extension TopicCommand {
         func run() async throws {
             let message = "message \(sequence) from \(topic)"
             try confirmation.require(to: "permanently delete \(message)", output: client.output)
-            let path = "/api/topics/\(topic.inPath)/messages/\(sequence)"
-            try await client.post(path + (erase ? "?erase=true" : ""), [:], method: "DELETE") { _ in
-                "Deleted \(message)." + (erase ? " Every replica erases it in the background." : "")
+            let query = ["erase": erase ? "true" : nil]
+            try await client.manage { api in
+                try await api.call(API.messages.delete, topic.text, "\(sequence)", query: query)
+                return "Deleted \(message)."
+                    + (erase ? " Every replica erases it in the background." : "")
             }
         }
     }

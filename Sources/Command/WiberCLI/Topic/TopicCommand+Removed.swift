@@ -1,5 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 extension TopicCommand {
@@ -26,12 +28,14 @@ extension TopicCommand {
                 let api = try ManagementClient(servers: client.serverWithAccount)
                 var next: UInt64? = from
                 while let start = next {
-                    let reply = try await api.read(
-                        "/api/topics/\(topic.inPath)/removed?from=\(start)"
+                    let reply = try await api.call(
+                        API.messages.removed,
+                        topic.text,
+                        query: ["from": "\(start)"]
                     )
-                    let answer = try Page(json: reply)
+                    let answer = try reply.value
                     for run in answer.removed {
-                        guard run.count == 2 else { throw ClientError.unexpected(reply) }
+                        guard run.count == 2 else { throw ClientError.unexpected(reply.text) }
                         show(run[0], run[1])
                     }
                     next = answer.next.flatMap { $0 > start ? $0 : nil }
@@ -39,14 +43,11 @@ extension TopicCommand {
             }
         }
 
-        private struct Page: JSONReply {
-            let removed: [[UInt64]]
-            let next: UInt64?
-        }
+        private struct Gap: Document { let first, last: UInt64 }
 
         private func show(_ first: UInt64, _ last: UInt64) {
             switch client.output {
-            case .json: Terminal.printJSON(["first": first, "last": last])
+            case .json: Terminal.printJSON(Gap(first: first, last: last))
             case .text: Terminal.say(first == last ? "\(first)" : "\(first) to \(last)")
             }
         }

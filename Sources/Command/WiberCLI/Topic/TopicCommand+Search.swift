@@ -3,6 +3,8 @@ import Foundation
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 extension TopicCommand {
@@ -64,17 +66,6 @@ extension TopicCommand {
         @Flag(help: "Show all matches.") var all = false
         @OptionGroup var client: ClientOptions
 
-        private struct Page: JSONReply {
-            let matches: [Match]
-            let scannedMessages, scannedFrom, scannedTo, remaining: UInt64
-            let cursor: String?
-        }
-
-        private struct Match: JSONReply {
-            let sequence, size: UInt64
-            let time, subject, foundIn, before, match, after: String
-        }
-
         func validate() throws {
             guard (1...1_024).contains(text.utf8.count) else {
                 throw ValidationError("The text must have 1 to 1,024 bytes.")
@@ -98,7 +89,7 @@ extension TopicCommand {
                     if !page.matches.isEmpty { bar.finish() }
                     for match in page.matches { show(match) }
                     found += page.matches.count
-                    searched &+= Int(clamping: page.scannedMessages)
+                    searched &+= page.scannedMessages
                     guard let cursor = page.cursor, found < most else { break }
                     bar.show(Int(clamping: total &- page.remaining))
                     page = try await read(api, cursor: cursor, limit: most - found)
@@ -108,30 +99,29 @@ extension TopicCommand {
             }
         }
 
-        private func read(_ api: ManagementClient, cursor: String?, limit: Int) async throws -> Page
-        {
-            let parameters: [(String, String?)] = [
-                ("text", text), ("in", scope.rawValue), ("match_case", "\(matchCase)"),
-                ("subject", subject?.description), ("from", from?.description),
-                ("to", to?.description),
-                ("since", since?.rfc3339), ("until", until?.rfc3339),
-                ("order", newestFirst ? "newest" : "oldest"), ("limit", "\(min(limit, 200))"),
-                ("cursor", cursor),
+        private func read(
+            _ api: ManagementClient,
+            cursor: String?,
+            limit: Int
+        ) async throws -> SearchPage {
+            let query: [String: String?] = [
+                "text": text, "in": scope.rawValue, "match_case": "\(matchCase)",
+                "subject": subject?.description, "from": from?.description, "to": to?.description,
+                "since": since?.rfc3339, "until": until?.rfc3339,
+                "order": newestFirst ? "newest" : "oldest", "limit": "\(min(limit, 200))",
+                "cursor": cursor,
             ]
-            let query = parameters.compactMap { name, value in value.map { "\(name)=\($0.inURL)" } }
-            let path = "/api/topics/\(topic.inPath)/search?" + query.joined(separator: "&")
-            return try Page(json: await api.readWhenAdmitted(path))
+            return try await api.call(
+                API.messages.search,
+                topic.text,
+                query: query,
+                retrying: .whileBusy
+            ).value
         }
 
-        private func show(_ match: Match) {
-            guard client.output == .text else {
-                return Terminal.printJSON([
-                    "sequence": match.sequence, "time": match.time, "subject": match.subject,
-                    "size": match.size, "found_in": match.foundIn, "before": match.before,
-                    "match": match.match, "after": match.after,
-                ])
-            }
-            let place = match.foundIn == "header" ? "(header) " : ""
+        private func show(_ match: SearchMatch) {
+            guard client.output == .text else { return Terminal.printJSON(match) }
+            let place = match.foundIn == .header ? "(header) " : ""
             let excerpt = Array((match.before + match.match + match.after).utf8)
             let start = Terminal.safe(
                 "\(match.sequence)  \(match.time.prefix(23))Z  \(match.subject)"
@@ -139,7 +129,7 @@ extension TopicCommand {
             Terminal.say("\(start)  \(place)\(MessagePrinter.oneLine(excerpt))")
         }
 
-        private func summarize(found: Int, searched: Int, last page: Page) {
+        private func summarize(found: Int, searched: Int, last page: SearchPage) {
             let matches = found == 1 ? "1 match" : "\(found) matches"
             let result = "Found \(matches) in \(Plural.of(searched, "message"))."
             guard page.cursor != nil else {

@@ -1,5 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
+import WiberJSON
+import WiberManagementAPI
+import WiberNodeClient
 
 extension TopicCommand {
     struct Source: ParsableCommand {
@@ -39,12 +43,13 @@ extension TopicCommand {
 
         func run() async throws {
             var body = start.body
-            body["name"] = source.origin.text
-            body["remote"] = source.remote
-            body["filter"] = source.filter
-            body["consume"] = effect.consume
-            try await client.post("/api/topics/\(source.topic.inPath)/sources", body) { _ in
-                "Added the source \(source.origin) to topic \(source.topic)."
+            body.name = source.origin.text
+            body.remote = source.remote
+            body.filter = source.filter
+            body.consume = effect.consume
+            try await client.manage { api in
+                try await api.call(API.topics.addSource, source.topic.text, body: body)
+                return "Added the source \(source.origin) to topic \(source.topic)."
             }
         }
     }
@@ -74,27 +79,39 @@ extension TopicCommand {
         var newRemote: String?
         @OptionGroup var start: OriginStart
         @OptionGroup var effect: OriginEffect
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        private var body: [String: Any] {
+        private var body: SourceRequest {
             var body = start.body
-            body["filter"] = newFilter.map { $0 == "none" ? "" : $0 }
-            body["remote"] = newRemote.map { $0 == "none" ? "" : $0 }
+            body.filter = newFilter.map { $0 == "none" ? "" : $0 }
+            body.remote = newRemote.map { $0 == "none" ? "" : $0 }
             if let consume = effect.consume {
-                (body["remote"], body["consume"]) = (body["remote"] ?? source.remote, consume)
+                body.remote = body.remote ?? source.remote
+                body.consume = consume
             }
             return body
         }
 
         func validate() throws {
             try effect.validate(hasPlace: newRemote ?? source.remote != nil)
-            guard body.isEmpty else { return }
+            guard body == SourceRequest() else { return }
             throw ValidationError("Pass --new-filter, --new-remote, --from, --since or --consume.")
         }
 
         func run() async throws {
-            try await client.post(source.path, body, method: "PATCH") { _ in
-                "Changed the source \(source.origin) of topic \(source.topic)."
+            if newFilter != nil || newRemote != nil {
+                try await source.confirmRelease(confirmation, client)
+            }
+            try await client.manage { api in
+                try await api.call(
+                    API.topics.editSource,
+                    source.topic.text,
+                    source.origin.text,
+                    query: source.query,
+                    body: body
+                )
+                return "Changed the source \(source.origin) of topic \(source.topic)."
             }
         }
     }
@@ -105,7 +122,8 @@ extension TopicCommand {
             abstract: "Stop copying from a source.",
             discussion: """
                 The topic keeps the messages that it has copied. --remote and --filter choose \
-                among several sources of the same name.
+                among several sources of the same name. An origin with interest retention deletes \
+                the messages that only this source still needs, so that needs a confirmation.
 
                 Examples:
                   wiber topic source rm all-orders orders-eu
@@ -114,11 +132,19 @@ extension TopicCommand {
         )
 
         @OptionGroup var source: SourceNames
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            try await client.post(source.path, [:], method: "DELETE") { _ in
-                "Removed the source \(source.origin) from topic \(source.topic)."
+            try await source.confirmRelease(confirmation, client)
+            try await client.manage { api in
+                try await api.call(
+                    API.topics.removeSource,
+                    source.topic.text,
+                    source.origin.text,
+                    query: source.query
+                )
+                return "Removed the source \(source.origin) from topic \(source.topic)."
             }
         }
     }
@@ -136,9 +162,44 @@ struct SourceNames: ParsableArguments {
     @Option(help: ArgumentHelp("The pattern of the copied subjects.", valueName: "subject"))
     var filter: String?
 
-    /// The source's address in the HTTP API.
-    var path: String {
-        "/api/topics/\(topic.inPath)/sources/\(origin.inPath)"
-            + "?remote=\((remote ?? "").inURL)&filter=\((filter ?? "").inURL)"
+    /// The parameters that choose among several sources of the same name.
+    var query: [String: String?] { ["remote": remote, "filter": filter] }
+
+    /// Asks before the source stops holding messages that an interest topic would then delete.
+    func confirmRelease(_ confirmation: Confirmation, _ client: ClientOptions) async throws {
+        guard !confirmation.isGiven else { return }
+        try await client.guarded {
+            guard try await mayHoldMessages(ManagementClient(servers: client.serverWithAccount))
+            else { return }
+            try confirmation.require(
+                to:
+                    "let interest retention in \(origin) delete the messages that \(topic) has not copied",
+                output: client.output
+            )
+        }
+    }
+
+    private func mayHoldMessages(_ api: ManagementClient) async throws -> Bool {
+        func report(_ name: ProtocolToken) async throws -> JSONObject? {
+            do {
+                return JSONObject(try await api.call(API.topics.info, name.text).bytes)
+            } catch ClientError.failed(.noTopic, _), ClientError.failed(.notFound, _) {
+                return nil
+            }
+        }
+        let sources = try await report(topic)?.objects("origins")
+        for source in sources ?? [] where source.text("name") == origin.text {
+            if source.text("remote") ?? source.text("api") != nil {
+                // The retention of a topic in another cluster or account is unknown.
+                let isBehind = source.number("lag") != 0 || source.text("error") != nil
+                if isBehind, source.flag("consume") != false { return true }
+            } else if remote == nil, let local = try await report(origin),
+                local.object("retention")?.text("policy") == "interest"
+            {
+                // The answering node's count of messages can be stale, so zero proves nothing.
+                return true
+            }
+        }
+        return false
     }
 }

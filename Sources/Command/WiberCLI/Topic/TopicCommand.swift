@@ -1,5 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberJSON
+import WiberManagementAPI
 import WiberTerminal
 
 /// The command `wiber topic`.
@@ -60,11 +62,12 @@ struct TopicCommand: ParsableCommand {
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            let body = limits.body(
-                adding: ["name": topic.text, "replicas": replicas],
-                defaults: origins.defaults
-            ).merging(origins.body) { $1 }
-            try await client.post("/api/topics", body) { api in
+            var fields = origins.fields
+            fields.set("name", topic.text)
+            fields.set("replicas", replicas)
+            let body = TopicCreation(limits.body(defaults: fields))
+            try await client.manage { api in
+                try await api.call(API.topics.create, body: body)
                 if let note = origins.note { return "Created topic \(topic)." + note }
                 return await "Created topic \(topic)." + limits.captureNote(for: topic, api)
             }
@@ -99,7 +102,7 @@ struct TopicCommand: ParsableCommand {
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
-            guard !limits.body().isEmpty else {
+            guard !limits.settings.fields.isEmpty else {
                 throw ValidationError("Nothing to change. Pass a setting, such as --max-age 7d.")
             }
         }
@@ -107,9 +110,7 @@ struct TopicCommand: ParsableCommand {
         /// Unlike a limit, the name of this policy does not say that messages are deleted at once.
         private func confirmInterest() async throws {
             let api = try ManagementClient(servers: client.serverWithAccount)
-            let report = EncodedObject(
-                Array(try await api.read("/api/topics/\(topic.inPath)").utf8)
-            )
+            let report = JSONObject(try await api.call(API.topics.info, topic.text).bytes)
             guard report?.object("retention")?.text("policy") == "limits",
                 report?.number("messages") != 0
             else { return }
@@ -120,12 +121,13 @@ struct TopicCommand: ParsableCommand {
         }
 
         func run() async throws {
-            if limits.settings["retention.policy"] as? String == "interest", !confirmation.isGiven {
+            if limits.settings.text("retention.policy") == "interest", !confirmation.isGiven {
                 try await client.guarded { try await confirmInterest() }
             }
-            try await client.post("/api/topics/\(topic.inPath)", limits.body(), method: "PATCH") {
-                api in
-                await "Updated topic \(topic)." + limits.captureNote(for: topic, api)
+            try await client.manage { api in
+                try await api.call(API.topics.update, topic.text, body: TopicEdit(limits.body()))
+                await ScheduleWarning.didEdit(topic.text, limits.body(), api)
+                return await "Updated topic \(topic)." + limits.captureNote(for: topic, api)
             }
         }
     }
@@ -153,32 +155,22 @@ struct TopicCommand: ParsableCommand {
                 to: "permanently delete topic \(topic) and all its messages",
                 output: client.output
             )
-            try await client.post("/api/topics/\(topic.inPath)", [:], method: "DELETE") { _ in
-                "Deleted topic \(topic)."
+            try await client.manage { api in
+                try await api.call(API.topics.delete, topic.text)
+                return "Deleted topic \(topic)."
             }
         }
     }
 }
 
-extension ProtocolToken {
-    /// The token, percent-encoded for a URL's path.
-    var inPath: String { text.inURL }
-}
-
 extension ClientOptions {
-    /// Sends a request to the HTTP API, and prints the text from `result` once it has succeeded.
-    func post(
-        _ path: String,
-        _ body: [String: Any],
-        method: String = "POST",
-        result: (ManagementClient) async -> String
-    ) async throws {
+    /// Makes a change through the HTTP API, and prints the text that `change` returns.
+    func manage(_ change: (ManagementClient) async throws -> String) async throws {
         try await guarded {
-            let api = try ManagementClient(servers: serverWithAccount)
-            try await api.post(path, body, method: method)
+            let text = try await change(ManagementClient(servers: serverWithAccount))
             switch output {
-            case .text: Terminal.say(await result(api))
-            case .json: Terminal.printJSON(["status": "done"])
+            case .text: Terminal.say(text)
+            case .json: Terminal.printJSON(Done())
             }
         }
     }

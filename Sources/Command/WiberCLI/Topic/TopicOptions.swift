@@ -2,6 +2,8 @@ import ArgumentParser
 import Foundation
 import WiberAdminClient
 import WiberBase
+import WiberJSON
+import WiberManagementAPI
 import WiberSettings
 import WiberTerminal
 
@@ -15,34 +17,8 @@ protocol TopicAction {
 ///
 /// ArgumentParser finds a type's options through its mirror, and decodes them by their labels.
 struct TopicOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
-    private struct Key: CodingKey {
-        let stringValue: String
-        var intValue: Int? { nil }
-
-        init(stringValue: String) { self.stringValue = stringValue }
-        init?(intValue: Int) { nil }
-    }
-
     /// The value of each option that was passed, in the form of the HTTP API, by its setting's path.
-    var settings: [String: Any] { passed.mapValues { $0.json } }
-
-    private enum Value {
-        case flag(Bool)
-        case text(String?)
-        case list([String])
-        case map([String: String])
-
-        var json: Any {
-            switch self {
-            case .flag(let isOn): isOn
-            case .text(let text): text.map { $0 as Any } ?? NSNull()
-            case .list(let texts): texts
-            case .map(let entries): entries
-            }
-        }
-    }
-
-    private var passed: [String: Value] = [:]
+    private(set) var settings = JSONObject()
     private var hasOldArchive = false
     private var invalidEntry: String?
 
@@ -92,31 +68,37 @@ struct TopicOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
     }
 
     init(from decoder: any Decoder) throws {
-        let values = try decoder.container(keyedBy: Key.self)
+        let values = try decoder.container(keyedBy: OptionKey.self)
         func flag(_ label: String) throws -> Bool? {
-            try values.decode(Flag<Bool?>.self, forKey: Key(stringValue: label)).wrappedValue
+            try values.decode(Flag<Bool?>.self, forKey: OptionKey(stringValue: label)).wrappedValue
         }
         func list(_ label: String) throws -> [String] {
-            try values.decode(Option<[String]>.self, forKey: Key(stringValue: label)).wrappedValue
+            try values.decode(Option<[String]>.self, forKey: OptionKey(stringValue: label))
+                .wrappedValue
         }
         hasOldArchive = try flag("archive") != nil
         for setting in Self.table {
             let path = setting.path
             switch setting.kind {
-            case .flag: passed[path] = try flag(path).map(Value.flag)
+            case .flag: settings.set(path, try flag(path))
             case .subjects:
                 // An empty element is kept, so that the server rejects it.
                 let listed = try list(path).flatMap { $0.components(separatedBy: ",") }
                 let trimmed = listed.map { $0.trimmingCharacters(in: .whitespaces) }
-                passed[path] = Self.elements(trimmed + (try list("subject"))).map(Value.list)
-            case .tags: passed[path] = Self.elements(try list(path)).map(Value.list)
+                settings.set(path, Self.elements(trimmed + (try list("subject"))))
+            case .tags: settings.set(path, Self.elements(try list(path)))
             case .map:
                 guard let pairs = Self.elements(try list(path)) else { continue }
                 let map = entries(pairs)
-                passed[path] = .map(map)
+                settings.set(path, map)
             case .count, .size, .duration, .choice, .text, .rule, .tagKey:
-                let option = try values.decode(Option<String?>.self, forKey: Key(stringValue: path))
-                passed[path] = option.wrappedValue.map { .text(Self.text($0, of: setting)) }
+                let option = try values.decode(
+                    Option<String?>.self,
+                    forKey: OptionKey(stringValue: path)
+                )
+                settings[path] = option.wrappedValue.map {
+                    Self.text($0, of: setting)?.encodedJSON ?? JSONObject.null
+                }
             }
         }
     }
@@ -157,24 +139,27 @@ struct TopicOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
     ///
     /// The change has already succeeded, so a failed lookup only leaves the sentence out.
     func captureNote(for topic: ProtocolToken, _ api: ManagementClient) async -> String {
-        let current = try? await TopicReport(json: api.get("/api/topics/\(topic.inPath)"))
-        guard let captured = settings["subjects"] as? [String] ?? current?.subjects else {
-            return ""
-        }
+        let current = try? await api.call(API.topics.info, topic.text).value
+        let passed = settings["subjects"] == nil ? nil : settings.texts("subjects")
+        guard let captured = passed ?? current?.subjects else { return "" }
         guard !captured.isEmpty else { return " It captures no subjects." }
         return " It captures: " + Terminal.safe(captured.joined(separator: ", "))
     }
 
-    /// The settings that were passed, and `others`, in the form that the HTTP API accepts.
+    /// The settings that were passed, in the form that the HTTP API accepts.
     ///
-    /// `defaults` has values for the settings that were not passed.
-    func body(adding others: [String: Any?] = [:], defaults: [String: Any] = [:]) -> [String: Any] {
-        var body: [String: Any] = [:]
-        let passed = settings.merging(others.compactMapValues { $0 }) { $1 }
-        for (path, value) in defaults.merging(passed, uniquingKeysWith: { $1 }) {
+    /// `defaults` has further values by their paths, which a passed setting replaces.
+    func body(defaults: JSONObject = JSONObject()) -> JSONObject {
+        var body = JSONObject()
+        for (path, value) in defaults.fields + settings.fields {
             let keys = path.components(separatedBy: ".")
-            let block = body[keys[0]] as? [String: Any] ?? [:]
-            body[keys[0]] = keys.count == 1 ? value : block.merging([keys[1]: value]) { $1 }
+            guard keys.count > 1 else {
+                body[path] = value
+                continue
+            }
+            var block = body.object(keys[0]) ?? JSONObject()
+            block[keys[1]] = value
+            body.set(keys[0], block)
         }
         return body
     }

@@ -1,8 +1,10 @@
-import Foundation
 import HTTPTypes
 import Hummingbird
-import NIOCore
+import WiberBase
 import WiberGuides
+import WiberHTTP
+import WiberJSON
+import WiberManagementAPI
 import WiberSim
 
 /// Serves the stories and the sandboxes (docs/guides.md, "HTTP routes").
@@ -14,77 +16,55 @@ struct GuideRoutes: Sendable {
 
     init() {}
 
-    func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/guides") { _, _ in Self.response(Guide.listJSON) }
-        router.get("/api/guides/:id") { _, context in
-            await Self.respond {
-                let guide = try Self.guide(context.parameters.get("id"))
-                return Self.response(try await stories.story(of: guide))
-            }
+    func add(to router: APIRouter) {
+        router.respond(to: API.console.guides) { _ in .json(Guide.listJSON) }
+        serve(API.console.story, router) {
+            .json(try await stories.story(of: Self.guide($0["id"])))
         }
-        router.post("/api/sandboxes") { request, _ in
-            await Self.respond {
-                let id = try Self.guideID(in: await Self.body(of: request))
-                return Self.response(try await sandboxes.open(Self.guide(id)), status: .created)
-            }
+        serve(API.console.openSandbox, router) { call in
+            let id = try await call.body(upTo: Self.commandBytesMax).guide
+            return .json(try await sandboxes.open(Self.guide(id)), status: .created)
         }
-        router.post("/api/sandboxes/:name") { request, context in
-            await Self.respond {
-                let name = context.parameters.get("name") ?? ""
-                let reply = try await sandboxes.perform(Self.body(of: request), in: name)
-                let isError = GuideFailure.isReported(in: reply)
-                return Self.response(reply, status: isError ? .badRequest : .ok)
-            }
+        serve(API.console.commandSandbox, router) { call in
+            let command = try await call.bytes(upTo: Self.commandBytesMax)
+            let reply = try await sandboxes.perform(command, in: call.name)
+            return .json(reply, status: GuideWorker.isFailure(reply) ? .badRequest : .ok)
         }
-        router.delete("/api/sandboxes/:name") { _, context in
-            await sandboxes.close(context.parameters.get("name") ?? "")
+        router.respond(to: API.console.closeSandbox) { call in
+            await sandboxes.close(call.name)
             return Response(status: .noContent)
         }
     }
 
-    private static func response(_ json: [UInt8], status: HTTPResponse.Status = .ok) -> Response {
-        Response(
-            status: status,
-            headers: [.contentType: "application/json"],
-            body: .init(byteBuffer: ByteBuffer(bytes: json))
-        )
-    }
-
-    /// Returns a failure's own message, which the server's middleware would replace with a generic
-    /// one.
-    private static func respond(_ handler: () async throws -> Response) async -> Response {
-        do {
-            return try await handler()
-        } catch {
-            let failure = error as? GuideFailure ?? .noSimulator
-            return response(failure.json, status: failure.status)
+    /// Adds a handler whose statuses let the viewer tell an ended sandbox from an invalid command.
+    private func serve<Body, Reply>(
+        _ route: Route<Body, Reply>,
+        _ router: APIRouter,
+        _ answer: @escaping @Sendable (APICall<Body>) async throws -> Response
+    ) {
+        router.respond(to: route) { call in
+            do {
+                return try await answer(call)
+            } catch let failure as APIFailure
+                where failure.code == .notFound || failure.code == .lost
+            {
+                return .json(failure.json, status: failure.code == .lost ? .gone : .notFound)
+            }
         }
     }
 
-    private static func guide(_ id: String?) throws(GuideFailure) -> Guide {
-        guard let guide = id.flatMap(Guide.init) else {
+    private static func guide(_ id: String) throws(APIFailure) -> Guide {
+        guard let guide = Guide(rawValue: id) else {
             let ids = Guide.allCases.map(\.rawValue).joined(separator: ", ")
-            throw GuideFailure(.notFound, "Unknown guide: use one of \(ids).")
+            throw APIFailure(.notFound, "Unknown guide: use one of \(ids).")
         }
         return guide
     }
+}
 
-    private static func guideID(in body: [UInt8]) throws(GuideFailure) -> String {
-        guard
-            let id = (try? JSONDecoder().decode([String: String].self, from: Data(body)))?["guide"]
-        else { throw GuideFailure(.badRequest, #"Send a body such as {"guide":"election"}."#) }
-        return id
-    }
-
-    private static func body(of request: Request) async throws(GuideFailure) -> [UInt8] {
-        guard request.headers[.contentType]?.hasPrefix("application/json") == true,
-            let body = try? await request.body.collect(upTo: commandBytesMax)
-        else {
-            throw GuideFailure(
-                .badRequest,
-                "Send Content-Type: application/json and at most \(commandBytesMax) bytes."
-            )
-        }
-        return Array(body.readableBytesView)
-    }
+extension APIFailure {
+    static let noSimulator = APIFailure(
+        .unavailable,
+        "The simulator did not start or did not answer. The machine may be overloaded. Try again."
+    )
 }

@@ -1,6 +1,7 @@
 import Foundation
+import WiberBase
 import WiberGuides
-import WiberJSON
+import WiberManagementAPI
 import WiberSim
 
 /// The child process that runs one story or one sandbox, so that it cannot slow or crash a node.
@@ -32,6 +33,9 @@ package enum GuideWorker {
         }
     }
 
+    /// Whether a worker's reply reports an error.
+    static func isFailure(_ reply: [UInt8]) -> Bool { reply.starts(with: #"{"code":"#.utf8) }
+
     private static func limitResources() {
         // Linux keeps a priority for each thread. Threads that start later inherit it.
         let threads = try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/task")
@@ -49,9 +53,7 @@ package enum GuideWorker {
     }
 
     private static func reply(_ error: GuideError) {
-        var json = JSONWriter()
-        json.object { $0.field("error", error.description) }
-        reply(json.bytes)
+        reply(APIFailure(.badArguments, error.description).json)
     }
 
     private static func reply(_ json: [UInt8]) {

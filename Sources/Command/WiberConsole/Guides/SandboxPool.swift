@@ -1,6 +1,7 @@
 import Foundation
-import HTTPTypes
+import WiberBase
 import WiberGuides
+import WiberManagementAPI
 import WiberSim
 
 /// The running sandboxes, each in a worker process.
@@ -21,13 +22,13 @@ actor SandboxPool {
     private var sandboxes: [String: Sandbox] = [:]
 
     /// Starts a sandbox, and returns the start of its timeline.
-    func open(_ guide: Guide) async throws(GuideFailure) -> [UInt8] {
+    func open(_ guide: Guide) async throws(APIFailure) -> [UInt8] {
         try makeRoom()
         let name = UUID().uuidString.lowercased()
         sandboxes[name] = Sandbox()
         let process = await GuideProcess.start()
         guard let reply = await process?.ask(Array("sandbox \(guide.rawValue) \(name)".utf8)),
-            !GuideFailure.isReported(in: reply)
+            !GuideWorker.isFailure(reply)
         else {
             close(name)
             throw .noSimulator
@@ -38,18 +39,18 @@ actor SandboxPool {
     }
 
     /// Passes a command to a sandbox, and returns its reply.
-    func perform(_ command: [UInt8], in name: String) async throws(GuideFailure) -> [UInt8] {
+    func perform(_ command: [UInt8], in name: String) async throws(APIFailure) -> [UInt8] {
         guard let sandbox = sandboxes[name], let process = sandbox.process else {
-            throw GuideFailure(.notFound, "This sandbox has ended. Start a new one.")
+            throw APIFailure(.notFound, "This sandbox has ended. Start a new one.")
         }
         guard !sandbox.isBusy else {
-            throw GuideFailure(.conflict, "The sandbox is busy. Send one command at a time.")
+            throw APIFailure(.conflict, "The sandbox is busy. Send one command at a time.")
         }
         sandboxes[name]?.isBusy = true
         guard let reply = await process.ask(command) else {
             close(name)
-            throw GuideFailure(
-                .gone,
+            throw APIFailure(
+                .lost,
                 "The sandbox has stopped, probably at its CPU or memory limit. Start a new one."
             )
         }
@@ -60,14 +61,14 @@ actor SandboxPool {
 
     func close(_ name: String) { sandboxes[name] = nil }
 
-    private func makeRoom() throws(GuideFailure) {
+    private func makeRoom() throws(APIFailure) {
         guard sandboxes.count >= Self.countMax else { return }
         let oldest = sandboxes.filter { !$0.value.isBusy }.min {
             $0.value.lastUse < $1.value.lastUse
         }
         guard let oldest, oldest.value.lastUse + Self.idleMaxWhenFull < .now else {
-            throw GuideFailure(
-                .tooManyRequests,
+            throw APIFailure(
+                .limit,
                 "This server already runs \(Self.countMax) sandboxes. Close one, try again in a"
                     + " minute, or run `wiber guide` on your own machine."
             )

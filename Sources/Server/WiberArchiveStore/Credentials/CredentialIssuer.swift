@@ -2,6 +2,7 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 import WiberConfig
+import WiberJSON
 
 /// A service that issues temporary credentials.
 enum CredentialIssuer: Sendable {
@@ -117,9 +118,9 @@ enum CredentialIssuer: Sendable {
         inJSON reply: HTTPReply,
         from issuer: String
     ) throws(RequestFailure) -> Credentials {
-        let fields = (try? JSONSerialization.jsonObject(with: Data(reply.body))) as? [String: Any]
+        let fields = JSONObject(Array(reply.body))
         return try credentials(in: reply, from: issuer, "Check the role of this machine or pod.") {
-            fields?[$0] as? String
+            fields?.text($0)
         }
     }
 

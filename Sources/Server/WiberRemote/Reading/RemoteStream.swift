@@ -1,4 +1,3 @@
-import WiberAdminClient
 package import WiberClient
 package import WiberJetStream
 
@@ -24,15 +23,15 @@ package struct RemoteStream: Sendable {
 
     /// Returns the state that the stream's leader reports.
     package func state() async throws -> StreamDescription {
-        let response = try await request("STREAM.INFO", [], within: nil)
-        return try parse(response, to: "STREAM.INFO", StreamDescription.init(response:))
+        let response = try await request(.streamInfo, [], within: nil)
+        return try parse(response, to: .streamInfo, StreamDescription.init(response:))
     }
 
     /// Returns the first message from a sequence on, if there is one.
     package func message(from start: UInt64) async throws -> RemoteMessage? {
         let query = StreamScan.query(from: start)
-        let response = try await request("STREAM.MSG.GET", query, within: Self.patience)
-        let message = try parse(response, to: "STREAM.MSG.GET", RemoteMessage.init(response:))
+        let response = try await request(.messageGet, query, within: Self.patience)
+        let message = try parse(response, to: .messageGet, RemoteMessage.init(response:))
         guard message?.sequence ?? start >= start else {
             throw WiberError(.protocolViolation, "The server returned an earlier message.")
         }
@@ -65,7 +64,7 @@ package struct RemoteStream: Sendable {
     ) async throws -> [RemoteMessage] {
         let (client, queries) = (jetStream.client, scan.beginRound(before: end))
         let (inbox, start) = (client.makeInbox(), ContinuousClock.now)
-        let subject = try jetStream.subject(for: "STREAM.MSG.GET.\(name)")
+        let subject = try jetStream.subject(for: Endpoint.messageGet.path(name))
         let buffer = Subscription.Buffer(messages: queries.count, bytes: Self.bufferBytes)
         let answers = try await client.subscribe("\(inbox).*", buffer: buffer)
         defer { answers.unsubscribe() }
@@ -81,7 +80,7 @@ package struct RemoteStream: Sendable {
             // A later round asks again, and then learns why a later request has failed.
             let message =
                 index == 0
-                ? try parse(response, to: "STREAM.MSG.GET", RemoteMessage.init(response:))
+                ? try parse(response, to: .messageGet, RemoteMessage.init(response:))
                 : try? RemoteMessage(response: response)
             scan.record(message, at: index)
         }
@@ -92,11 +91,11 @@ package struct RemoteStream: Sendable {
     }
 
     private func request(
-        _ endpoint: String,
+        _ endpoint: Endpoint,
         _ payload: [UInt8],
         within timeout: Duration?
     ) async throws -> [UInt8] {
-        let subject = try jetStream.subject(for: "\(endpoint).\(name)")
+        let subject = try jetStream.subject(for: endpoint.path(name))
         return try await jetStream.client.request(subject, Payload(payload), within: timeout)
             .payload.bytes
     }
@@ -104,7 +103,7 @@ package struct RemoteStream: Sendable {
     /// Reads a response, and turns its error into that of the client.
     private func parse<Value>(
         _ response: [UInt8],
-        to endpoint: String,
+        to endpoint: Endpoint,
         _ read: ([UInt8]) throws(APIError) -> Value
     ) throws -> Value {
         do {
@@ -115,7 +114,7 @@ package struct RemoteStream: Sendable {
                 throw WiberError(.protocolViolation, "In \(name), \(error.text).")
             case .oversizedResponse: throw WiberError(.tooLarge, "In \(name), \(error.text).")
             case .unavailable: throw WiberError(.unavailable, "Stream \(name) has no leader.")
-            default: throw WiberError(response: response, to: "\(endpoint).\(name)")
+            default: throw WiberError(response: response, to: endpoint.path(name))
             }
         }
     }

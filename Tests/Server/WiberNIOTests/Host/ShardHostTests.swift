@@ -1,4 +1,5 @@
 import Glibc
+import Synchronization
 import Testing
 import WiberBase
 import WiberNIO
@@ -216,6 +217,30 @@ struct ShardHostTests {
         let sent = try #require(metrics.first { $0.name == "wiber_client_bytes_sent_total" }).value
         #expect(sent < 450_000)
         await test.host.close()
+    }
+
+    @Test(.timeLimit(.minutes(1)))
+    func `a long scan delays no client and no inspection`() async throws {
+        let test = try await TestHost(ioThreads: 0)
+        let host = test.host
+        let (starts, start) = AsyncStream<Void>.makeStream()
+        final class Gate: Sendable { let isOpen = Mutex(false) }
+        let gate = Gate()
+        let begin: @Sendable (NodeScans) -> Scan<String> = { _ in
+            start.finish()
+            let endless = (0...).lazy.prefix { _ in !gate.isOpen.withLock { $0 } }
+            return Scan(endless, into: "done") { _, _ in }
+        }
+        async let result = host.scan(begin)
+        for await _ in starts {}
+        defer { gate.isOpen.withLock { $0 = true } }
+        let client = try test.client()
+        try client.send("PING\n")
+        #expect(try client.line() == "PONG")
+        try await host.inspect { _ in gate.isOpen.withLock { $0 = true } }
+        let value = try await result
+        #expect(value == "done")
+        await host.close()
     }
 
     @Test(arguments: TestHost.threadCounts)

@@ -3,6 +3,7 @@ import Glibc
 import Testing
 import WiberBase
 import WiberDedup
+import WiberIndexFiles
 import WiberLog
 import WiberNIO
 import WiberNode
@@ -77,6 +78,7 @@ final class TestHost: Sendable {
             store: store,
             recovery: recovery,
             ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
+            indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
             seed: 1,

@@ -58,7 +58,7 @@ final class WatchdogTests: Sendable {
         let test = try await TestHost()
         let release = DispatchSemaphore(value: 0)
         test.host.loop.execute { release.wait() }
-        let problem = await Health(of: test.host).problem(.ready)
+        let problem = await Health(of: test.host).problem(.healthy)
         #expect(problem?.contains("event loop") == true)
         release.signal()
         await test.host.close()

@@ -1,7 +1,7 @@
 import Testing
-import WiberAdminClient
 import WiberNIO
 import WiberNode
+import WiberNodeClient
 import WiberShardContext
 
 @testable import WiberServer
@@ -43,12 +43,12 @@ struct NodeRunnerTests {
     }
 
     @Test(arguments: ["/x", "/api/topics/none", "/api/nothing", "/healthz/x", "/api/topics/%00"])
-    func `an unknown path gets a JSON 404 that lists valid paths`(path: String) async throws {
+    func `an unknown path gets a JSON 404 that names the problem`(path: String) async throws {
         let node = try await RunningTest(in: try TestFolder())
         let answer = try await node.get(path)
         #expect(answer.status == 404)
-        let starts = [#"{"error":"Not found."#, #"{"error":"The topic does not exist."#]
-        #expect(starts.contains { answer.body.hasPrefix($0) } && answer.body.contains("GET /"))
+        let isTopic = path.hasPrefix("/api/topics/")
+        #expect(answer.body.contains(isTopic ? #""code":"NO_TOPIC""# : "Not found. Try GET /"))
         try await node.stop()
     }
 

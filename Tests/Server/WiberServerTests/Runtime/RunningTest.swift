@@ -1,7 +1,7 @@
 import Testing
-import WiberAdminClient
 import WiberNIO
 import WiberNode
+import WiberNodeClient
 import WiberShardContext
 
 @testable import WiberServer

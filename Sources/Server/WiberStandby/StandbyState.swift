@@ -1,33 +1,32 @@
-import WiberAdminClient
-import WiberBase
-import WiberJetStream
-import WiberTerminal
+import Foundation
+package import WiberBase
+package import WiberJetStream
 
 /// The role of one account, and the progress of its standby.
-struct StandbyState: Sendable {
+package struct StandbyState: Sendable {
     /// The lag from which a standby is not healthy, in nanoseconds.
     private static let lagMax: UInt64 = 60_000_000_000
 
-    let standby: Standby
+    package let standby: Standby
     let report: RoleReport
     /// The supervisor's status; `nil` if the account has none.
-    var status: StandbyStatus?
+    package var status: StandbyStatus?
 
-    var account: AccountName { standby.account }
-    var role: AccountRole { report.role }
+    package var account: AccountName { standby.account }
+    package var role: AccountRole { report.role }
 
     /// Whether the account takes writes, and has nothing left of a standby.
     var isPrimary: Bool { role.state == .primary && !report.isStarted && report.copyCount == 0 }
 
-    var hasProblem: Bool {
+    package var hasProblem: Bool {
         guard let status else { return !isPrimary }
         return !status.problem.isEmpty || status.topics.contains { !$0.problem.isEmpty }
     }
 
-    var isHealthy: Bool { label == "following" || label == "primary" }
+    package var isHealthy: Bool { label == "following" || label == "primary" }
 
     /// The state in the status table, in capitals if it needs an operator.
-    var label: String {
+    package var label: String {
         switch role.state {
         case .closed: return "CLOSED"
         case .switching: return "SWITCHING OVER"
@@ -56,7 +55,7 @@ struct StandbyState: Sendable {
     }
 
     /// The advice and the supervisor's problem, as far as they exist.
-    var problems: [String] {
+    package var problems: [String] {
         [advice, status?.problem].compactMap(\.self).filter { !$0.isEmpty }.map(standby.scoped)
     }
 
@@ -67,20 +66,20 @@ struct StandbyState: Sendable {
         }
         guard status.behindCount > 0 || report.unsettledCount == 0 else {
             return
-                "Comparing account \(account) with its primary: \(Units.count(report.unsettledCount, "topic"))"
+                "Comparing account \(account) with its primary: \(CountText(report.unsettledCount, "topic"))"
                 + " left. Each needs a leader in this cluster."
         }
-        return "Copying account \(account): \(Units.count(status.behindCount)) of"
-            + " \(Units.count(status.topicCount, "topic")) left."
+        return "Copying account \(account): \(CountText(status.behindCount)) of"
+            + " \(CountText(status.topicCount, "topic")) left."
     }
 
     /// A line for each topic that holds the standby back.
-    var laggards: [String] {
+    package var laggards: [String] {
         guard let status else { return [] }
         let rest = status.behindCount - min(status.behindCount, UInt64(status.topics.count))
         return status.topics.map { topic in
             "\(TopicName(topic.name, in: account)): \(explain(topic.problem))"
-        } + (rest > 0 ? ["\(Units.count(rest, "more topic")) have not caught up."] : [])
+        } + (rest > 0 ? ["\(CountText(rest, "more topic")) have not caught up."] : [])
     }
 
     private func explain(_ problem: String) -> String {
@@ -92,33 +91,31 @@ struct StandbyState: Sendable {
     }
 
     /// A line for each topic with messages that the primary has never had.
-    var savedLines: [String] {
+    package var savedLines: [String] {
         let rest = report.saved.reduce(report.savedCount) { $0 - min($0, $1.count) }
         return report.saved.map {
-            "\(TopicName($0.origin, in: account)): \(Units.count($0.count, "message")) existed only in this cluster. Saved as topic \($0.name)."
+            "\(TopicName($0.origin, in: account)): \(CountText($0.count, "message")) existed only in this cluster. Saved as topic \($0.name)."
         }
             + (rest > 0
-                ? ["Other topics that start with SAVED_ have \(Units.count(rest, "more message"))."]
+                ? ["Other topics that start with SAVED_ have \(CountText(rest, "more message"))."]
                 : [])
     }
 
-    var fields: [String: Any] {
-        var fields: [String: Any] = [
-            "account": account.description, "remote": (status?.remote ?? role.remote).text,
-            "state": label.lowercased(), "role": "\(role.state)", "epoch": role.epoch,
-            "topics": status?.topicCount ?? report.copyCount,
-            "behind": (status?.topics ?? []).map {
-                ["topic": $0.name.text, "problem": $0.problem]
-            },
-            "saved_messages": report.savedCount,
-        ]
-        fields["saved"] = report.saved.map { saved -> [String: Any] in
-            ["topic": saved.name.text, "of": saved.origin.text, "messages": saved.count]
-        }
-        fields["lag_seconds"] = status?.lag.map { Double($0) / 1e9 }
-        fields["complete_until"] = status?.completeUntil?.rfc3339
-        fields["last_contact"] = status?.lastContact?.rfc3339
-        fields["problem"] = status?.problem.isEmpty == false ? status?.problem : advice
-        return fields
+    /// The time for which a failover would lose data; `nil` if it may lose any.
+    package var lagText: String? { status?.lag.map(Self.seconds) }
+
+    /// Whether the account is or was a part of a failover.
+    package var hasHistory: Bool {
+        !isPrimary || role.epoch > 0 || role.peer != 0
+    }
+
+    /// Whether the account follows a promoted cluster without a problem, but has no lag yet.
+    var isSettling: Bool {
+        role.state == .standby && role.epoch > 0 && !hasProblem && status?.lag == nil
+    }
+
+    /// Rounds up, because the figure is a promise.
+    static func seconds(_ nanoseconds: UInt64) -> String {
+        String(format: "%.1f s", (Double(nanoseconds) / 1e8).rounded(.up) / 10)
     }
 }

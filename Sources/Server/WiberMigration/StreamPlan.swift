@@ -1,34 +1,34 @@
-import WiberAdminClient
+package import WiberAdminClient
 import WiberBase
+import WiberJSON
 import WiberJetStream
-import WiberTerminal
 
 /// The way in which one stream moves: first as a standby, and then with its own settings.
-struct StreamPlan {
-    let name: String
+package struct StreamPlan {
+    package let name: String
     /// The origin's response to `STREAM.INFO`.
-    let info: EncodedObject
+    let info: JSONObject
     /// The consumers that move.
-    let consumers: [ConsumerPlan]
+    package let consumers: [ConsumerPlan]
     /// The differences that the stream will have.
-    private(set) var notes: [String] = []
+    package private(set) var notes: [String] = []
     /// The reasons why the stream cannot move.
-    var obstacles: [String] = []
+    package var obstacles: [String] = []
     /// The topic after the cut-over; `nil` if Wiber refuses its settings.
     private(set) var topic: TopicConfiguration?
     /// The settings of that topic.
-    private var settings: RawSettings
+    private var settings: JSONObject
     private let choices: MigrationChoices
 
     init(
         _ name: String,
-        info: EncodedObject,
+        info: JSONObject,
         consumers all: [ConsumerPlan],
         _ choices: MigrationChoices
     ) {
         (self.name, self.info, self.choices) = (name, info, choices)
         consumers = all.filter(\.isMoved)
-        settings = RawSettings(info.object("config"))
+        settings = info.object("config") ?? JSONObject()
         if let replicas = choices.replicas { settings.set("num_replicas", replicas) }
         dropExternalOrigins()
         dropUnsupportedSettings()
@@ -37,7 +37,7 @@ struct StreamPlan {
             notes.append("Consumer \(consumer.name) is temporary or internal, and is not moved.")
         }
         for consumer in consumers where consumer.unacknowledged > 0 {
-            let open = Units.count(consumer.unacknowledged, "unacknowledged message")
+            let open = CountText(consumer.unacknowledged, "unacknowledged message")
             notes.append("Consumer \(consumer.name) has \(open), which it would deliver again.")
         }
         if config?.text("retention") ?? "limits" != "limits",
@@ -53,11 +53,12 @@ struct StreamPlan {
 
     // MARK: The origin
 
-    var kind: String {
-        name.hasPrefix("KV_") ? "bucket" : name.hasPrefix("OBJ_") ? "object store" : "stream"
+    package var kind: String {
+        name.hasPrefix(TopicKind.keyValue.namePrefix)
+            ? "bucket" : name.hasPrefix(TopicKind.objects.namePrefix) ? "object store" : "stream"
     }
-    var messages: UInt64 { info.object("state")?.number("messages") ?? 0 }
-    var bytes: UInt64 { info.object("state")?.number("bytes") ?? 0 }
+    package var messages: UInt64 { info.object("state")?.number("messages") ?? 0 }
+    package var bytes: UInt64 { info.object("state")?.number("bytes") ?? 0 }
     var lastSequence: UInt64 { info.object("state")?.number("last_seq") ?? 0 }
     /// The sequence after the last message.
     var end: Sequence { Sequence(min(lastSequence, RemoteMessage.numberMax) + 1) }
@@ -67,7 +68,7 @@ struct StreamPlan {
     /// Whether messages disappear without a client's action.
     var expires: Bool { ageMax > 0 || config?.flag("allow_msg_ttl") == true }
     /// The sources that continue after the cut-over.
-    var sources: [EncodedObject] {
+    var sources: [JSONObject] {
         config?.objects("sources").filter(isKept) ?? []
     }
     /// Whether a source has yet to copy messages of another stream of the origin.
@@ -82,7 +83,7 @@ struct StreamPlan {
         return subjects
     }
 
-    private var config: EncodedObject? { info.object("config") }
+    private var config: JSONObject? { info.object("config") }
 
     // MARK: The standby
 
@@ -95,7 +96,7 @@ struct StreamPlan {
     }
 
     /// The request that creates or updates the standby.
-    func request(for origin: StandbyOrigin) -> RawSettings {
+    func request(for origin: StandbyOrigin) -> JSONObject {
         var request = settings
         request["wiber_origin"] = StandbyOrigin.table.encode(origin)
         return request
@@ -103,11 +104,11 @@ struct StreamPlan {
 
     // MARK: Checking
 
-    static func isExternal(_ origin: EncodedObject) -> Bool {
+    static func isExternal(_ origin: JSONObject) -> Bool {
         origin.object("external")?.text("api")?.isEmpty == false
     }
 
-    private func isKept(_ origin: EncodedObject) -> Bool {
+    private func isKept(_ origin: JSONObject) -> Bool {
         !Self.isExternal(origin)
             || choices.imports.contains(origin.object("external")?.text("api") ?? "")
     }
@@ -124,7 +125,7 @@ struct StreamPlan {
             settings["mirror"] = nil
         }
         if settings["mirror"] == nil { settings["mirror_direct"] = nil }
-        if settings["sources"] != nil { settings.set("sources", sources.map { RawSettings($0) }) }
+        if settings["sources"] != nil { settings.set("sources", sources) }
     }
 
     private mutating func dropUnsupportedSettings() {
@@ -137,7 +138,7 @@ struct StreamPlan {
         }
         // A stream cannot do without its origins, so a problem with them is an obstacle.
         for field in settings.names where field != "mirror" && field != "sources" {
-            var single = RawSettings()
+            var single = JSONObject()
             single[field] = settings[field]
             do {
                 _ = try StreamConfiguration.table.decode(single.bytes)
@@ -187,6 +188,11 @@ struct StreamPlan {
 
     /// Finds the delayed messages of an origin that is Wiber.
     private mutating func checkDelays() {
+        guard config?.object("metadata")?.text(QueueMetadata.partKey.text) == nil else {
+            return obstacles.append(
+                "It is a job queue, which `wiber standby` or `wiber backup` moves."
+            )
+        }
         if name.hasPrefix(DelayQueue.namePrefix),
             config?.text("description")?.hasPrefix(DelayQueue.descriptionPrefix) == true
         {
@@ -205,10 +211,16 @@ struct StreamPlan {
 }
 
 /// The options of a migration that change the streams.
-struct MigrationChoices {
+package struct MigrationChoices {
     /// The number of replicas that replaces each stream's own, if any.
     let replicas: UInt64?
     /// The prefixes of the JetStream APIs that the target account imports, as the origin does.
     let imports: [String]
     let omissions: Set<Omission>
+
+    package init(replicas: UInt64?, imports: [String], omissions: Set<Omission>) {
+        self.replicas = replicas
+        self.imports = imports
+        self.omissions = omissions
+    }
 }

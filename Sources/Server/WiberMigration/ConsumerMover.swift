@@ -3,6 +3,7 @@ import WiberBackup
 import WiberBase
 import WiberClient
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
 import WiberSnapshot
 import WiberSubject
@@ -22,7 +23,11 @@ struct ConsumerMover {
     /// Returns the consumers that will get acknowledged messages again.
     func run() async throws -> [ConsumerPlan] {
         guard let topic = plan.topic else { return [] }
-        let exact = plan.consumers.contains(where: \.hasGaps) ? try? await readSnapshot(topic) : nil
+        // Paused keys and waiting retries are also only in a snapshot.
+        let needsSnapshot = try plan.consumers.contains { consumer in
+            try consumer.hasGaps || consumer.configuration(in: topic)?.tracksFailures == true
+        }
+        let exact = needsSnapshot ? try? await readSnapshot(topic) : nil
         var (state, inexact) = (ConsumerState(), [ConsumerPlan]())
         for (index, consumer) in plan.consumers.enumerated() {
             guard let settings = try consumer.configuration(in: topic) else { continue }
@@ -62,7 +67,7 @@ struct ConsumerMover {
         )
         // The server that made the snapshot may have an older state than the consumer's leader.
         if known?.delivered.consumer != consumer.delivered.consumer
-            || UInt64(snapshot?.progress.ackPendingCount ?? 0) != consumer.unacknowledged
+            || UInt64(snapshot?.progress.unackedCount ?? 0) != consumer.unacknowledged
         {
             known = nil
         }
@@ -77,14 +82,14 @@ struct ConsumerMover {
             now: Timestamp(UnixTime.now.nanoseconds)
         )
         guard let known, let snapshot else { return (moved, !consumer.hasGaps) }
-        guard snapshot.progress.waitingCount > 0 else {
+        guard snapshot.progress.needsOwnRecords else {
             return (moved, !consumer.hasGaps || known.delivered.stream >= consumer.delivered.stream)
         }
         let records = snapshot.portableRecords(runBytesMax: .max).records
         let isAdopted = moved.adoptProgress(from: records, memoryMax: .max) != nil
         var alone = ConsumerState()
         alone.insert(moved)
-        return (moved, isAdopted && !alone.page(from: "").losesTurns)
+        return (moved, isAdopted && (alone.needsSlices || !alone.page(from: "").losesTurns))
     }
 
     /// Returns the progress that the description proves, which misses no open message.
@@ -130,15 +135,15 @@ struct ConsumerMover {
         let client = origin.jetStream.client
         let chunks = try await client.subscribe(client.makeInbox())
         defer { chunks.unsubscribe() }
-        var request = RawSettings()
+        var request = JSONObject()
         request.set("deliver_subject", chunks.subject)
         let response = try await origin.jetStream.request(
-            "STREAM.SNAPSHOT.\(plan.name)",
+            Endpoint.streamSnapshot.path(plan.name),
             Payload(request.bytes)
         )
         var decoder = SnapshotDecoder(
             topic: topic,
-            state: try SnapshotState.table.decode(EncodedObject(response.bytes)?["state"] ?? []),
+            state: try SnapshotState.table.decode(JSONObject(response.bytes)?["state"] ?? []),
             limits: .init(payload: MessageSize.highest, consumers: .max),
             now: Timestamp(UnixTime.now.nanoseconds)
         )

@@ -1,6 +1,9 @@
 import WiberAdminClient
+import WiberBase
 import WiberClient
+import WiberJSON
 import WiberJetStream
+import WiberNodeClient
 import WiberRemote
 
 /// The deployment that a migration reads, to which it sends only requests that change nothing.
@@ -10,9 +13,10 @@ struct MigrationOrigin {
 
     /// Returns the `chosen` streams, or all but the `excluded` ones, and refuses unknown names.
     func streamNames(chosen: [String], excluded: [String]) async throws -> [String] {
-        let all = try await jetStream.names("STREAM.NAMES", field: "streams")
+        let all = try await jetStream.names(Endpoint.streamNames.path(), field: "streams")
         if let unknown = (chosen + excluded).first(where: { !all.contains($0) }) {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .notFound,
                 "The origin has no stream \(unknown). `wiber migrate plan` without --stream and"
                     + " --exclude lists its streams."
             )
@@ -26,7 +30,8 @@ struct MigrationOrigin {
         do {
             return try await body()
         } catch let error as WiberError where error.code == .permissionDenied {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .forbidden,
                 "The remote \(remote) has refused a request. \(error.message) Give the remote's"
                     + " user the permissions in docs/how-to/switch-from-nats-server.md."
             )
@@ -45,9 +50,12 @@ struct MigrationOrigin {
     func plan(_ name: String) async throws -> StreamPlan {
         var consumers: [ConsumerPlan] = []
         // The list of descriptions would omit the consumers that have no leader.
-        for consumer in try await jetStream.names("CONSUMER.NAMES.\(name)", field: "consumers") {
+        for consumer in try await jetStream.names(
+            Endpoint.consumerNames.path(name),
+            field: "consumers"
+        ) {
             do {
-                let info = try await describe("CONSUMER.INFO.\(name).\(consumer)")
+                let info = try await describe(Endpoint.consumerInfo.path(name, consumer))
                 let isWiber = jetStream.client.server.isWiber
                 consumers.append(
                     ConsumerPlan(info, keepsReplicas: choices.replicas == nil, isWiber: isWiber)
@@ -56,7 +64,7 @@ struct MigrationOrigin {
                 continue
             }
         }
-        let info = try await describe("STREAM.INFO.\(name)")
+        let info = try await describe(Endpoint.streamInfo.path(name))
         return StreamPlan(name, info: info, consumers: consumers, choices)
     }
 
@@ -67,20 +75,22 @@ struct MigrationOrigin {
         guard !plan.ownSubjects.isEmpty, plan.ownSubjects.count <= 256 else { return true }
         var (matching, all) = (UInt64(0), UInt64?.none)
         for subject in plan.ownSubjects {
-            var query = RawSettings()
+            var query = JSONObject()
             query.set("subjects_filter", subject)
             query.set("offset", UInt64(Int32.max))
-            guard let info = try? await jetStream.ask("STREAM.INFO.\(plan.name)", query) else {
+            guard let info = try? await jetStream.ask(Endpoint.streamInfo.path(plan.name), query)
+            else {
                 return true  // There are too many subjects to count.
             }
             matching &+= info.number("total") ?? 0
             all = all ?? info.object("state")?.number("num_subjects") ?? 0
         }
-        return matching < all ?? 0
+        // A server that leaves out its number of subjects proves nothing.
+        return matching < all ?? 0 || all == 0 && matching > 0
     }
 
     /// Returns the sequence, in its own stream, of the last message that a source has copied.
-    func lastCopied(from source: EncodedObject, by plan: StreamPlan) async throws -> UInt64? {
+    func lastCopied(from source: JSONObject, by plan: StreamPlan) async throws -> UInt64? {
         let name = source.text("name") ?? ""
         guard StreamPlan.isExternal(source) else {
             return try await jetStream.describe(stream: name)?.object("state")?.number("last_seq")
@@ -104,7 +114,7 @@ struct MigrationOrigin {
     }
 
     /// Waits for a leader, because nats-server answers with outdated figures while there is none.
-    private func describe(_ endpoint: String) async throws -> EncodedObject {
+    private func describe(_ endpoint: String) async throws -> JSONObject {
         try await StreamCursor.retrying {
             let info = try await jetStream.ask(endpoint)
             guard let cluster = info.object("cluster"), cluster.text("leader")?.isEmpty != false

@@ -1,9 +1,10 @@
-import WiberAdminClient
 import WiberBackup
 import WiberBase
 import WiberClient
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
+import WiberNodeClient
 import WiberRemote
 import WiberTopic
 
@@ -24,13 +25,13 @@ struct StandbyTopic {
     func read(from start: UInt64) async throws -> (messages: [RemoteMessage], next: UInt64) {
         var query = ExportRequest()
         (query.from, query.omitsDeleted) = (max(1, start), true)
-        let subject = try jetStream.subject(for: "STREAM.EXPORT.\(name)")
+        let subject = try jetStream.subject(for: Endpoint.streamExport.path(name))
         let part = try await StreamCursor.retrying {
             let payload = Payload(ExportRequest.table.encode(query))
             let bytes = try await jetStream.client.request(subject, payload, within: .seconds(30))
                 .payload.bytes
             guard APIError(response: bytes) == nil || bytes.first != UInt8(ascii: "{") else {
-                throw WiberError(response: bytes, to: "STREAM.EXPORT.\(name)")
+                throw WiberError(response: bytes, to: Endpoint.streamExport.path(name))
             }
             return try BackupPart(bytes)
         }
@@ -42,10 +43,10 @@ struct StandbyTopic {
 
     /// Returns the sequence of the first message at or after a time, or else the next sequence.
     func firstSequence(at time: Timestamp) async throws -> Sequence {
-        var query = RawSettings()
+        var query = JSONObject()
         query.set("start_time", time.rfc3339)
         do {
-            let found = try await jetStream.ask("STREAM.MSG.GET.\(name)", query)
+            let found = try await jetStream.ask(Endpoint.messageGet.path(name), query)
             return Sequence(found.object("message")?.number("seq") ?? 1)
         } catch let error as WiberError where error.code == .messageNotFound {
             return Sequence(try await state().end)
@@ -102,9 +103,10 @@ struct StandbyTopic {
     /// Replaces the consumers that the topic runs after its promotion.
     func replaceConsumers(with state: ConsumerState, before end: Sequence) async throws {
         var start: ByteString = ""
+        let needsSlices = state.needsSlices
         repeat {
             var page = OutlineBlock(sequences: Sequence(1)..<end)
-            let (records, next, _) = state.page(from: start)
+            let (records, next, _) = state.page(from: start, takesSlices: needsSlices)
             page.consumers = .init(start: start, end: next, records: records)
             try await send(page)
             start = next
@@ -116,7 +118,7 @@ struct StandbyTopic {
         page.identity = identity
         try await StreamCursor.retrying { [page] in
             _ = try await jetStream.request(
-                "STREAM.IMPORT.\(name)",
+                Endpoint.streamImport.path(name),
                 Payload(page.encoded),
                 isRepeatable: true
             )

@@ -1,11 +1,12 @@
-import WiberAdminClient
 import WiberBase
 import WiberJetStream
-import WiberTerminal
+import WiberManagementAPI
+import WiberNodeClient
 
 /// The promotion of one account's standby, once its checks have passed.
-struct Failover: Sendable {
-    enum Mode: Sendable {
+package struct Failover: Sendable {
+    /// The condition under which the standby is promoted.
+    package enum Mode: Sendable {
         /// The primary must be gone.
         case afterLoss
         /// The standby closes the primary, and waits for its last data.
@@ -16,13 +17,16 @@ struct Failover: Sendable {
     }
 
     /// The end of a promotion.
-    struct Outcome: Sendable {
-        fileprivate let failover: Failover
-        fileprivate let last: StandbyState
-        fileprivate let topicCount: Int
-        fileprivate let notes: [String]
+    package struct Outcome: Sendable {
+        let failover: Failover
+        let last: StandbyState
+        let topicCount: Int
+        let notes: [String]
 
-        func print(as format: OutputFormat) { failover.print(self, as: format) }
+        var isLossless: Bool { failover.isLossless || last.role.isPlanned }
+
+        /// The description for people.
+        package var lines: [String] { failover.lines(for: self) }
     }
 
     /// The number of reports of a problem, 10 seconds apart, after which the command stops waiting.
@@ -31,15 +35,20 @@ struct Failover: Sendable {
     /// The time for which a primary must be silent, so that an election does not look like a loss.
     private static let silence = 5 * second
 
-    private var state: StandbyState
+    private(set) var state: StandbyState
     private let mode: Mode
+    private let progress: Standby.Progress
     /// Whether the standby is known to have everything that the primary has.
     private var isLossless = false
 
     /// Checks all accounts at the same time, so that none is promoted if one is refused.
-    static func prepare(_ states: [StandbyState], _ mode: Mode) async throws -> [Failover] {
+    package static func prepare(
+        _ states: [StandbyState],
+        _ mode: Mode,
+        progress: @escaping Standby.Progress
+    ) async throws -> [Failover] {
         try await AccountResults(for: states) { state in
-            var failover = Failover(state: state, mode: mode)
+            var failover = Failover(state: state, mode: mode, progress: progress)
             try await failover.check()
             return failover
         }.all()
@@ -55,7 +64,8 @@ struct Failover: Sendable {
     private mutating func check() async throws {
         guard !isDecided else { return }
         if state.report.storesRoles, state.role.state == .primary, state.report.copyCount == 0 {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badState,
                 "Nothing was promoted, because account \(state.account) has never followed its remote. To"
                     + " use it as it is, run `wiber standby stop\(standby.option)`."
             )
@@ -83,7 +93,8 @@ struct Failover: Sendable {
             })
         else { return }
         let name = TopicName(topic.name, in: standby.account)
-        throw ClientError.refused(
+        throw ClientError.failed(
+            .badState,
             "Nothing was promoted, because of topic \(name). \(topic.problem)"
         )
     }
@@ -126,7 +137,8 @@ struct Failover: Sendable {
         try await catchUp(to: start)
         guard !isDecided, !status.mayClose || !state.report.storesRoles else { return }
         guard mode == .plannedWithoutClients else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badState,
                 "Nothing was promoted, because the primary of account \(state.account) cannot be closed. Both"
                     + " clusters need feature level 3, and the remote's user needs the permission to publish to"
                     + " $JS.API.STANDBY.CLOSE. Or stop the primary's clients and schedules, and add --clients-stopped."
@@ -153,7 +165,7 @@ struct Failover: Sendable {
                 throw refusal("The standby does not catch up. \(reason)")
             }
             if !isReached(state) {
-                Terminal.printError("Waiting for account \(state.account) to catch up.")
+                progress("Waiting for account \(state.account) to catch up.")
             }
         }
     }
@@ -177,7 +189,8 @@ struct Failover: Sendable {
     }
 
     private func refusal(_ text: String) -> ClientError {
-        .refused(
+        .failed(
+            .badState,
             "Nothing was promoted, because of account \(standby.account). \(standby.scoped(text))"
                 + (text.contains("--force")
                     ? ""
@@ -188,7 +201,7 @@ struct Failover: Sendable {
     // MARK: Promoting
 
     /// Starts the promotion, and waits until the nodes have finished it.
-    func perform() async throws -> Outcome {
+    package func perform() async throws -> Outcome {
         try await begin()
         let last = try await awaitEnd()
         return Outcome(
@@ -209,9 +222,9 @@ struct Failover: Sendable {
         let closes = (mode == .planned || mode == .plannedWithoutClients) && !isLossless
         // An earlier switchover may end at any moment, after which a second request is refused.
         if closes, isDecided || state.role.state == .switching { return }
-        var request = RoleRequest(closes ? .switchOver : .promote)
-        request.isForced = mode == .forced
-        request.isLossless = isLossless
+        var request = RoleChange(closes ? .switchOver : .promote)
+        request.force = mode == .forced
+        request.lossless = isLossless
         try await standby.change(request)
     }
 
@@ -226,43 +239,31 @@ struct Failover: Sendable {
             let reasons = (last.problems + last.laggards.prefix(3)).joined(separator: " ")
             guard last.role.state == .switching || last.role.state == .promoting else {
                 let what = last.role.isFollowing ? "The switchover was undone." : "It is closed."
-                throw ClientError.refused(
-                    Terminal.safe(
-                        "Account \(last.account) is not the primary. \(what) \(last.advice == nil ? last.role.note.text : reasons)"
-                    )
+                throw ClientError.failed(
+                    .badState,
+                    "Account \(last.account) is not the primary. \(what) \(last.advice == nil ? last.role.note.text : reasons)"
                 )
             }
             let isStuck = !last.role.note.isEmpty || last.status != nil && last.hasProblem
             reportCount = isStuck ? reportCount + 1 : 0
             guard reportCount < Self.reportsMax else {
-                throw ClientError.refused(
-                    Terminal.safe(
-                        "Account \(last.account) takes no writes yet, and the nodes keep trying. \(reasons)"
-                    )
+                throw ClientError.failed(
+                    .unknown,
+                    "Account \(last.account) takes no writes yet, and the nodes keep trying. \(reasons)"
                 )
             }
-            Terminal.printError(Terminal.safe("Waiting for account \(last.account). \(reasons)"))
+            progress("Waiting for account \(last.account). \(reasons)")
         }
         return try await standby.wait(seconds: status.primary == .silent ? 0 : 10) {
             !$0.role.owesNotice || !$0.role.note.isEmpty
         }
     }
 
-    private func print(_ outcome: Outcome, as format: OutputFormat) {
+    private func lines(for outcome: Outcome) -> [String] {
         let last = outcome.last
-        let isLossless = isLossless || last.role.isPlanned
-        guard format == .text else {
-            var fields = state.fields
-            fields["promoted"] = true
-            fields["lossless"] = isLossless
-            fields["notes"] = outcome.notes
-            fields["topics"] = outcome.topicCount
-            fields["role"] = "primary"
-            fields["epoch"] = last.role.epoch
-            return Terminal.printJSON(fields)
-        }
+        let isLossless = outcome.isLossless
         var lines = [
-            "Promoted account \(standby.account) with \(Units.count(outcome.topicCount, "topic")). "
+            "Promoted account \(standby.account) with \(CountText(outcome.topicCount, "topic")). "
                 + (isLossless ? "Nothing was lost." : loss)
         ]
         if !isLossless { lines += state.laggards }
@@ -276,7 +277,7 @@ struct Failover: Sendable {
                 "Opened account \(standby.account) again. It closes if its standby turns out to have been promoted."
             ]
         }
-        Terminal.say((lines + outcome.notes).map(Terminal.safe).joined(separator: "\n"))
+        return lines + outcome.notes
     }
 
     private func notes(after last: StandbyState) async -> [String] {
@@ -286,7 +287,7 @@ struct Failover: Sendable {
         }
         if last.role.skippedCount > 0 {
             notes.append(
-                "\(Units.count(last.role.skippedCount, "topic")) did not answer, and may repeat messages. The meta leader's log has the names."
+                "\(CountText(last.role.skippedCount, "topic")) did not answer, and may repeat messages. The meta leader's log has the names."
             )
         }
         guard last.report.storesRoles else {
@@ -298,9 +299,14 @@ struct Failover: Sendable {
         if let advice = last.advice { return notes + [standby.scoped(advice)] }
         guard !state.isPrimary else { return notes }
         guard !last.role.isFollowed else { return notes + ["The old primary is now the standby."] }
+        // After a switchover, the old primary follows by itself if it has a remote.
+        let remedy =
+            last.role.isPlanned
+            ? "give it a remote for this cluster, and run `wiber standby start` there"
+            : "run `wiber standby start` there, with its remote for this cluster"
         return notes + [
-            "The old primary does not follow this cluster. To make it the standby, give it a remote"
-                + " for this cluster, and run `wiber standby start` there."
+            "The old primary is now closed, and takes no writes. It does not follow this cluster. To"
+                + " make it the standby, \(remedy)."
         ]
     }
 
@@ -314,6 +320,6 @@ struct Failover: Sendable {
         let text = "It has all that the primary had acknowledged by \(complete.rfc3339)"
         guard let contact = status.lastContact, contact > complete else { return text + "." }
         return text
-            + ", \(StandbyReport.seconds(contact.rawValue - complete.rawValue)) before its last answer."
+            + ", \(StandbyState.seconds(contact.rawValue - complete.rawValue)) before its last answer."
     }
 }

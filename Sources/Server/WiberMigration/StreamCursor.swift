@@ -1,4 +1,3 @@
-import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberJetStream

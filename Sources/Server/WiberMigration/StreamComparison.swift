@@ -1,19 +1,20 @@
-import WiberAdminClient
 import WiberBase
 import WiberClient
+import WiberJSON
 import WiberJetStream
+import WiberNodeClient
 import WiberRemote
-import WiberTerminal
 
 /// Compares a standby with its origin, and deletes the messages that the origin no longer has.
 ///
 /// It reads only the messages that no earlier run has compared. The origin may be in use meanwhile,
 /// because a deleted message never returns.
-struct StreamComparison {
+package struct StreamComparison {
     private let plan: StreamPlan
     private let jetStream: JetStream
     private let origin: RemoteStream
     private let copy: StandbyTopic
+    private let report: any MigrationObserver
 
     /// The number of deleted messages up to which the origin is asked to list them.
     private static let listedMax: UInt64 = 2_000_000
@@ -22,23 +23,31 @@ struct StreamComparison {
     private static let expiryMargin = Duration.seconds(5)
 
     /// The number of messages that this run has found to be the same on both sides.
-    private(set) var verified: UInt64 = 0
+    package private(set) var verified: UInt64 = 0
     /// The number of messages that the standby has.
-    private(set) var total: UInt64 = 0
+    package private(set) var total: UInt64 = 0
     /// The number of messages that were deleted from the standby.
-    private(set) var removed: UInt64 = 0
+    package private(set) var removed: UInt64 = 0
     /// The number of messages whose timestamp was raised above that of the message before.
-    private(set) var retimed: UInt64 = 0
+    package private(set) var retimed: UInt64 = 0
     /// The CRC-32C of the subjects, headers and payloads of the verified messages.
-    private(set) var checksum: UInt32 = 0
+    package private(set) var checksum: UInt32 = 0
     /// The sequence before which all messages have been compared.
     private(set) var verifiedBefore: UInt64
     private var surplus: [UInt64] = []
 
-    init(_ plan: StreamPlan, origin: JetStream, copy: StandbyTopic, verifiedBefore: UInt64) {
-        (self.plan, jetStream, self.copy, self.verifiedBefore) = (
-            plan, origin, copy, verifiedBefore
-        )
+    init(
+        _ plan: StreamPlan,
+        origin: JetStream,
+        copy: StandbyTopic,
+        verifiedBefore: UInt64,
+        report: any MigrationObserver
+    ) {
+        self.plan = plan
+        jetStream = origin
+        self.copy = copy
+        self.verifiedBefore = verifiedBefore
+        self.report = report
         self.origin = RemoteStream(plan.name, on: origin)
     }
 
@@ -67,9 +76,9 @@ struct StreamComparison {
     private func deleted(in state: StreamDescription) async -> [UInt64] {
         let span = state.end - state.first
         guard (1...Self.listedMax).contains(span - min(span, state.messages)) else { return [] }
-        var query = RawSettings()
+        var query = JSONObject()
         query["deleted_details"] = Array("true".utf8)
-        let info = try? await jetStream.ask("STREAM.INFO.\(plan.name)", query)
+        let info = try? await jetStream.ask(Endpoint.streamInfo.path(plan.name), query)
         let list = info?.object("state")?.elements("deleted") ?? []
         return list.compactMap { UInt64(String(decoding: $0, as: UTF8.self)) }.sorted()
     }
@@ -99,11 +108,11 @@ struct StreamComparison {
     ) async throws {
         guard !sequences.isEmpty else { return }
         let (start, end) = (sequences.lowerBound, sequences.upperBound)
-        var bar = ProgressBar(
-            what: "sequences of \(plan.name) compared",
+        report.beginProgress(
+            "sequences of \(plan.name) compared",
             goal: Int(clamping: end - start)
         )
-        defer { bar.finish() }
+        defer { report.endProgress() }
         var originals = StreamCursor(plan.name, on: jetStream, state, from: start, end: end)
         var (original, previous, next) = (try await originals.next(), RemoteMessage?.none, start)
         while next < end {
@@ -122,7 +131,7 @@ struct StreamComparison {
                 previous = copied
             }
             next = part.next
-            bar.show(Int(clamping: min(next, end) - start))
+            report.showProgress(Int(clamping: min(next, end) - start))
             if surplus.count >= Self.deletionsAtOnce || next >= end && !surplus.isEmpty {
                 try await copy.delete(surplus, keeping: 1..<end)
                 (removed, surplus) = (removed + UInt64(surplus.count), [])
@@ -185,7 +194,8 @@ struct StreamComparison {
     }
 
     private func mismatch(_ problem: String, _ sequence: UInt64) -> ClientError {
-        .refused(
+        .failed(
+            .corrupt,
             "Message \(sequence) of \(plan.name) \(problem). The origin is unchanged. Delete the"
                 + " copy with `wiber topic rm \(plan.name)`, and run `wiber migrate copy` again."
         )

@@ -1,23 +1,24 @@
 import WiberAdminClient
 import WiberBase
 import WiberClient
+import WiberJSON
 import WiberJetStream
-import WiberTerminal
+import WiberNodeClient
 
 /// Moves the streams of a remote into this cluster (decisions 66 and 94).
 ///
 /// It keeps no state of its own. Each step finds out from both clusters what is left to do.
-struct Migration {
+package struct Migration {
     let remote: String
     let origin: MigrationOrigin
     let target: JetStream
-    let report: MigrationReport
+    let report: any MigrationObserver
 
     /// The time for which a mirror may make no progress, by default and if it needs an operator.
     private static let stallTimes = (any: Duration.seconds(120), fault: Duration.seconds(5))
 
     /// The progress of one stream.
-    enum Stage: String {
+    package enum Stage: String {
         case new
         case copying
         case moved
@@ -25,9 +26,10 @@ struct Migration {
         case taken
     }
 
-    struct Item {
-        var plan: StreamPlan
-        let stage: Stage
+    /// One stream, as both clusters have it.
+    package struct Item {
+        package var plan: StreamPlan
+        package let stage: Stage
         /// The state of the standby in this cluster.
         var origin: StandbyOrigin
     }
@@ -52,7 +54,7 @@ struct Migration {
         return items
     }
 
-    private func item(for given: StreamPlan, besides existing: EncodedObject?) -> Item {
+    private func item(for given: StreamPlan, besides existing: JSONObject?) -> Item {
         var (plan, wanted) = (given, given.origin(on: remote))
         guard let existing else { return Item(plan: plan, stage: .new, origin: wanted) }
         let found = try? StandbyOrigin.field.decode(existing.bytes)
@@ -77,25 +79,24 @@ struct Migration {
 
     /// Names the standbys whose streams the origin has deleted since an earlier step.
     func reportOrphans(besides names: [String]) async throws {
-        let others = Set(try await target.names("STREAM.NAMES", field: "streams")).subtracting(
-            names
-        )
+        let others = Set(try await target.names(Endpoint.streamNames.path(), field: "streams"))
+            .subtracting(
+                names
+            )
         for name in others.sorted() {
             guard let info = try? await target.describe(stream: name),
                 let found = try? StandbyOrigin.field.decode(info.bytes),
                 found.remote.text == remote, !found.isSupervised
             else { continue }
-            Terminal.printError(
-                Terminal.safe("\(name): The origin has deleted it. Run `wiber topic rm \(name)`.")
-            )
+            report.didFindOrphan(name)
         }
     }
 
     private func topic(overlapping plan: StreamPlan) async throws -> String? {
         for subject in plan.info.object("config")?.texts("subjects") ?? [] {
-            var query = RawSettings()
+            var query = JSONObject()
             query.set("subject", subject)
-            let names = try await target.ask("STREAM.NAMES", query).texts("streams")
+            let names = try await target.ask(Endpoint.streamNames.path(), query).texts("streams")
             if let other = names.first(where: { $0 != plan.name }) { return other }
         }
         return nil
@@ -112,16 +113,19 @@ struct Migration {
                 item.plan,
                 origin: origin.jetStream,
                 copy: standby(of: item),
-                verifiedBefore: item.origin.verifiedBefore
+                verifiedBefore: item.origin.verifiedBefore,
+                report: report
             )
             try await comparison.run()
             item.origin.verifiedBefore = comparison.verifiedBefore
             item.origin.hasOtherSubjects = await origin.hasOtherSubjects(item.plan)
             // Wiber counts a few more bytes for some messages, which must not push others out.
-            let state = try await target.ask("STREAM.INFO.\(item.plan.name)").object("state")
+            let state = try await target.ask(Endpoint.streamInfo.path(item.plan.name)).object(
+                "state"
+            )
             item.origin.neededBytes = state?.number("bytes") ?? 0
             try await target.ask(
-                "STREAM.UPDATE.\(item.plan.name)",
+                Endpoint.streamUpdate.path(item.plan.name),
                 item.plan.request(for: item.origin)
             )
             report.didVerify(item.plan, comparison)
@@ -133,13 +137,14 @@ struct Migration {
         unchecked.hasOtherSubjects = true
         do {
             try await target.ask(
-                "STREAM.CREATE.\(item.plan.name)",
+                Endpoint.streamCreate.path(item.plan.name),
                 item.plan.request(for: unchecked)
             )
         } catch let error as WiberError
             where item.plan.hasPlacement && error.message.contains("peers")
         {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badState,
                 "Too few nodes have the tags that the placement of \(item.plan.name) needs. Give them"
                     + " those tags. \(Omission.placement.advice)"
             )
@@ -148,8 +153,11 @@ struct Migration {
         guard try await target.describe(stream: item.plan.name)?["wiber_origin"] == nil else {
             return
         }
-        try await target.ask("STREAM.DELETE.\(item.plan.name)")
-        throw ClientError.refused("This cluster is older than this command. Upgrade it first.")
+        try await target.ask(Endpoint.streamDelete.path(item.plan.name))
+        throw ClientError.failed(
+            .unsupported,
+            "This cluster is older than this command. Upgrade it first."
+        )
     }
 
     private func standby(of item: Item) -> StandbyTopic {
@@ -159,11 +167,11 @@ struct Migration {
     /// Waits until a mirror has the messages that the origin had at the survey.
     private func awaitMirror(of plan: StreamPlan) async throws {
         let goal = Int(clamping: plan.lastSequence)
-        var bar = ProgressBar(what: "sequences of \(plan.name) copied", goal: goal)
-        defer { bar.finish() }
+        report.beginProgress("sequences of \(plan.name) copied", goal: goal)
+        defer { report.endProgress() }
         var progress = (sequence: UInt64(0), at: ContinuousClock.now)
         while true {
-            let info = try await target.ask("STREAM.INFO.\(plan.name)")
+            let info = try await target.ask(Endpoint.streamInfo.path(plan.name))
             let (last, mirror) = (
                 info.object("state")?.number("last_seq") ?? 0, info.object("mirror")
             )
@@ -177,7 +185,7 @@ struct Migration {
                 let reason = error?.text("description") ?? "Check `wiber topic info \(plan.name)`."
                 throw ClientError.unavailable("Copying \(plan.name) has stopped: \(reason)")
             }
-            bar.show(Int(clamping: last))
+            report.showProgress(Int(clamping: last))
             try await Task.sleep(for: .milliseconds(100))
         }
     }
@@ -204,7 +212,7 @@ struct Migration {
             request.others = moving.dropFirst().map { ByteString($0.plan.name) }
             let payload = Payload(PromoteRequest.table.encode(request))
             _ = try await target.request(
-                "STREAM.PROMOTE.\(first.plan.name)",
+                Endpoint.streamPromote.path(first.plan.name),
                 payload,
                 isRepeatable: true
             )
@@ -216,7 +224,8 @@ struct Migration {
         where try await origin.jetStream.describe(stream: plan.name)?.object("state")?.number(
             "last_seq"
         ) ?? 0 != plan.lastSequence {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badState,
                 "The origin has stored messages in \(plan.name) after sequence"
                     + " \(plan.lastSequence), which were not moved. Stop its publishers. Then delete"
                     + " the topic from this cluster, and run this command again."
@@ -231,7 +240,8 @@ struct Migration {
             !now.isSourcing,
             now.consumers.allSatisfy({ before[$0.name].map($0.isUnchanged) == true })
         else {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .badState,
                 "Stream \(plan.name) is still in use at the origin, so nothing was cut over. Stop"
                     + " its publishers and consumers, and run this command again."
             )

@@ -1,15 +1,16 @@
 import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
 
 /// A consumer of the origin, as `CONSUMER.INFO` describes it.
-struct ConsumerPlan {
-    let name: String
+package struct ConsumerPlan {
+    package let name: String
     /// Whether the consumer is worth moving, which readers and those of mirrors are not.
     let isMoved: Bool
     /// The number of messages that are delivered and not acknowledged.
-    let unacknowledged: UInt64
+    package let unacknowledged: UInt64
     /// The number of messages that are not delivered yet.
     let pending: UInt64
     let delivered: ConsumerPosition
@@ -17,10 +18,10 @@ struct ConsumerPlan {
     /// Whether a message before the delivered position may be unfinished.
     let hasGaps: Bool
     let created: Timestamp
-    private var settings: RawSettings
+    private var settings: JSONObject
 
     /// Reads the response to `CONSUMER.INFO`, from a server that may be Wiber.
-    init(_ info: EncodedObject, keepsReplicas: Bool, isWiber: Bool) {
+    init(_ info: JSONObject, keepsReplicas: Bool, isWiber: Bool) {
         func position(_ field: String) -> ConsumerPosition {
             let (object, most) = (info.object(field), PortableProgress.numberMax)
             return ConsumerPosition(
@@ -30,7 +31,7 @@ struct ConsumerPlan {
         }
         let config = info.object("config")
         name = info.text("name") ?? ""
-        settings = RawSettings(config)
+        settings = config ?? JSONObject()
         if !keepsReplicas { settings["num_replicas"] = nil }
         let policy = config?.text("ack_policy")
         let isInternal =

@@ -1,35 +1,7 @@
-import WiberAdminClient
+import WiberManagementAPI
 import WiberTerminal
 
-/// Cluster time and the clocks of all nodes, read from `/timez`.
-struct TimeOverview: JSONReply {
-    /// Another node's clock; the numbers are `nil` without a recent measurement.
-    struct Peer: Decodable {
-        let node: String
-        let state: String
-        let offsetMs: Double?
-        let boundMs: Double?
-        let rttMs: Double?
-        let clusterOffsetMs: Double?
-    }
-
-    /// A topic whose timestamps are in the future.
-    struct TopicAhead: Decodable {
-        let topic: String
-        let aheadMs: Double
-    }
-
-    let node: String
-    let estimate: String
-    let quality: String
-    let state: String
-    let clusterOffsetMs: Double?
-    let errorMs: Double?
-    let errorSource: String
-    let policy: String
-    let peers: [Peer]
-    let topicsAhead: [TopicAhead]
-
+extension TimeReport {
     /// A clock's state as tables show it: an outlier stands out in capitals.
     static func label(_ state: String) -> String { state == "outlier" ? "OUTLIER" : state }
 
@@ -37,8 +9,8 @@ struct TimeOverview: JSONReply {
     var text: String {
         var lines = ["Cluster time, as seen by \(node): \(estimate.prefix(23))Z"]
         let source = errorSource == "kernel" ? "reported by the kernel" : errorSource
-        let error = errorMs.map { "±\(Units.measured(milliseconds: $0)) (\(source))" }
-        lines.append("Clock error of \(node): \(error ?? "unknown"). Policy: \(policy).")
+        let error = "±\(Units.measured(milliseconds: errorMs)) (\(source))"
+        lines.append("Clock error of \(node): \(error). Policy: \(policy).")
         lines += [""] + table.lines + [""]
         for topic in topicsAhead {
             let ahead = Units.measured(milliseconds: topic.aheadMs)
@@ -47,19 +19,6 @@ struct TimeOverview: JSONReply {
             )
         }
         return (lines + [verdict]).map(Terminal.safe).joined(separator: "\n")
-    }
-
-    /// All clocks by node name, including the answering node's.
-    private var clocks: [Peer] {
-        let own = Peer(
-            node: node,
-            state: state,
-            offsetMs: nil,
-            boundMs: nil,
-            rttMs: nil,
-            clusterOffsetMs: clusterOffsetMs
-        )
-        return (peers + [own]).sorted { $0.node < $1.node }
     }
 
     private var table: Table {

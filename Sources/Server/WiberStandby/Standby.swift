@@ -1,20 +1,18 @@
 import WiberAdminClient
 import WiberBase
 import WiberJetStream
-import WiberTerminal
+import WiberManagementAPI
+package import WiberNodeClient
 
 /// One account of the cluster that follows a primary, or has been part of a failover.
-struct Standby: Sendable {
+package struct Standby: Sendable {
+    /// Receives a line about the work that is left, while a step takes long.
+    package typealias Progress = @Sendable (String) -> Void
+
     let account: AccountName
     private let servers: Servers
     /// Whether a command without `--account` could affect another account too.
     private var hasNeighbors: Bool
-
-    private struct Remotes: JSONReply { let remotes: [Named] }
-    private struct Named: JSONReply {
-        let name: String
-        let state: String?
-    }
 
     /// The time for which the status may be unavailable, as during an election.
     private static let patience = Duration.seconds(20)
@@ -32,9 +30,7 @@ struct Standby: Sendable {
     /// Returns the only account that a command covers, or `nil` if it covers all.
     private static func scope(of servers: Servers) async throws -> AccountName? {
         if let account = servers.account { return account }
-        let cluster = try await ClusterReport(
-            json: ManagementClient(servers: servers).read("/api/cluster")
-        )
+        let cluster = try await ManagementClient(servers: servers).call(API.cluster.status).value
         return cluster.account.flatMap { AccountName($0) }
     }
 
@@ -44,30 +40,57 @@ struct Standby: Sendable {
         only: AccountName?
     ) async throws -> [AccountName] {
         if let only { return [only] }
-        let listed = try await [Named](
-            json: ManagementClient(servers: servers).read("/api/accounts")
-        )
+        let listed = try await ManagementClient(servers: servers).call(API.cluster.accounts).value
         return listed.compactMap { AccountName($0.name) }.sorted()
     }
 
-    /// Returns the accounts that a command of `wiber standby` has affected, with their states.
-    static func all(on servers: Servers) async throws -> [StandbyState] {
+    /// Returns the states for `wiber standby status`.
+    ///
+    /// An old primary needs a moment after a switchover to find that it has everything, and would
+    /// report until then that a failover loses all data.
+    package static func statuses(on servers: Servers) async throws -> [StandbyState] {
+        try await AccountResults(for: all(on: servers)) { state in
+            state.isSettling ? try await state.standby.wait(seconds: 10) { !$0.isSettling } : state
+        }.all()
+    }
+
+    /// Returns the accounts that can be promoted or have been, and throws if there are none.
+    package static func promotable(on servers: Servers) async throws -> [StandbyState] {
+        try await required(all(on: servers).filter { !$0.isPrimary || $0.role.epoch > 0 })
+    }
+
+    /// Returns the accounts that have something to stop, and throws if there are none.
+    package static func stoppable(on servers: Servers) async throws -> [StandbyState] {
+        try await required(all(on: servers).filter { !$0.isPrimary || $0.role.owesNotice })
+    }
+
+    private static func required(_ states: [StandbyState]) throws -> [StandbyState] {
+        guard states.isEmpty else { return states }
+        throw ClientError.failed(
+            .badState,
+            "This cluster is no standby. Run the command against the standby, or set one up with"
+                + " `wiber standby start`."
+        )
+    }
+
+    /// Returns the accounts that a command of `wiber standby` has affected, or else all accounts.
+    private static func all(on servers: Servers) async throws -> [StandbyState] {
         let only = try await scope(of: servers)
         let listed = try await BackupOperation.list(
             ManagementClient(servers: servers),
             ofAllAccounts: only == nil
         )
         let topics = Dictionary(grouping: listed.map(\.report)) { only ?? $0.qualifiedName.account }
-        var found: [Standby] = []
+        var states: [StandbyState] = []
         for account in try await Set(accounts(on: servers, only: only)).union(topics.keys).sorted()
         {
             let standby = Standby(account, on: servers)
             let stored = try await standby.patiently(standby.storedReport)
-            if (stored ?? RoleReport(inferredFrom: topics[account] ?? [])).hasHistory {
-                found.append(standby)
-            }
+            let report = stored ?? RoleReport(inferredFrom: topics[account] ?? [])
+            states.append(StandbyState(standby: standby, report: report))
         }
-        guard !found.isEmpty else { throw notStandby }
+        let found = states.filter(\.hasHistory).map(\.standby)
+        guard !found.isEmpty else { return states }
         return try await AccountResults(for: together(found)) { try await $0.state() }.all()
     }
 
@@ -77,32 +100,31 @@ struct Standby: Sendable {
         return all
     }
 
-    static let notStandby = ClientError.refused(
-        "This cluster is no standby. Run the command against the standby, or set one up with"
-            + " `wiber standby start`."
-    )
-
     /// Makes the account of each remote follow it.
-    static func start(_ remotes: [String], on servers: Servers) async throws -> [Standby] {
+    package static func start(_ remotes: [String], on servers: Servers) async throws -> [Standby] {
         var found: [(standby: Standby, remote: String)] = []
         for account in try await accounts(on: servers, only: scope(of: servers)) {
             let standby = Standby(account, on: servers)
             // An account that is not configured, or has no JetStream, has no remotes.
-            let known = try? await Remotes(json: standby.client.read("/api/remotes")).remotes
+            let known = try? await standby.client.call(API.topics.remotes).value.remotes
             let own = remotes.filter { name in known?.contains { $0.name == name } == true }
             guard own.count <= 1 else {
-                throw ClientError.refused("Account \(standby.account) can follow only one remote.")
+                throw ClientError.failed(
+                    .badArguments,
+                    "Account \(standby.account) can follow only one remote."
+                )
             }
             found += own.map { (standby, $0) }
         }
         if let unknown = remotes.first(where: { name in !found.contains { $0.remote == name } }) {
-            throw ClientError.refused(
+            throw ClientError.failed(
+                .notFound,
                 "This user has no remote '\(unknown)'. Add it to `remotes` on every node, and send"
                     + " them SIGHUP."
             )
         }
         for (standby, remote) in found {
-            try await standby.client.post("/api/standby", ["remote": remote])
+            try await standby.client.call(API.standby.start, body: StandbyStart(remote: remote))
         }
         return together(found.map(\.standby))
     }
@@ -110,7 +132,7 @@ struct Standby: Sendable {
     // MARK: Advice
 
     /// The option that limits a command to this account, after a space; empty if none is needed.
-    var option: String {
+    package var option: String {
         guard hasNeighbors else { return "" }
         return " --account " + ("\(account)".contains("$") ? "'\(account)'" : "\(account)")
     }
@@ -124,8 +146,14 @@ struct Standby: Sendable {
 
     /// Returns `nil` if the node runs release 0.2, or the account has no JetStream.
     private func storedReport() async throws -> RoleReport? {
-        guard let json = try await client.readIfSupported("/api/standby/role") else { return nil }
-        return try RoleReport.table.decode(Array(json.utf8))
+        let client = try client
+        do {
+            return try RoleReport.table.decode(await client.call(API.standby.role).bytes)
+        } catch ClientError.failed(let code, let text)
+            where [400, 404].contains(APIFailure(code, text).status(isChange: false))
+        {
+            return nil
+        }
     }
 
     private func report() async throws -> RoleReport {
@@ -142,7 +170,7 @@ struct Standby: Sendable {
             guard state.report.isStarted, state.role.state != .promoting else { return state }
             do {
                 state.status = try StandbyStatus.table.decode(
-                    Array(await client.read("/api/standby").utf8)
+                    await client.call(API.standby.status).bytes
                 )
                 return state
             } catch is ClientError where .now < deadline {
@@ -178,20 +206,20 @@ struct Standby: Sendable {
 
     // MARK: Changing
 
-    func change(_ request: RoleRequest) async throws {
+    func change(_ request: RoleChange) async throws {
         do {
-            try await client.send(
-                "POST",
-                "/api/standby/role",
-                json: RoleRequest.table.encode(request)
-            )
+            try await client.call(API.standby.changeRole, body: request)
         } catch let error as ClientError {
-            throw ClientError.refused(scoped("Account \(account): \(error)"))
+            throw ClientError.failed(error.failure.code, scoped("Account \(account): \(error)"))
         }
     }
 
     /// Waits until the standby is complete or stuck, and ends it if the remote must not be followed.
-    func awaitStart(replaces: Bool, isBrief: Bool) async throws -> StandbyState {
+    package func awaitStart(
+        replaces: Bool,
+        isBrief: Bool,
+        progress: Progress
+    ) async throws -> StandbyState {
         var troubledSince = ContinuousClock.now
         var shownAt = ContinuousClock.now
         var replacer: UInt64?
@@ -200,9 +228,10 @@ struct Standby: Sendable {
             guard let status = state.status else { return state }
             var problems = Set(status.topics.map(\.problem) + [status.problem]).subtracting([""])
             if replaces, replacer == nil, state.report.storesRoles,
-                status.primary == .unfit || problems.contains(StandbyStatus.Topic.taken)
+                status.primary == .unfit || status.primary == .replaced
+                    || problems.contains(StandbyStatus.Topic.taken)
             {
-                var request = RoleRequest(.replace)
+                var request = RoleChange(.replace)
                 request.identity = status.primaryIdentity
                 try await change(request)
                 replacer = request.identity
@@ -221,13 +250,16 @@ struct Standby: Sendable {
             }
             if .now > troubledSince + .seconds(3) {
                 guard status.primary == .unfit, !state.role.isFollowing else { return state }
-                if replacer != nil { try await change(RoleRequest(.replace)) }
-                try await client.post("/api/standby", method: "DELETE")
-                throw ClientError.refused("Account \(account) was not changed. \(status.problem)")
+                if replacer != nil { try await change(RoleChange(.replace)) }
+                try await client.call(API.standby.stop)
+                throw ClientError.failed(
+                    .badState,
+                    "Account \(account) was not changed. \(status.problem)"
+                )
             }
             if .now > shownAt + .seconds(5) {
                 shownAt = .now
-                Terminal.printError(state.progress)
+                progress(state.progress)
             }
             try await Task.sleep(for: .milliseconds(200))
         }
@@ -235,8 +267,16 @@ struct Standby: Sendable {
 
     /// Returns whether any server of a remote answers a new connection.
     func isReachable(_ remote: String) async throws -> Bool {
-        try await Remotes(json: client.read("/api/remotes")).remotes
-            .contains { $0.name == remote && $0.state != "unreachable" }
+        let remotes = try await client.call(API.topics.remotes).value.remotes
+        guard remotes.contains(where: { $0.name == remote }) else {
+            throw ClientError.failed(
+                .notFound,
+                "Nothing was promoted, because account \(account) has no remote '\(remote)', so its"
+                    + " primary may be running. Add the remote again, or run `wiber standby promote"
+                    + " --force\(option)`."
+            )
+        }
+        return remotes.contains { $0.name == remote && $0.state != "unreachable" }
     }
 
     /// Returns the topics that copy from a remote or a domain, as far as they can be listed.
@@ -247,7 +287,9 @@ struct Standby: Sendable {
     }
 
     /// Promotes the account in a cluster that lacks feature level 3.
-    func promoteWithoutRoles() async throws { try await client.post("/api/standby/promote") }
+    func promoteWithoutRoles() async throws {
+        try await client.call(API.standby.promote, body: EmptyRequest())
+    }
 
     /// Returns the number of topics, without the supervisor.
     func topicCount() async throws -> Int { try await topics().count { !$0.isSupervisor } }
@@ -256,8 +298,8 @@ struct Standby: Sendable {
     ///
     /// The account also gives up on closing or finding the other cluster.
     func stop(_ state: StandbyState, deletesTopics: Bool) async throws -> Int {
-        if state.report.storesRoles { try await change(RoleRequest(.stop)) }
-        if state.report.isStarted { try await client.post("/api/standby", method: "DELETE") }
+        if state.report.storesRoles { try await change(RoleChange(.stop)) }
+        if state.report.isStarted { try await client.call(API.standby.stop) }
         let names =
             deletesTopics ? try await topics().filter { $0.supervised == true }.map(\.name) : []
         for name in names { try await delete(name) }
@@ -269,7 +311,7 @@ struct Standby: Sendable {
     }
 
     private func delete(_ topic: String) async throws {
-        try await client.post("/api/topics/\(topic.inURL)", method: "DELETE")
+        try await client.call(API.topics.delete, topic)
     }
 }
 
@@ -280,10 +322,5 @@ extension RoleReport {
         isStarted = topics.contains(where: \.isSupervisor)
         copyCount = UInt64(topics.count { $0.supervised == true })
         if isStarted { role.state = .standby }
-    }
-
-    /// Whether the account is or was a part of a failover.
-    fileprivate var hasHistory: Bool {
-        isStarted || copyCount > 0 || role.state != .primary || role.epoch > 0 || role.peer != 0
     }
 }

@@ -1,7 +1,7 @@
-import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
 
 /// Reads a stream in batches through an ephemeral consumer, which is much cheaper than gets.
@@ -18,7 +18,7 @@ struct PullReader {
     /// Creates a consumer that starts at a sequence.
     init(_ stream: String, from start: UInt64, on jetStream: JetStream) async throws {
         let name = "JS_READ_\(UInt64.random(in: 0 ... .max))"
-        var (config, request) = (RawSettings(), RawSettings())
+        var (config, request) = (JSONObject(), JSONObject())
         for (field, text) in [
             ("name", name), ("deliver_policy", "by_start_sequence"), ("ack_policy", "none"),
         ] {
@@ -32,9 +32,12 @@ struct PullReader {
         config["mem_storage"] = Array("true".utf8)
         request.set("stream_name", stream)
         request["config"] = config.bytes
-        _ = try await jetStream.request("CONSUMER.CREATE.\(stream).\(name)", Payload(request.bytes))
+        _ = try await jetStream.request(
+            Endpoint.consumerCreate.path(stream, name),
+            Payload(request.bytes)
+        )
         self.jetStream = jetStream
-        pullSubject = try jetStream.subject(for: "CONSUMER.MSG.NEXT.\(stream).\(name)")
+        pullSubject = try jetStream.subject(for: Endpoint.pull.path(stream, name))
     }
 
     /// Returns the next messages; none if the consumer has no more, or has stopped working.

@@ -1,14 +1,17 @@
-import WiberAdminClient
+import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
 
 /// The results of a step that runs for several accounts at the same time.
 ///
 /// An account that is slow or fails neither holds up the others, nor hides what happened to them.
-struct AccountResults<Value: Sendable> {
+package struct AccountResults<Value: Sendable> {
     /// The results of the steps that have succeeded, in the order of the accounts.
-    private(set) var values: [Value] = []
+    package private(set) var values: [Value] = []
     private var errors: [any Error] = []
 
-    init<Account: Sendable>(
+    /// Runs the step for each account, and waits for all.
+    package init<Account: Sendable>(
         for accounts: [Account],
         _ step: @escaping @Sendable (Account) async throws -> Value
     ) async {
@@ -19,10 +22,10 @@ struct AccountResults<Value: Sendable> {
     }
 
     /// Throws an error with a line for each step that has failed, if there is one.
-    func check() throws {
+    package func check(escaping escaped: (String) -> String = { $0 }) throws {
         guard let first = errors.first else { return }
-        guard errors.count > 1 else { throw first }
-        throw ClientError.refused(errors.map { "\($0)" }.joined(separator: "\n"))
+        let code = ClientError(reporting: first)?.failure.code ?? .unknown
+        throw ClientError.failed(code, errors.map { escaped("\($0)") }.joined(separator: "\n"))
     }
 
     /// Returns the values, unless a step has failed.

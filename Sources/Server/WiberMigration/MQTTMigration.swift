@@ -1,42 +1,42 @@
 import Foundation
-import WiberAdminClient
 import WiberBase
 import WiberClient
+import WiberJSON
 import WiberJetStream
 import WiberRemote
-import WiberTerminal
 
 /// The streams in which the origin keeps the state of MQTT, none of which moves as it is.
 ///
 /// Wiber has topics with two of the same names, and other contents. It gets the retained messages.
-struct MQTTMigration {
-    static let prefix = "$MQTT_"
-    private static let retained = "$MQTT_rmsgs"
+package struct MQTTMigration {
+    static let prefix = TopicKind.mqtt.namePrefix
+    private static let retained = TopicKind.mqtt.topic("rmsgs").text
     private static let publishesAtOnce = 256
 
     private let origin: JetStream
     private let streams: [String]
     /// The number of sessions that outlive their connection.
-    private(set) var sessionCount = 0
+    package private(set) var sessionCount = 0
 
     /// Looks at those of the streams that belong to MQTT, or returns `nil` if there are none.
     init?(among names: [String], on origin: JetStream) async throws {
         (self.origin, streams) = (origin, names.filter { $0.hasPrefix(Self.prefix) })
         guard !streams.isEmpty else { return nil }
-        if streams.contains("$MQTT_sessions") {
+        if streams.contains(TopicKind.mqtt.topic("sessions").text) {
             // The origin is Wiber, where each session with queued messages is a consumer.
-            let state = try await origin.describe(stream: "$MQTT_msgs")?.object("state")
+            let state = try await origin.describe(stream: TopicKind.mqtt.topic("msgs").text)?
+                .object("state")
             sessionCount = Int(clamping: state?.number("consumer_count") ?? 0)
-        } else if streams.contains("$MQTT_sess") {
-            var records = try await cursor(of: "$MQTT_sess")
+        } else if streams.contains(TopicKind.mqtt.topic("sess").text) {
+            var records = try await cursor(of: TopicKind.mqtt.topic("sess").text)
             while let record = try await records.next() {
-                if EncodedObject(record.payload)?.flag("clean") != true { sessionCount += 1 }
+                if JSONObject(record.payload)?.flag("clean") != true { sessionCount += 1 }
             }
         }
     }
 
     /// The sentences that say what happens to the streams.
-    var notes: [String] {
+    package var notes: [String] {
         let skipped = streams.filter { $0 != Self.retained }
         return
             (streams.contains(Self.retained)
@@ -46,9 +46,9 @@ struct MQTTMigration {
     }
 
     /// The sentence about the sessions that are left behind, if there are any.
-    var loss: String? {
+    package var loss: String? {
         guard sessionCount > 0 else { return nil }
-        return "\(Units.count(sessionCount, "persistent session")) cannot move. Their devices must"
+        return "\(CountText(sessionCount, "persistent session")) cannot move. Their devices must"
             + " subscribe again, and lose their queued messages."
     }
 
@@ -67,8 +67,8 @@ struct MQTTMigration {
                 "max_msgs_per_subject":1,"allow_direct":true,"allow_msg_ttl":true}
                 """
             try await target.ask(
-                "STREAM.CREATE.\(Self.retained)",
-                RawSettings(EncodedObject(Array(settings.utf8)))
+                Endpoint.streamCreate.path(Self.retained),
+                JSONObject(Array(settings.utf8)) ?? JSONObject()
             )
         }
         var (messages, count) = (try await cursor(of: Self.retained), 0)
@@ -89,7 +89,7 @@ struct MQTTMigration {
     private static func converted(_ message: RemoteMessage) -> (Headers, [UInt8])? {
         let given = Headers(block: message.headers)
         var (flags, payload) = (given["Nmqtt-RFlags"], message.payload)
-        if given.isEmpty, let record = EncodedObject(message.payload) {
+        if given.isEmpty, let record = JSONObject(message.payload) {
             // nats-server 2.10 may have stored JSON.
             flags = String(record.number("flags") ?? 0, radix: 16)
             payload = Array(record.text("msg").flatMap { Data(base64Encoded: $0) } ?? Data())

@@ -1,0 +1,24 @@
+import WiberJetStream
+import WiberOperations
+import WiberTerminal
+
+extension ClientOptions {
+    /// Sends a request about a queue, and prints the response as JSON or with `print`.
+    ///
+    /// `check` can turn a response into the command's failure.
+    func show<Reply>(
+        _ makeCall: @autoclosure () throws -> QueueCall<Reply>,
+        check: (Reply) throws -> Void = { _ in },
+        print: (Reply) -> Void
+    ) async throws {
+        try await guarded {
+            let call = try makeCall()
+            let reply = try await connected(as: "queue") { try await call.send(with: $0) }
+            try check(reply)
+            switch output {
+            case .json: Terminal.say(String(decoding: call.table.encode(reply), as: UTF8.self))
+            case .text: print(reply)
+            }
+        }
+    }
+}

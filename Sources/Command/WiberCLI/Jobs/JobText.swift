@@ -1,0 +1,61 @@
+import WiberBase
+import WiberJetStream
+import WiberTerminal
+
+/// Describes jobs and their counts.
+enum JobText {
+    /// A time as its distance from now: `in 5m`, `12s ago`.
+    static func relative(_ time: Timestamp) -> String {
+        let seconds = Units.secondsUntil(time.rfc3339)
+        let span = Units.age(seconds: UInt64(abs(seconds)))
+        return seconds > 0 ? "in \(span)" : "\(span) ago"
+    }
+
+    static func exact(_ time: Timestamp) -> String {
+        "\(time.rfc3339.prefix(19))Z (\(relative(time)))"
+    }
+
+    static func error(of job: JobStatus) -> String? {
+        job.isErrorDropped ? "(dropped to save memory)" : given(job.lastError)
+    }
+
+    /// A client's text that is safe to print; `nil` if it is empty.
+    static func given(_ text: String) -> String? { text.isEmpty ? nil : Terminal.safe(text) }
+
+    static func rows(of counts: JobCounts) -> [DetailSection.Row] {
+        [
+            ("Delayed", Units.count(counts.delayed)),
+            ("Waiting", Units.count(counts.waiting)),
+            ("Running", Units.count(counts.running)),
+            ("Retrying", Units.count(counts.retrying)),
+            ("Dead", Units.count(counts.dead)),
+        ]
+    }
+
+    static func rows(of job: JobStatus) -> [DetailSection.Row] {
+        let isLeased = job.state == .running || job.state == .canceling
+        return [
+            ("State", job.state.rawValue),
+            ("Key", given(job.key)),
+            ("Subject", given(job.subject)),
+            ("Attempts", job.attempts.map { Units.count($0) }),
+            (job.state == .dead ? "Died" : "Stored", job.stored.map(exact)),
+            (isLeased ? "Lease ends" : "Due", job.next.map(exact)),
+            ("Last error", error(of: job)),
+        ]
+    }
+
+    static func table(of jobs: [JobStatus]) -> Table {
+        let rows = jobs.map { job -> [String] in
+            let cells: [String?] = [
+                given(job.id), given(job.key), job.state.rawValue,
+                job.attempts.map { Units.count($0) }, job.next.map(relative), error(of: job),
+            ]
+            return cells.map { $0 ?? "-" }
+        }
+        return Table(
+            columns: [.label, .text, .label, .number, .label, .text],
+            rows: [["ID", "KEY", "STATE", "ATTEMPTS", "NEXT", "LAST ERROR"]] + rows
+        )
+    }
+}

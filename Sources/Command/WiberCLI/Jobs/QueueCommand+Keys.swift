@@ -1,0 +1,177 @@
+import ArgumentParser
+import WiberJetStream
+import WiberOperations
+import WiberTerminal
+
+extension QueueCommand {
+    struct Purge: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "purge",
+            abstract: "Delete the jobs of one key, or of all keys.",
+            discussion: """
+                This includes the delayed and the dead jobs. Running jobs may finish, but get no \
+                further attempt. Schedules stay. The command is safe to repeat.
+
+                Examples:
+                  wiber queue purge mail --key acme
+                  wiber queue purge mail --key acme --yes
+                """
+        )
+
+        @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
+        @Option(help: "Delete only the jobs of this key.") var key: String?
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            let owner = (key.map { "of key \($0) " } ?? "") + "in queue \(queue)"
+            try confirmation.require(
+                to: "permanently delete all jobs \(owner)",
+                output: client.output
+            )
+            try await client.show(.purge(key: key, in: queue)) { result in
+                Terminal.say("Deleted \(Units.count(result.removed, "job")) \(owner).")
+                if result.canceling > 0 {
+                    Terminal.say(
+                        "\(Units.count(result.canceling, "running job")) may still finish."
+                    )
+                }
+                guard !result.schedules.isEmpty else { return }
+                let names = Terminal.safe(result.schedules.joined(separator: ", "))
+                Terminal.say(
+                    "These schedules still add jobs: \(names). See `wiber schedule ls \(queue)`."
+                )
+            }
+        }
+    }
+
+    struct Key: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "key",
+            abstract: "Inspect, pause, resume or limit one key, such as a tenant.",
+            discussion: """
+                `wiber consumer keys QUEUE workers` lists the keys that have the largest backlogs, \
+                and those that are paused or limited.
+
+                Examples:
+                  wiber queue key pause mail acme
+                  wiber queue key limit mail acme --rate 10/s
+                """,
+            subcommands: [Key.Info.self, Pause.self, Resume.self, Limit.self]
+        )
+    }
+}
+
+extension QueueCommand.Key {
+    /// The arguments that name a key.
+    struct Names: ParsableArguments, CustomStringConvertible {
+        @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
+        @Argument(help: "The key.") var key: String
+
+        var description: String { "\(key) of queue \(queue)" }
+    }
+
+    struct Info: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "info",
+            abstract: "Show a key's limits, and count its jobs.",
+            discussion: """
+                Examples:
+                  wiber queue key info mail acme
+                """
+        )
+
+        @OptionGroup var names: Names
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.show(.key(.keyInfo, names.key, in: names.queue)) { key in
+                let rows: [DetailSection.Row] = [
+                    ("Paused", key.isPaused ? "yes" : "no"),
+                    ("Rate", key.rate),
+                    ("Running at once", key.inFlight),
+                    ("Limits", key.hasOwnLimits ? "its own" : "the queue's"),
+                ]
+                let jobs = key.jobs.map { [DetailSection.lines("Jobs", JobText.rows(of: $0))] }
+                DetailSection.print([DetailSection.lines("Key \(names)", rows)] + (jobs ?? []))
+            }
+        }
+    }
+
+    struct Pause: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "pause",
+            abstract: "Start no further jobs of a key.",
+            discussion: """
+                The key's running jobs finish, and the queue still accepts new ones.
+
+                Examples:
+                  wiber queue key pause mail acme
+                """
+        )
+
+        @OptionGroup var names: Names
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.show(.key(.keyPause, names.key, in: names.queue)) { _ in
+                Terminal.say("Paused key \(names).")
+            }
+        }
+    }
+
+    struct Resume: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "resume",
+            abstract: "End a key's pause.",
+            discussion: """
+                Examples:
+                  wiber queue key resume mail acme
+                """
+        )
+
+        @OptionGroup var names: Names
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.show(.key(.keyResume, names.key, in: names.queue)) { _ in
+                Terminal.say("Resumed key \(names).")
+            }
+        }
+    }
+
+    struct Limit: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "limit",
+            abstract: "Give a key its own rate, or its own number of running jobs.",
+            discussion: """
+                Each limit may also be `unlimited`, or `default` for the queue's value. An omitted \
+                limit stays as it is.
+
+                Examples:
+                  wiber queue key limit mail acme --rate 10/s --in-flight 5
+                  wiber queue key limit mail acme --rate default
+                """
+        )
+
+        @OptionGroup var names: Names
+        @Option(help: "Start at most this many jobs, such as 10/s.") var rate: String?
+        @Option(help: ArgumentHelp("Run at most n jobs at once.", valueName: "n"))
+        var inFlight: String?
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            guard rate != nil || inFlight != nil, rate != "", inFlight != "" else {
+                throw ValidationError("Give a value for --rate, for --in-flight, or for both.")
+            }
+        }
+
+        func run() async throws {
+            try await client.show(
+                .key(.keyLimit, names.key, in: names.queue, rate: rate, inFlight: inFlight)
+            ) { key in
+                Terminal.say("Limits of key \(names): rate \(key.rate), in flight \(key.inFlight).")
+            }
+        }
+    }
+}

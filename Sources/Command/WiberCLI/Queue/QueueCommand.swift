@@ -1,0 +1,125 @@
+import ArgumentParser
+import WiberJetStream
+import WiberManagementAPI
+import WiberOperations
+import WiberTerminal
+
+/// The command `wiber queue`.
+struct QueueCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "queue",
+        abstract: "Create, inspect, change and delete job queues.",
+        discussion: """
+            A queue gives each job to one worker, retries a failed job, and keeps a job that has \
+            used all its attempts. Any NATS client can publish jobs, and can pull them from the \
+            consumer `workers`. `wiber consumer pause QUEUE workers` pauses a whole queue.
+
+            Examples:
+              wiber queue add mail --key subject:2
+              wiber queue edit mail --attempts 5
+            """,
+        subcommands: [
+            List.self, Info.self, Create.self, Edit.self, Key.self, Purge.self, Delete.self,
+        ]
+    )
+
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add",
+            abstract: "Create a job queue with replicas, retries and dead letters.",
+            discussion: """
+                By default, a job gets 20 attempts in about ten hours. The key cannot be changed \
+                later. Repeating the command completes a queue whose creation was interrupted, \
+                and otherwise changes nothing.
+
+                Examples:
+                  wiber queue add mail
+                  wiber queue add mail --key subject:2 --key-rate 10/s
+                  wiber queue add billing --key subject:2 --ordered --retry 1m..1h
+                """,
+            aliases: ["create", "new"]
+        )
+        @Argument(help: "The queue's name.", transform: ConsumerNames.name) var queue: String
+        @OptionGroup var options: QueueOptions
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws { _ = try plan() }
+
+        func run() async throws {
+            let plan = try plan()
+            try await client.withQueueSetup { try await $0.add(plan) }
+            switch client.output {
+            case .text: Terminal.say(QueueAdvice(plan.topic).text)
+            case .json: Terminal.printJSON(Done())
+            }
+        }
+
+        private func plan() throws -> QueuePlan {
+            do { return try QueuePlan(queue, options.settings) } catch {
+                throw ValidationError(error.text)
+            }
+        }
+    }
+
+    struct Edit: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "edit",
+            abstract: "Change the settings of a job queue.",
+            discussion: """
+                A setting that is not passed keeps its value. The key cannot be changed.
+
+                Examples:
+                  wiber queue edit mail --attempts 5 --retry 1s..1m
+                  wiber queue edit mail --key-rate none
+                """,
+            aliases: ["update"]
+        )
+        @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
+        @OptionGroup var options: QueueOptions
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            guard options.settings.isEmpty else { return }
+            throw ValidationError("Pass at least one setting to change, such as --attempts 5.")
+        }
+
+        func run() async throws {
+            try await client.withQueueSetup { try await $0.edit(queue, options.settings) }
+            client.report("Changed queue \(queue).")
+        }
+    }
+
+    struct Delete: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "rm",
+            abstract: "Delete a job queue with all its jobs and schedules.",
+            discussion: """
+                This also deletes the delayed and the dead jobs, and cannot be undone.
+
+                Examples:
+                  wiber queue rm mail --yes
+                """,
+            aliases: ["delete", "del"]
+        )
+        @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try confirmation.require(
+                to: "permanently delete queue \(queue) with all its jobs",
+                output: client.output
+            )
+            try await client.withQueueSetup { try await $0.remove(queue) }
+            client.report("Deleted queue \(queue).")
+        }
+    }
+}
+
+extension ClientOptions {
+    fileprivate func withQueueSetup(_ body: (QueueSetup) async throws -> Void) async throws {
+        try await guarded {
+            try await connected(as: "queue") { try await body(QueueSetup($0)) }
+        }
+    }
+}

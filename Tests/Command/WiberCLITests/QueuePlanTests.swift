@@ -1,0 +1,97 @@
+import Foundation
+import Testing
+import WiberAdminClient
+import WiberBase
+import WiberConfig
+import WiberJSON
+import WiberJetStream
+import WiberManagementAPI
+
+@Suite("The settings of job queues")
+struct QueuePlanTests {
+    private func entries(_ file: String) throws -> [Declaration.Entry] {
+        try Declaration(Data(file.utf8), path: "file").entries
+    }
+
+    private func state(_ file: String) throws -> AccountState {
+        let topics = try entries(file).map {
+            AccountState.Topic(settings: $0.topic, consumers: $0.consumers)
+        }
+        return AccountState(.global, topics: topics)
+    }
+
+    @Test(arguments: [
+        ["key": "header:Tenant"], ["ordered": "true"], ["attempts": "many"], ["max_age": "1h"],
+        ["key": "subject:2", "ordered": "true", "key_in_flight": "5"], ["dead_max_age": "1ms"],
+    ])
+    func `an invalid setting is refused`(settings: [String: String]) {
+        #expect(throws: QueuePlan.Invalid.self) { try QueuePlan("mail", settings) }
+    }
+
+    @Test func `a queue refuses the settings that would delete jobs`() throws {
+        let changes: [(inout TopicConfiguration) -> Void] = [
+            { $0.retention.maxAge = 1 }, { $0.retention.maxPerSubject = 1 },
+            { $0.deleteAfterIdle = 1 },
+            { $0.allowsTimeToLive = true }, { $0.allowsRollup = true },
+            { $0.stream.allowsSchedules = true },
+        ]
+        for change in changes {
+            var topic = try QueuePlan("mail", ["quota_messages": "5"]).topic
+            change(&topic)
+            #expect(topic.retentionRefusal != nil)
+        }
+    }
+
+    @Test(arguments: [
+        "", "key: 'subject:2', ordered: true, ack_wait: 30s, attempts: none, max_running: 1000",
+        "key: 'subject:3', key_in_flight: 5, key_rate: 10/s, retry: 1s..1m, dead_max_age: none",
+        "subjects: [a.>, b], quota_bytes: 1GiB, tags: [ssd], message_priorities: true",
+        "topic: { compression: zstd, metadata: { team: a }, jetstream: { storage: memory } }",
+        "key: 'subject:2', attempts: 3, consumer: { max_batch: 5, metadata: { team: a } }",
+    ])
+    func `an exported queue matches its cluster`(settings: String) throws {
+        let cluster = try state("queues: [{ name: mail, \(settings) }]")
+        let file = Declaration(cluster.entries(namingAccount: false)).yaml
+        let plan = Plan(try entries(file), cluster)
+        #expect(plan.steps.isEmpty, "\(file)")
+    }
+
+    @Test func `an export has the other settings of the topic and the consumer`() throws {
+        let cluster = try state(
+            "queues: [{ name: mail, topic: { compression: zstd }, consumer: { max_batch: 5 } }]"
+        )
+        let lines = cluster.entries(namingAccount: false).flatMap(\.queueLines)
+        #expect(lines == ["topic:", "  compression: zstd", "consumer:", "  max_batch: 5"])
+    }
+
+    @Test(arguments: [
+        "topic: { subjects: [a] }", "topic: { retention: { max_age: 1h } }",
+        "consumer: { max_deliver: 3 }", "consumer: { dead_letters: other }",
+    ])
+    func `a part cannot override the settings of its queue`(block: String) {
+        #expect(throws: ConfigurationError.self) {
+            try entries("queues: [{ name: mail, \(block) }]")
+        }
+    }
+
+    @Test func `the request of a plan creates the declared queue`() throws {
+        let declared = try entries("queues: [{ name: mail, key: 'subject:2', dead_max_age: 1d }]")
+        let steps = Plan(declared, try state("topics: []")).steps
+        #expect(steps.map(\.target) == ["queue mail", "consumer mail/workers"])
+        let body = try #require(steps[0].requests[0].call.body)
+        let topic = try TopicRequest.topic(Data(body.bytes))
+        #expect(topic.stream.queue == declared[0].topic.stream.queue)
+    }
+
+    @Test(arguments: ["topics: [{ name: mail }]", "queues: [{ name: mail, key: 'subject:2' }]"])
+    func `a file cannot convert a queue or change its key`(file: String) throws {
+        let plan = Plan(try entries(file), try state("queues: [{ name: mail }]"))
+        #expect(plan.steps.first?.refusal != nil)
+    }
+
+    @Test func `keeping dead jobs for less time shrinks a queue`() throws {
+        let declared = try entries("queues: [{ name: mail, dead_max_age: 1d }]")
+        let plan = Plan(declared, try state("queues: [{ name: mail }]"))
+        #expect(plan.steps.map(\.shrinks) == [true])
+    }
+}

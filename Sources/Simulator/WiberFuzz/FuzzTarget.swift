@@ -12,6 +12,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case mqtt
     case http
     case imports
+    case index
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -28,6 +29,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .mqtt: MQTTProbe.check(bytes)
         case .http: HTTPProbe.check(bytes)
         case .imports: ImportProbe.check(bytes)
+        case .index: IndexFileProbe.check(bytes)
         }
     }
 }

@@ -1,6 +1,7 @@
 import WiberAuth
 import WiberBase
 import WiberDedup
+import WiberIndexFiles
 import WiberLog
 import WiberNode
 import WiberShardContext
@@ -59,6 +60,7 @@ final class FuzzedNode {
             store: store,
             recovery: recovery,
             ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
+            indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             // Parts of a node that is dropped while it runs stay in memory, and must not keep its disk.
             reader: { [unowned disk] (plan) throws(LogError) in try plan.run(on: disk) },
             digester: { Digest128(high: UInt64($0.count), low: UInt64(CRC32C.checksum($0))) },
@@ -125,6 +127,8 @@ final class FuzzedNode {
         case .runRead(let token, let plan):
             return .readCompleted(token: token, .success(try plan.run(on: disk)))
         case .runIDs(let token, let job): return .idsCompleted(token: token, try job.run(on: disk))
+        case .runIndex(let token, let job):
+            return .indexCompleted(token: token, try job.run(on: disk))
         case .close(let connection, _): return .closed(connection, wasReset: false)
         case .fatal(let reason): invariant(false, "no client stops a node: \(reason)")
         case .write(let connection, let bytes): output(connection, bytes)

@@ -63,6 +63,12 @@ struct JetStreamProbe {
                 rest: ByteString(bytes: subject.rest),
                 payload: payload
             )
+        case .jobInfo, .jobCancel, .jobRetry: try check(JobRequest.table)
+        case .jobList: try check(JobQuery.table)
+        case .keyInfo, .keyPause, .keyResume, .keyLimit: try check(KeyRequest.table)
+        case .scheduleCreate: try check(ScheduleRequest.table)
+        case .scheduleList: try check(ScheduleQuery.table)
+        case .queueInfo, .queuePurge, .schedulePause, .scheduleResume, .scheduleDelete: break
         case .pull: checkPull()
         case .acknowledge: checkAcknowledgement()
         case .flowControl: _ = FlowControlSubject.parse(subject.rest)

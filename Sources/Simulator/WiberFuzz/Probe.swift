@@ -9,6 +9,9 @@ public enum Probe {
         } else if bytes.starts(with: ConsumerStateProbe.prefix) {
             let records = bytes.dropFirst(ConsumerStateProbe.prefix.count)
             ConsumerStateProbe.check(UnsafeRawBufferPointer(rebasing: records))
+        } else if bytes.starts(with: CheckpointProbe.prefix) {
+            let contents = bytes.dropFirst(CheckpointProbe.prefix.count)
+            CheckpointProbe.check(UnsafeRawBufferPointer(rebasing: contents))
         } else {
             NATSProbe.check(bytes)
         }

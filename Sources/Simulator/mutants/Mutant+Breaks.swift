@@ -77,7 +77,7 @@ extension Mutant {
             "every replica knows the archived messages and their deletions"
         case .newerObjectsCollected: "a deposed leader deletes no object of a newer one"
         case .archivedNotErased: "an object has no message that was deleted before its upload"
-        case .eraseForgottenAtStart: "no file contains an erased message"
+        case .eraseForgottenAtStart, .erasedSubjectIndexed: "no file contains an erased message"
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment:
             "invariant: Consumer state"
         case .positionWithoutChunk, .positionNotLogged, .positionsNotRestated, .mirrorMovesTime:
@@ -88,7 +88,8 @@ extension Mutant {
         case .deliveredBeforeCommit: "invariant: Committed deliveries"
         case .cursorAheadOfRuns, .ackMovesCursor: "invariant: Consumer acknowledgements"
         case .ackConfirmedAtOnce, .infoFromMemory: "invariant: Confirmed progress"
-        case .deletedStillPending, .pendingZeroEarly: "invariant: Pending counts"
+        case .deletedStillPending, .pendingZeroEarly, .staleBacklogCount:
+            "invariant: Pending counts"
         case .givenUpCountedAsAcknowledged, .deletedUnreadNotCounted: "invariant: Message outcomes"
         case .deletedStillOpen, .pullsForgotten: "invariant: Consumer liveness"
         case .copyWithoutJump: "invariant: Ordered consumers"
@@ -124,10 +125,23 @@ extension Mutant {
             "invariant: Copies between clusters"
         case .standbyAppliesAtOnce, .standbyLagTooLow: "invariant: A standby"
         case .switchoverSkipsLastData, .closedTopicsStayActive, .divergedMessagesDropped,
-            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin:
+            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin, .fenceNotLogged:
             "invariant: Failovers"
         case .eventGapHidden, .laggingStreamSkips: "invariant: Event streams"
         case .requestKeepsLogin: "invariant: Isolated accounts"
+        case .indexGapIsEmpty, .pinnedSubjectEvicted, .uncommittedRemovalUnindexed:
+            "invariant: Lookups by subject"
+        case .excessMarkedSwept: "invariant: Limits per subject"
+        case .checkpointSkipsRemovals: "invariant: Local checkpoints"
+        case .retryIgnoresDelay: "invariant: Job retries"
+        case .retryHoldsPlace: "invariant: Job liveness"
+        case .retryReleasesOrderedKey: "invariant: Key order"
+        case .retriesNotCheckpointed, .jobIDIgnoresKey: "invariant: Stored jobs"
+        case .jobLookupReversed, .missingJobIsDone: "invariant: Job status"
+        case .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed:
+            "invariant: Canceled jobs"
+        case .keyRecordsForgotten: "invariant: Paused and limited keys"
+        case .scheduleRunRepeated, .scheduleRunSkipped: "invariant: Scheduled runs"
         case .expiryNotScheduled: "invariant: Idle topics"
         case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"
         }

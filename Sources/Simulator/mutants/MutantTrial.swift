@@ -161,9 +161,17 @@ extension Mutant {
             .standbyAppliesAtOnce, .standbyLagTooLow:
             .nodes(.regions)
         case .switchoverSkipsLastData, .closedTopicsStayActive, .divergedMessagesDropped,
-            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin:
+            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin, .fenceNotLogged:
             .nodes(.failover)
         case .eventGapHidden, .laggingStreamSkips, .requestKeepsLogin: .nodes(.http)
+        case .indexGapIsEmpty, .pinnedSubjectEvicted, .uncommittedRemovalUnindexed,
+            .staleBacklogCount, .excessMarkedSwept, .erasedSubjectIndexed, .checkpointSkipsRemovals:
+            .nodes(.index)
+        case .retryIgnoresDelay, .retryHoldsPlace, .retryReleasesOrderedKey,
+            .retriesNotCheckpointed, .jobIDIgnoresKey, .jobLookupReversed, .missingJobIsDone,
+            .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed, .keyRecordsForgotten,
+            .scheduleRunRepeated, .scheduleRunSkipped:
+            .nodes(.jobs)
         default: .nodes(.swarm)
         }
     }

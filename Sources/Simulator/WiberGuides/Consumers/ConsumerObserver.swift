@@ -44,7 +44,11 @@ final class ConsumerObserver {
                 let running = inspector.runningConsumer(ByteString(ConsumerPicture.name), of: group)
             {
                 read(&published, inspector)
-                update(from: running.progress, now: inspector.clocks.now)
+                update(
+                    from: running.progress,
+                    now: inspector.clocks.now,
+                    time: inspector.clocks.time
+                )
                 (new.host, new.messages) = (nodeIndex, published.messages)
             }
         }
@@ -89,7 +93,7 @@ final class ConsumerObserver {
     }
 
     /// Gives each message the state that the leader has for it, whose monotonic clock shows `now`.
-    private func update(from progress: ConsumerProgress, now: Instant) {
+    private func update(from progress: ConsumerProgress, now: Instant, time: Timestamp) {
         var busyKeys: [String] = []
         for index in published.messages.indices {
             var message = published.messages[index]
@@ -106,6 +110,10 @@ final class ConsumerObserver {
                 message.deliveries = timer.deliveries
                 message.deadline = timer.deadline.map {
                     timeline.time(world.now) + Int64(bitPattern: $0.nanoseconds &- now.nanoseconds)
+                }
+                if let due = progress.retry(of: sequence)?.dueAt, due > time {
+                    message.deadline =
+                        timeline.time(world.now) + Int64(clamping: due.rawValue - time.rawValue)
                 }
             } else {
                 message.state = busyKeys.contains(message.key) ? .blocked : .ready

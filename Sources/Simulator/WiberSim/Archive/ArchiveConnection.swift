@@ -61,7 +61,7 @@ final class ArchiveConnection: ArchiveStore, @unchecked Sendable {
     func read(_ path: String, _ range: Range<Int>) throws(ArchiveError) -> [UInt8] {
         let reply = try request { () throws(ArchiveError) in
             let bytes = try world.archive.read(path, range)
-            world.statistics.archiveReads += job.isRead ? 1 : 0
+            world.statistics.archive.reads += job.isRead ? 1 : 0
             return .bytes(happens(perMille: 50) ? wrong(bytes, range) : bytes)
         }
         guard case .bytes(let bytes) = reply else { return [] }

@@ -3,9 +3,9 @@ import WiberNode
 
 /// Checks that no file still contains an erased message.
 extension World {
-    /// Searches the WAL and segment files of each machine that reports no pending erasure.
-    func checkErasures(on machines: [Machine]) {
-        guard let keys = history.topics["keys"], !keys.erased.isEmpty else { return }
+    /// Searches the files of each machine that reports no pending erasure.
+    func checkErasures(of topic: String = "keys", on machines: [Machine]) {
+        guard let keys = history.topics[topic], !keys.erased.isEmpty else { return }
         let bodies = keys.erased.sorted().compactMap { sequence in
             keys.bodies[sequence].map { PatternSearch.Pattern(number: sequence, bytes: $0) }
         }
@@ -27,10 +27,11 @@ extension World {
 }
 
 extension Scenario {
-    /// Whether an erasure in the topic `keys` must leave no trace in this file.
+    /// Whether an erasure must leave no trace in this file.
     ///
     /// Mirrors and sources keep the message, in their segments and in the shared WAL.
     fileprivate func erases(_ path: String) -> Bool {
+        guard self != .index else { return true }
         guard self == .copies else { return path.hasPrefix("wal/") || path.hasPrefix("topics/") }
         return path.hasPrefix("topics/") && path.contains("-keys/")
     }

@@ -52,6 +52,11 @@ final class SafetyChecker {
     let copies = CopyChecker()
     let archive = ArchiveChecker()
     let features = FeatureChecker()
+    /// The topics of the scenario `index`.
+    var indexed: [IndexChecker] = []
+    /// The queues of the scenario `jobs`.
+    var jobQueues: [JobChecker] = []
+    let indexFiles = IndexFileChecker()
     var isolation = IsolationChecker()
     let mqtt = MQTTChecker()
     var regions = RegionChecker()
@@ -326,6 +331,12 @@ final class SafetyChecker {
             return regions.committed(chunk, in: view.name, world)
         } else if FeatureChecker.names.contains(view.name) {
             features.committed(chunk, in: view.name, world)
+            return checkRelocation(chunk, view, world)
+        } else if let topic = indexed.first(where: { $0.name == view.name }) {
+            topic.committed(chunk, world)
+            return checkRelocation(chunk, view, world)
+        } else if let queue = jobQueues.first(where: { $0.queue.topics.contains(view.name) }) {
+            queue.committed(chunk, view, world)
             return checkRelocation(chunk, view, world)
         } else if MQTTChecker.topics.contains(view.name) {
             mqtt.committed(chunk, in: view.name, world)

@@ -32,7 +32,7 @@ final class ClientHistory {
         var deletionRequests: Set<UInt64> = []
         /// The messages whose erasure is committed.
         ///
-        /// `bodies` has the body of every message that can be erased.
+        /// `bodies` has the body or the unique subject of every message that can be erased.
         var erased: Set<UInt64> = []
         var bodies: [UInt64: [UInt8]] = [:]
         /// The sequence of the newest rollup of each subject.

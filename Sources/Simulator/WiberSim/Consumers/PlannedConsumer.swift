@@ -42,6 +42,7 @@ final class PlannedConsumer {
     /// Whether any request has asked for a key or for priorities.
     private(set) var reorders: Bool
     private var shortestAckWait: UInt64
+    private var longestAckWait: UInt64
 
     init(_ configuration: ConsumerConfiguration, topic: String) {
         self.topic = topic
@@ -49,7 +50,9 @@ final class PlannedConsumer {
         let matching = SubjectSet(filters: configuration.filters)
         subjects = (matching, matching)
         hadFilters = !configuration.filters.isEmpty
-        (logsFirst, shortestAckWait) = (Self.logsFirst(configuration), configuration.ackWait)
+        logsFirst = Self.logsFirst(configuration)
+        shortestAckWait = configuration.ackWait
+        longestAckWait = configuration.ackWait
         let settings = configuration.scheduling
         (scheduling, keepsKeyOrder, reorders) = (
             settings, settings.keepsKeyOrder, settings.reorders
@@ -122,6 +125,7 @@ final class PlannedConsumer {
             if random.chance(perMille: 150) { changeScheduling(&random) }
             if logsFirst != Self.logsFirst(configuration) { logsFirst = nil }
             shortestAckWait = min(shortestAckWait, configuration.ackWait)
+            longestAckWait = max(longestAckWait, configuration.ackWait)
         }
         // With other filters, the last message would be ambiguous.
         guard ![.last, .lastPerSubject].contains(configuration.deliverPolicy),
@@ -145,6 +149,9 @@ final class PlannedConsumer {
     }
 
     // MARK: Acknowledgements
+
+    /// The most by which the requested updates can extend a running lease, in nanoseconds.
+    var leaseExtensionMax: UInt64 { longestAckWait - shortestAckWait }
 
     /// Returns the shortest lease that any requested settings give the delivery with this count.
     func shortestWait(afterDelivery count: UInt64) -> UInt64 {

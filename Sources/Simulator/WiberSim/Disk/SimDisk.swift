@@ -49,6 +49,8 @@ package final class SimDisk: Disk, @unchecked Sendable {
     var isFull = false
     /// Reads of this file fail until the machine restarts.
     var unreadable: String?
+    /// The bytes read from each file since the log was opened; `nil` unless a checker counts them.
+    var bytesRead: [String: Int]?
 
     package init(seed: UInt64) { random = RandomSource(seed: seed) }
 
@@ -69,7 +71,9 @@ package final class SimDisk: Disk, @unchecked Sendable {
 
     package func read(_ path: String, at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
         guard let file = names[path], path != unreadable else { throw Self.error("read", path, 5) }
-        return file.read(at: offset, count: count)
+        let bytes = file.read(at: offset, count: count)
+        bytesRead?[path, default: 0] += bytes.count
+        return bytes
     }
 
     package func create(_ path: String) throws(DiskError) {

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 
 /// A publisher and worker that stays with one cluster, whatever the role of its account is.
 final class FailoverClient {
@@ -9,6 +10,9 @@ final class FailoverClient {
     private let session: NATSSession
     private var random: RandomSource
     private var inbox = ""
+    /// The job queue that takes some of the messages in every fifth seed.
+    private let queue: PlannedQueue?
+    private lazy var auditor = QueueAuditor(of: site, checker, session)
     /// The requests that create the topics and the consumer, until they have succeeded.
     private(set) var setup: [(endpoint: String, payload: String)] = []
     /// The last refusal of such a request.
@@ -19,6 +23,7 @@ final class FailoverClient {
         self.checker = checker
         random = RandomSource(seed: seed)
         session = StandbyDrill.session("app", random.next())
+        queue = checker.east.world.settings.seed % 5 == 3 ? .keyed : nil
         guard site === checker.east else { return }
         let window = #""duplicate_window":3600000000000"#
         let streams = [
@@ -32,6 +37,9 @@ final class FailoverClient {
         let worker = #""durable_name":"w","ack_policy":"explicit","ack_wait":2000000000"#
         let settings = #"{\#(worker),"metadata":{"wiber.dlq":"dead"}}"#
         setup.append(("CONSUMER.CREATE.jobs.w", #"{"stream_name":"jobs","config":\#(settings)}"#))
+        for request in queue?.creation ?? [] {
+            setup.append((request.subject, String(decoding: request.payload, as: UTF8.self)))
+        }
     }
 
     func act(publishes: Bool) {
@@ -49,9 +57,13 @@ final class FailoverClient {
             }
         }
         for _ in 0..<(publishes ? random.draw(1...3) : 0) { publish() }
+        if queue != nil { auditor.act(&random) }
         guard random.chance(perMille: 300) else { return }
         let pull = Array(#"{"batch":30,"no_wait":true}"#.utf8)
         session.publish("$JS.API.CONSUMER.MSG.NEXT.jobs.w", pull, reply: inbox, site.world)
+        guard let queue else { return }
+        let subject = "$JS.API.CONSUMER.MSG.NEXT.\(queue.name).workers"
+        session.publish(subject, pull, reply: inbox, site.world)
     }
 
     /// Publishes without an ID, so that no deduplication hides a repeated copy.
@@ -59,8 +71,10 @@ final class FailoverClient {
         let kind = random.draw(0...2)
         let number = checker.newMessage(isDelayed: kind == 0)
         let delay = kind == 0 ? ["Wiber-Delay: \(random.draw(50...2_500))ms"] : []
+        var subject = kind == 2 ? "jobs" : "orders"
+        if let queue, random.chance(perMille: 300) { subject = queue.subject("t\(number % 3)") }
         session.request(
-            kind == 2 ? "jobs" : "orders",
+            subject,
             Array("\(number)".utf8),
             headers: delay,
             site.world
@@ -70,8 +84,14 @@ final class FailoverClient {
     }
 
     private func work(on message: NATSSession.Message) {
+        if let reply = message.reply, message.payload.elementsEqual(ScheduleChecker.payload.utf8) {
+            return session.publish(reply, [], site.world)
+        }
         guard let subject = message.reply, let job = StandbyChecker.job(in: message.payload) else {
             return
+        }
+        if message.subject != "jobs", random.chance(perMille: 300) {
+            return session.publish(subject, Array("-NAK".utf8), site.world)
         }
         guard job.isMultiple(of: 2) else {
             return session.publish(subject, Array("+TERM".utf8), site.world)

@@ -129,7 +129,7 @@ struct BackupFaults {
             switch outcome {
             case .done:
                 return BackupFaults(world: world).restore(Array(commands.dropFirst()), as: name)
-            case .refused(let text):
+            case .failed(_, let text) where outcome.refusal != nil:
                 if text.contains("not being restored"), commands.count == 1 {
                     // An earlier attempt succeeded.
                     return BackupFaults(world: world).restored(name)

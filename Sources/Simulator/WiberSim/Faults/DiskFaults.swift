@@ -47,7 +47,7 @@ struct DiskFaults {
             .wipe, .lostPromise, .lostFounder, .rotEverywhere, .rotAlone, .addNode, .removeNode,
             .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry, .backup, .quota, .crashLoop,
             .crashInWrite,
-            .lostTail:
+            .lostTail, .indexDamage, .crashInIndex:
             break
         }
     }

@@ -67,8 +67,12 @@ package struct Fault: Sendable {
         ///
         /// The latter is not in the `swarm` scenario.
         case rotEverywhere, rotAlone
+        /// See ``IndexFaults``.
+        ///
+        /// Not in the `swarm` scenario.
+        case indexDamage, crashInIndex
 
-        /// Whether the fault damages data on the disk.
+        /// Whether the fault damages data that the node cannot rebuild from its own log.
         var isDamage: Bool {
             switch self {
             case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe, .lostPromise,
@@ -78,7 +82,8 @@ package struct Fault: Sendable {
                 .oneWay, .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync,
                 .fullDisk, .unreadable, .clockJump, .transfer, .move, .scratch, .drain, .purge,
                 .remove, .cutAtInstall, .addNode, .removeNode, .replaceNode, .loseNode,
-                .upgrade, .downgrade, .idleExpiry, .backup, .quota, .crashLoop, .crashInWrite:
+                .upgrade, .downgrade, .idleExpiry, .backup, .quota, .crashLoop, .crashInWrite,
+                .indexDamage, .crashInIndex:
                 false
             }
         }
@@ -139,7 +144,7 @@ struct FaultPlan {
         case .lostPromise, .lostFounder, .rotAlone, .cutAtInstall, .move, .scratch, .drain, .remove,
             .addNode, .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry,
             .backup,
-            .quota, .crashLoop, .crashInWrite:
+            .quota, .crashLoop, .crashInWrite, .indexDamage, .crashInIndex:
             true
         default: false
         }

@@ -48,7 +48,7 @@ struct FaultInjector {
         case .crashAtEffect:
             world.machines[machineIndex].effectsUntilCrash = Int(random.draw(0...60))
         case .crashLoop: processes.crashLoop(machineIndex, &random)
-        case .crashInWrite: world.writeCrashes[machineIndex] = fault
+        case .crashInWrite, .crashInIndex: world.writeCrashes[machineIndex] = fault
         case .shutdown: world.handle(machineIndex, .shutdown)
         case .pause:
             world.pause(machineIndex)
@@ -91,6 +91,7 @@ struct FaultInjector {
             )
         case .lostFounder: FounderFaults(world: world).loseFounder(until: world.now + 2_000_000_000)
         case .rotEverywhere: EntryFaults(world: world).rotEverywhere(&random)
+        case .indexDamage: IndexFaults(world: world).damage(machineIndex, fault, &random)
         case .rotAlone: EntryFaults(world: world).rotAlone(fault, &random)
         }
     }

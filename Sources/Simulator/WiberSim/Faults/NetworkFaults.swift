@@ -36,7 +36,8 @@ struct NetworkFaults {
             .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry, .backup,
             .quota,
             .staleSector, .misdirected, .lostEnd, .lostFile, .wipe, .lostPromise, .lostFounder,
-            .rotEverywhere, .rotAlone, .crashLoop, .crashInWrite, .lostTail:
+            .rotEverywhere, .rotAlone, .crashLoop, .crashInWrite, .indexDamage, .crashInIndex,
+            .lostTail:
             for other in others { pairs += [(machineIndex, other), (other, machineIndex)] }
         }
         for (from, to) in pairs { world.network.block(from: from, to: to) }

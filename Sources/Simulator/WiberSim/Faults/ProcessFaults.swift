@@ -73,7 +73,7 @@ struct ProcessFaults {
     ///
     /// - Returns: Whether the process has crashed.
     func crashInWrite(_ bytes: [UInt8], to connection: ConnectionID, on machineIndex: Int) -> Bool {
-        guard let fault = world.writeCrashes[machineIndex],
+        guard let fault = world.writeCrashes[machineIndex], fault.kind == .crashInWrite,
             let (link, side) = world.machines[machineIndex].links[connection.rawValue],
             link.isPeerLink, side == 0, let frame = Self.secondAppend(in: bytes)
         else { return false }

@@ -84,16 +84,21 @@ package enum Simulation {
             ? world.sharing.map { TenantWorkload($0, in: world) } : nil
         let fleet = settings.scenario.hasDevices ? Fleet(in: world) : nil
         let edge = settings.region == nil ? nil : EdgeSite(beside: world)
+        let index = settings.scenario == .index ? IndexWorkload(in: world) : nil
+        let queues = settings.jobQueues.map { JobWorkload($0, in: world) }
         world.run(until: FaultPlan.end)
         failover?.finish()
         world.checkLiveness()
         consumers?.pause(world)
+        for queue in queues { queue.pause() }
         world.checkConvergence()
         consumers?.finish(world)
         edge?.finish(world)
         tenants?.finish(world)
         fleet?.finish(world)
         apps?.finish(world)
+        index?.finish(world)
+        for queue in queues { queue.finish(world) }
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)
         world.checker.archive.finish(world)

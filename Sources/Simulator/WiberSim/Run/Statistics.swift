@@ -11,6 +11,7 @@ package struct Statistics: Sendable {
         /// The numbers of messages and of gaps that event streams have reported.
         package var events = 0
         package var gaps = 0
+        package var jobs = Jobs()
     }
 
     /// The numbers of accepted MQTT connections, of acknowledged publishes, and of wills that arrived.
@@ -39,6 +40,47 @@ package struct Statistics: Sendable {
         package var savedTopics = 0
     }
 
+    /// The numbers of objects that the log has recorded, and of requests that read from them.
+    package struct Archive: Sendable {
+        package var objects = 0
+        package var reads = 0
+    }
+
+    /// The work on subject indexes, and the checks of the scenario `index`.
+    package struct Index: Sendable {
+        /// The numbers of files with new rows, of merges, and of files that replace lost ones.
+        package var writtenFiles = 0
+        package var mergedFiles = 0
+        package var rebuiltFiles = 0
+        /// The numbers of jobs that have looked up rows, and of jobs that a crash has interrupted.
+        package var fileReads = 0
+        package var crashes = 0
+        /// The numbers of checked responses.
+        package var gets = 0
+        package var listings = 0
+        package var conflicts = 0
+        package var pendingCounts = 0
+        /// The number of times that a disk was searched for erased subjects.
+        package var erasureSearches = 0
+        /// Whether a consumer has had too little memory to list its backlog.
+        package var hasShrunkBacklog = false
+        /// The most messages that one rollup has replaced.
+        package var largestRollup = 0
+        /// The bytes of segments from which the last start has recovered the event store.
+        package var startBytes = 0
+    }
+
+    /// The checked events of the scenario `jobs`.
+    package struct Jobs: Sendable {
+        /// The numbers of reported states, and of jobs that a cancel or a purge has stopped.
+        package var statuses = 0
+        package var cancels = 0
+        /// The numbers of later attempts, of revived dead jobs, and of stored runs of schedules.
+        package var retries = 0
+        package var redrives = 0
+        package var scheduledRuns = 0
+    }
+
     /// The numbers of simulator events, of node turns, and of injected faults.
     package var events = 0
     package var turns = 0
@@ -55,9 +97,8 @@ package struct Statistics: Sendable {
     package var snapshots = 0
     /// The number of committed entries with relocated messages.
     package var relocations = 0
-    /// The numbers of objects that the log has recorded, and of requests that read from them.
-    package var archivedObjects = 0
-    package var archiveReads = 0
+    package var archive = Archive()
+    package var index = Index()
     /// The number of completed membership changes.
     package var membershipChanges = 0
     /// The number of conditions that stored publishes had to meet.

@@ -78,6 +78,10 @@ package enum Scenario: String, CaseIterable, Sendable {
     case mixed
     /// A careless operator switches an account between two clusters, while clients use both.
     case failover
+    /// An event store and two buckets outgrow `subject_memory`, while their index files are damaged.
+    case index
+    /// Tenants publish, cancel and retry the jobs of queues, whose workers fail, stall and die.
+    case jobs
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -188,6 +192,8 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .stall, .reset, .kill, .kill, .powerCut, .crashAtEffect, .shutdown, .hungDisk,
                 .transfer, .transfer, .transfer, .transfer, .move,
             ]
+        case .index: Self.indexKinds
+        case .jobs: Self.jobKinds
         case .removals:
             [
                 .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
@@ -204,10 +210,23 @@ package enum Scenario: String, CaseIterable, Sendable {
         .purge, .purge,
     ]
 
+    private static let indexKinds: [Fault.Kind] = [
+        .indexDamage, .indexDamage, .indexDamage, .indexDamage, .crashInIndex, .crashInIndex, .kill,
+        .powerCut, .powerCutAll, .shutdown, .pause, .isolate, .isolate, .isolate, .oneWay, .partial,
+        .stall, .slowDisk, .fullDisk, .transfer, .transfer, .transfer,
+    ]
+
+    /// A full disk is missing, because jobs then end without an outcome.
+    private static let jobKinds: [Fault.Kind] = [
+        .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
+        .isolate, .oneWay, .split, .partial, .reset, .stall, .stall, .hungDisk, .cutAtInstall,
+        .transfer, .transfer, .transfer, .move,
+    ]
+
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
-            || hasConsumers || hasApps
+            || hasConsumers || hasApps || self == .jobs
     }
 
     /// Whether MQTT devices connect.
@@ -239,7 +258,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             .relocations, .handovers:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
-            .regions, .http, .mixed:
+            .regions, .http, .mixed, .index, .jobs:
             1_000_000_000
         case .failover: 2_500_000_000
         }
@@ -262,7 +281,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage: 500_000_000
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
-            .operations, .clocks, .relocations, .handovers, .failover:
+            .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -330,6 +349,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .handovers: settings.drawForHandovers(&random)
         case .features: settings.drawForFeatures(&random)
         case .failover: settings.drawForFailover(&random)
+        case .index: settings.drawForIndex(&random)
+        case .jobs: settings.drawForJobs(&random)
         case .regions:
             settings.drawForFeatures(&random)
             settings.region = .hub
@@ -396,6 +417,15 @@ extension Settings {
         disk = Storage()
         drawForFeatures(&random)
         workload.clients = 1
+    }
+
+    /// Keeps the network fast enough for leases of a second, with spikes that let requests overtake.
+    fileprivate mutating func drawForJobs(_ random: inout RandomSource) {
+        network = Network()
+        network.spikes = random.pick([0, 20]) ?? 0
+        network.spike = 5_000_000...60_000_000
+        drawForFeatures(&random)
+        workload = Workload(clients: 1, pause: 500_000_000...2_000_000_000, burst: 1)
     }
 
     private mutating func drawRightClocks(_ random: inout RandomSource) {

@@ -89,11 +89,14 @@ package struct Settings {
         guard scenario.hasKeys else { return all }
         return all + Array(repeating: "keys", count: scenario == .relocations ? 8 : 3)
     }
+    var jobQueues: [PlannedQueue] { scenario == .jobs ? PlannedQueue.all(seed: seed) : [] }
     /// The topics that faults move, and whose leaders they prefer.
     var faultTopics: [String] {
         if scenario == .failover {
             return FailoverClient.topics.map { "\(StandbyChecker.account)/\($0)" }
         }
+        if scenario == .index { return IndexedTopic.allCases.map(\.rawValue) }
+        if scenario == .jobs { return jobQueues.flatMap { $0.topics + [$0.name] } }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
@@ -195,7 +198,7 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        if seed % 3 == 1, scenario != .failover { drawForArchive() }
+        if seed % 3 == 1, ![.failover, .index, .jobs].contains(scenario) { drawForArchive() }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
         if scenario == .metadata || seed % 3 == 2 {
@@ -211,10 +214,7 @@ package struct Settings {
         }
         // In these seeds, ordinary requests exceed the budget of a turn, and must yield.
         if seed % 17 < 5 { limits.turnWork = 2_048 << Int(seed % 17) }
-        // In these seeds, only 8 to 64 message IDs fit into memory, and the others are in files.
-        if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
-        // In these seeds, a consumer lists only 8 messages of each key, and must read the others again.
-        if scenario.hasConsumers, seed % 3 > 0 { memory.consumers = 1 << 20 }
+        shrinkMemoryInSomeSeeds()
         // In these seeds, ordinary traffic fills the sockets.
         let hasSmallBuffers = scenario.hasDevices || seed % 29 < 10
         if hasSmallBuffers { network.clientBufferBytes = 512 << Int(seed % 4) }
@@ -230,6 +230,14 @@ package struct Settings {
         }
         if seed.isMultiple(of: 5) { archiveTime = 1_000_000...300_000_000 }
         if compresses { limits.compactionPause = min(limits.compactionPause, .milliseconds(200)) }
+    }
+
+    private mutating func shrinkMemoryInSomeSeeds() {
+        // In these seeds, only 8 to 64 message IDs fit into memory, and the others are in files.
+        if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
+        // In these seeds, a consumer lists only 8 messages of each key, and must read the others again.
+        if scenario.hasConsumers, seed % 3 > 0 { memory.consumers = 1 << 20 }
+        shrinkIndexInSomeSeeds()
     }
 
     /// Uses larger segments on a slow network.
@@ -388,6 +396,9 @@ package struct Settings {
         var common = [ids, same, short] + (archives ? [news] : [])
         if scenario.hasDevices { common.append(MQTTChecker.capturing(replicas: replicas)) }
         if scenario.hasApps { common += AppChecker.topics(replicas: replicas) }
+        if scenario == .index {
+            return common + IndexedTopic.allCases.map { $0.configuration(self, replicas: replicas) }
+        }
         if scenario == .features {
             return common + FeatureChecker.topics(self, replicas: replicas)
         }

@@ -55,7 +55,7 @@ extension World {
         guard pendingRequests[token] != nil else { return }
         guard machines[machineIndex].core != nil, machines[machineIndex].epoch == epoch, now < end
         else {
-            pendingRequests.removeValue(forKey: token)?(self, .late("no answer"))
+            pendingRequests.removeValue(forKey: token)?(self, .failed(.unknown, "no answer"))
             return
         }
         after(50_000_000) { world in world.wait(for: token, machineIndex, epoch, until: end) }

@@ -16,11 +16,7 @@ extension TraceRecorder {
     mutating func note(_ outcome: AdminOutcome) {
         switch outcome {
         case .done: note("done")
-        case .refused(let text): note("refused \(text)")
-        case .late(let text): note("late \(text)")
-        case .missing(let text): note("missing \(text)")
-        case .busy(let text): note("busy \(text)")
-        case .forbidden(let text): note("forbidden \(text)")
+        case .failed(let code, let text): note("\(code.rawValue) \(text)")
         case .elsewhere(let host, let port): note("elsewhere \(host) \(port)")
         case .message(let json): note(json)
         case .block(let session, let bytes, let isLast):

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberDedup
+import WiberIndexFiles
 import WiberLog
 import WiberNode
 import WiberRaftReference
@@ -34,6 +35,7 @@ extension World {
                 options: settings.log,
                 identity: identity
             )
+            disk.bytesRead?.removeAll()
             checker.recovered(recovery, on: machine, self)
             var configuration = settings.configuration(of: machine)
             if let sharing { configuration.access = sharing.policy }
@@ -43,6 +45,7 @@ extension World {
                 store: store,
                 recovery: recovery,
                 ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
+                indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
                 seed: random.next(),

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberDedup
+import WiberIndexFiles
 import WiberLog
 import WiberNode
 import WiberPeerProtocol
@@ -96,7 +97,7 @@ extension World {
                 network.close(machineIndex, connection)
             }
         case .abort: break  // The bytes in flight count as being in the socket.
-        case .dial(let connection, _, _, let port):
+        case .dial(let connection, _, _, let port, _):
             trace.note(.dial, machineIndex, connection.rawValue, UInt64(port), now)
             network.dial(machineIndex, connection, port)
         case .setReading(let connection, let isReading):
@@ -137,6 +138,7 @@ extension World {
                 world.handle(machineIndex, .recoveryCompleted(token: token, result))
             }
         case .runIDs(let token, let job): run(job, token: token, machineIndex)
+        case .runIndex(let token, let job): run(job, token: token, machineIndex)
         case .runArchive(let token, let job): runArchive(machineIndex, token, job)
         case .trace(let event): record(event, machineIndex)
         case .fatal(let reason): gaveUp(machineIndex, reason)
@@ -230,6 +232,21 @@ extension World {
             do throws(DiskError) {
                 let result = try job.run(on: machine.disk)
                 world.handle(machineIndex, .idsCompleted(token: token, result))
+            } catch {
+                world.failed(machineIndex, error, .flush) { _, _ in }
+            }
+        }
+    }
+
+    private func run(_ job: IndexJob, token: UInt64, _ machineIndex: Int) {
+        trace.note(.read, machineIndex, token, 3, now)
+        let time = diskTime(machineIndex) + IndexFaults(world: self).delay(of: job)
+        onMachine(machineIndex, after: time) { world, machine in
+            guard !IndexFaults(world: world).crash(in: job, on: machine) else { return }
+            do throws(DiskError) {
+                let result = try job.run(on: machine.disk)
+                world.checker.indexFiles.completed(job, result, on: machine, world)
+                world.handle(machineIndex, .indexCompleted(token: token, result))
             } catch {
                 world.failed(machineIndex, error, .flush) { _, _ in }
             }

@@ -38,7 +38,7 @@ package final class World {
     ///
     /// Faults that are still scheduled then have no effect.
     var areFaultsOver = false
-    /// The pending `crashInWrite` fault of each machine.
+    /// The pending `crashInWrite` or `crashInIndex` fault of each machine.
     var writeCrashes: [Int: Fault] = [:]
     /// The highest sequence before which a purge of the topic `short` was requested.
     var purged = Sequence(1)

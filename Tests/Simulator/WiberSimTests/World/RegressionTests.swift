@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 12,
+            scenario: .consumers,
+            name: "a pull was lost with a link while its paused leader counted as unknown"
+        ),
+        Regression(
             seed: 13,
             scenario: .damage,
             name: "the fault that loses the tail of a log left a WAL file in its middle"

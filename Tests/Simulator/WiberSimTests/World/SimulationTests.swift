@@ -14,8 +14,8 @@ struct SimulationTests {
     }
 
     /// Runs a scenario, which must pass, and returns what has happened in it.
-    private func counts(of scenario: Scenario) -> Statistics {
-        let report = Simulation.run(seed: 9, SimulationOptions(scenario))
+    private func counts(of scenario: Scenario, seed: UInt64 = 9) -> Statistics {
+        let report = Simulation.run(seed: seed, SimulationOptions(scenario))
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")
         return report.statistics
     }
@@ -44,7 +44,8 @@ struct SimulationTests {
     @Test func `a seed with tiered topics reads from the archive`() {
         let report = Simulation.run(seed: 4, SimulationOptions(.removals))
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")
-        #expect(report.statistics.archivedObjects > 20 && report.statistics.archiveReads > 20)
+        #expect(report.statistics.archive.objects > 20)
+        #expect(report.statistics.archive.reads > 20)
     }
 
     @Test func `the features scenario has timers, batches and increments`() {
@@ -67,6 +68,10 @@ struct SimulationTests {
 
     @Test func `a dead letter is stored although a lost message had its sequence`() {
         #expect(Simulation.run(seed: 109, SimulationOptions(.failover)).violation == nil)
+    }
+
+    @Test func `a delayed job that has died within the lag does not die again`() {
+        #expect(Simulation.run(seed: 18, SimulationOptions(.failover)).violation == nil)
     }
 
     @Test func `the failover scenario has switchovers, undos, promotions and saved topics`() {
@@ -116,6 +121,40 @@ struct SimulationTests {
     @Test func `the relocations scenario relocates messages`() {
         let counts = counts(of: .relocations)
         #expect(counts.relocations > 5)
+    }
+
+    @Test func `the index scenario writes, merges, reads and rebuilds files`() {
+        // Not every seed has a large rollup.
+        let counts = counts(of: .index, seed: 2)
+        #expect(counts.index.writtenFiles > 50)
+        #expect(counts.index.mergedFiles > 10)
+        #expect(counts.index.rebuiltFiles > 0)
+        #expect(counts.index.fileReads > 100)
+        #expect(counts.index.crashes > 0)
+        #expect(counts.index.gets > 100)
+        #expect(counts.index.listings > 10)
+        #expect(counts.index.conflicts > 10)
+        #expect(counts.index.pendingCounts > 30)
+        #expect(counts.index.hasShrunkBacklog)
+        #expect(counts.index.erasureSearches > 3)
+        #expect(counts.index.largestRollup > 1_024)
+        #expect(counts.conditionsMet > 200)
+    }
+
+    @Test func `the jobs scenario retries, cancels, redrives and schedules jobs`() {
+        let counts = counts(of: .jobs, seed: 2)
+        #expect(counts.features.jobs.statuses > 100)
+        #expect(counts.features.jobs.cancels > 10)
+        #expect(counts.features.jobs.retries > 10)
+        #expect(counts.features.jobs.redrives > 0)
+        #expect(counts.features.jobs.scheduledRuns > 20)
+        #expect(counts.checkpoints > 0)
+    }
+
+    @Test func `a seed of another scenario with a tiny index reads files`() {
+        let report = Simulation.run(seed: 45, SimulationOptions(.operations))
+        #expect(report.violation == nil, "\(report.violation?.text ?? "")")
+        #expect(report.statistics.index.fileReads > 0)
     }
 
     @Test func `skipped faults are not injected`() {

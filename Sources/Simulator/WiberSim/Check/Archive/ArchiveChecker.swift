@@ -62,7 +62,7 @@ final class ArchiveChecker {
     private func add(_ entry: ArchiveEntry, of group: GroupID, to model: Model, _ world: World) {
         let end = model.ranges.last?.sequences.upperBound ?? .zero
         for range in entry.ranges where !model.ranges.contains(range) && isKept(group, world) {
-            world.statistics.archivedObjects += 1
+            world.statistics.archive.objects += 1
             var found: [Sequence] = []
             for chunk in world.archive.chunks(of: range, in: model.folder ?? "") {
                 chunk.forEachMessage { message in

@@ -10,8 +10,9 @@ final class ConsumerChecker {
         var messages = MessageLedger()
         var state = ConsumerState()
         var stateFrom = LogIndex.zero
-        /// The state entries from `stateFrom` on.
+        /// The state entries from `stateFrom` on, each with the entry that follows it.
         var entries: [Chunk] = []
+        /// The last entry that has changed the state.
         var lastStateIndex = LogIndex.zero
         /// For each machine, its epoch and the last state entry when its state was last compared.
         var compared: [Int: (epoch: Int, index: LogIndex)] = [:]
@@ -33,6 +34,8 @@ final class ConsumerChecker {
 
     func messages(of name: String) -> MessageLedger { topic(name).messages }
 
+    func state(of name: String) -> ConsumerState { topic(name).state }
+
     func consumer(_ plan: PlannedConsumer) -> LoggedConsumer? {
         topic(plan.topic).consumers[plan.name]
     }
@@ -52,7 +55,9 @@ final class ConsumerChecker {
         guard deadlines.clockSpread > PlannedConsumer.waitMax,
             let time = world.machines.compactMap({ $0.core?.inspector.clocks.1.rawValue }).max()
         else { return [] }
-        return consumer.stored.progress.timers.filter {
+        let progress = consumer.stored.progress
+        let retries = progress.retries(from: .zero, limit: .max)
+        return (progress.timers + retries.compactMap { progress.timer(of: $0.sequence) }).filter {
             $0.wait == .delay && $0.dueAt.rawValue > time + 2 * PlannedConsumer.waitMax
         }.map(\.sequence.rawValue)
     }
@@ -80,7 +85,9 @@ final class ConsumerChecker {
 
     /// Checks an entry of a topic, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        guard world.settings.scenario.hasConsumers else { return }
+        guard world.settings.scenario.hasConsumers || world.settings.scenario == .jobs else {
+            return
+        }
         let topic = topic(view.name)
         if chunk.id.term > topic.messages.lastEntry.term {
             for consumer in topic.plans.compactMap({ topic.consumers[$0.name] }) {
@@ -100,6 +107,7 @@ final class ConsumerChecker {
                 "\(view.name) is trimmed to \(trimmed), but its consumers need \(topic.stateFrom)"
             )
         }
+        followPositions(of: topic, to: chunk)
         guard chunk.header.kind == .state else { return }
         (lastEntryAt, topic.lastStateIndex) = (world.now, chunk.header.index)
         guard let entry = try? StateEntry.apply(chunk, to: &topic.state) else {
@@ -115,15 +123,30 @@ final class ConsumerChecker {
         if view.name == RemovalChecker.topic { removalChecker(world).checkState(world) }
     }
 
+    /// Confirms the position of a copy, which counts only once its messages follow (decision 40).
+    private func followPositions(of topic: Topic, to chunk: Chunk) {
+        let before = topic.state.positions.restated
+        topic.state.positions.follow(chunk.id)
+        if topic.state.positions.restated != before { topic.lastStateIndex = chunk.header.index }
+        if chunk.header.kind != .state, topic.entries.last?.header.kind == .state {
+            topic.entries.append(chunk)
+        }
+    }
+
     /// Checks that the entries from a new `stateFrom` on yield the entire state.
     private func replay(_ topic: Topic, from start: LogIndex, _ view: GroupView, _ world: World) {
         if topic.stateFrom > .zero, start > .zero { world.statistics.checkpoints += 1 }
         topic.stateFrom = start
         topic.entries.removeAll { $0.header.index < start }
         var state = ConsumerState()
-        for chunk in topic.entries { _ = try? StateEntry.apply(chunk, to: &state) }
+        for chunk in topic.entries {
+            state.positions.follow(chunk.id)
+            if chunk.header.kind == .state { _ = try? StateEntry.apply(chunk, to: &state) }
+        }
+        // Two checkpoints are also equal if both omit the retries.
+        let retryCounts = [state, topic.state].map { $0.all.map(\.progress.retryingCount) }
         world.checker.require(
-            state.checkpoint == topic.state.checkpoint,
+            state.checkpoint == topic.state.checkpoint && retryCounts[0] == retryCounts[1],
             "consumer state",
             "a replay of \(view.name) from \(start) to \(topic.lastStateIndex) differs from one from 1"
         )
@@ -157,7 +180,8 @@ final class ConsumerChecker {
 
     /// Checks the state of each replica that has applied all state entries.
     func checkReplicas(_ world: World) {
-        for (name, topic) in topics.sorted(by: { $0.key < $1.key }) where !topic.plans.isEmpty {
+        for (name, topic) in topics.sorted(by: { $0.key < $1.key })
+        where !topic.plans.isEmpty || PlannedQueue(rawValue: name) != nil {
             var expected: [[UInt8]]?
             for machine in world.machines {
                 // During a turn, a node may have applied entries that the checker has not seen.
@@ -190,8 +214,9 @@ final class ConsumerChecker {
                     view.term == topic.messages.lastEntry.term,
                     inspector.runningConsumerCount(of: view.id) != nil
                 else { continue }
-                for consumer in topic.plans.compactMap({ topic.consumers[$0.name] }) {
-                    deadlines.check(consumer.stored, of: view, on: inspector, world)
+                for plan in topic.plans {
+                    guard let consumer = topic.consumers[plan.name] else { continue }
+                    deadlines.check(consumer.stored, plan, of: view, on: inspector, world)
                 }
             }
         }

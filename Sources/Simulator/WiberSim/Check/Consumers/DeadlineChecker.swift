@@ -30,6 +30,7 @@ struct DeadlineChecker {
     /// Compares the timers of a consumer on a node with the committed ones.
     func check(
         _ logged: StoredConsumer,
+        _ plan: PlannedConsumer,
         of view: GroupView,
         on inspector: ShardInspector,
         _ world: World
@@ -49,6 +50,8 @@ struct DeadlineChecker {
             case .delay where old.dueAt == timer.dueAt: break
             case .ack where timer.deliveries == 1 || !settings.backoff.isEmpty:
                 most = max(most, Self.grace)
+                // An update may have moved the deadline, whose record is not committed yet.
+                if timer.dueAt != old.dueAt { most += plan.leaseExtensionMax }
             // Another nak, a progress report or an unlogged redelivery may have moved the deadline.
             case .ack, .delay, .progress, .send: continue
             }

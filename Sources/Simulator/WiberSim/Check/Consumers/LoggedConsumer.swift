@@ -86,11 +86,15 @@ final class LoggedConsumer {
     ) -> Bool {
         guard !postponed.isEmpty else { return false }
         if postponed.contains(sequence) { return true }
-        // The limits apply only to first deliveries.
-        guard stored.progress.timer(of: Sequence(sequence)) == nil else { return false }
+        // The limits apply only to first deliveries, and to retries that have given up their place.
+        let progress = stored.progress
+        guard progress.timer(of: Sequence(sequence)) == nil || !progress.isOpen(Sequence(sequence))
+        else { return false }
+        let open = postponed.filter { progress.isOpen(Sequence($0)) }
         let settings = stored.definition.configuration
-        if settings.ackPendingMax > 0, postponed.count >= settings.ackPendingMax { return true }
-        let sameKey = postponed.count { messages[$0].subject == messages[sequence].subject }
+        if settings.ackPendingMax > 0, open.count >= settings.ackPendingMax { return true }
+        let placed = settings.scheduling.keepsKeyOrder ? postponed : open
+        let sameKey = placed.count { messages[$0].subject == messages[sequence].subject }
         return sameKey >= settings.scheduling.keyInFlightMax ?? .max
     }
 

@@ -23,11 +23,7 @@ final class RequestChecker {
         sentAt = world.now
         let last = world.checker.consumers.messages(of: plan.topic).lastEntry
         start = world.checker.consumers.consumer(plan).map { ($0, $0.stored.progress, last.index) }
-        hasDeposedLeader = world.machines.contains { machine in
-            guard let inspector = machine.core?.inspector, let view = inspector.view(of: plan.topic)
-            else { return false }
-            return view.term < last.term && inspector.runningConsumerCount(of: view.id) != nil
-        }
+        hasDeposedLeader = world.hasDeposedLeader(of: plan.topic, before: last.term)
     }
 
     private var name: String { "\(plan.name) of \(plan.topic)" }
@@ -156,5 +152,16 @@ final class RequestChecker {
             }
         }
         return least...most
+    }
+}
+
+extension World {
+    /// Whether a leader of an earlier term still runs a topic's consumers.
+    func hasDeposedLeader(of topic: String, before term: Term) -> Bool {
+        machines.contains { machine in
+            guard let inspector = machine.core?.inspector, let view = inspector.view(of: topic)
+            else { return false }
+            return view.term < term && inspector.runningConsumerCount(of: view.id) != nil
+        }
     }
 }

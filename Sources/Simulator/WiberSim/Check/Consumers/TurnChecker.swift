@@ -50,15 +50,20 @@ struct TurnChecker {
         let unfinished = messages.existing(first..<progress.cursor.rawValue)
             .filter { !progress.isFinished(Sequence($0)) }
         let open = unfinished.filter { progress.isOpen(Sequence($0)) }
-        let inFlight = Dictionary(grouping: open.filter { messages[$0].isLive }, by: lane)
+        let retrying = unfinished.filter { progress.retry(of: Sequence($0)) != nil }
+        // Only an ordered key keeps the place of a waiting retry, which a late term can make dead.
+        let placed =
+            settings.keepsKeyOrder
+            ? open + retrying : open.filter { progress.deadLetter(Sequence($0)) == nil }
+        let inFlight = Dictionary(grouping: placed.filter { messages[$0].isLive }, by: lane)
         world.checker.require(
             inFlight.values.allSatisfy { $0.count <= settings.keyInFlightMax ?? .max },
             Self.limitCheck,
-            "\(Self.name(consumer, messages)) has \(open) in flight, which is too many of one key"
+            "\(Self.name(consumer, messages)) has \(placed) in flight, which is too many of one key"
         )
         // The counts follow the last record of a state, which may take several entries.
         guard progress.outcomeCounts?.isCurrent == true, settings.keyRate == nil else { return }
-        let waiting = unfinished.filter { !progress.isOpen(Sequence($0)) }
+        let waiting = unfinished.filter { !progress.isOpen(Sequence($0)) && !retrying.contains($0) }
         let taken = takenMessages(progress, waiting: waiting, consumer, messages)
         for sequence in taken + waiting where !messages[sequence].isLive {
             if !consumer.plan.mayBeDone(sequence) || !progress.isFinished(Sequence(sequence)) {
@@ -74,6 +79,8 @@ struct TurnChecker {
             // A message that is already finished may have been deleted or skipped without a turn.
             note(sequence, takenFrom: lane(sequence), counts: progress.isOpen(Sequence(sequence)))
         }
+        // A lane may use its turn for a retry.
+        for sequence in retrying { waits[lane(sequence)] = nil }
         for (lane, wait) in waits.sorted(by: { $0.key < $1.key }) where !thinned.contains(lane) {
             world.checker.require(
                 Self.isAllowed(wait, settings),
@@ -85,7 +92,7 @@ struct TurnChecker {
         if waiting.last ?? 0 >= inheritedEnd { hasReadInherited = true }
         let lanes = Dictionary(grouping: waiting, by: lane)
         served = served.filter { lanes[$0.key] != nil }
-        let busy = settings.keySource == nil ? [] : Set(open.map(lane))
+        let busy = Set((settings.keySource == nil ? retrying : open + retrying).map(lane))
         for (lane, sequences) in lanes where hasReadInherited && waits[lane] == nil {
             guard !busy.contains(lane), served[lane, default: 0] < Self.listedMin else { continue }
             let highest = sequences.map { messages[$0].priority.rawValue }.min()

@@ -19,7 +19,9 @@ final class FailoverChecker {
     }
 
     /// The topics in which a number may occur only once; a job that runs again has two results.
-    private static let withoutRepeats: Set = ["orders", "mirror", "merged", "jobs", "dead"]
+    private static let withoutRepeats: Set = [
+        "orders", "mirror", "merged", "jobs", "dead", "keyed", "DEAD_keyed",
+    ]
 
     let east: FailoverSite
     let west: FailoverSite
@@ -29,6 +31,8 @@ final class FailoverChecker {
     private var publishes: [Publish] = []
     /// The messages that the primary of each identity must have, with the times of their acknowledgements.
     private var owed: [UInt64: [Int: UInt64]] = [:]
+    /// The same for the changes of the job queue.
+    private var owedChanges: [UInt64: [QueueAuditor.Change: UInt64]] = [:]
     private var journal: [String] = []
 
     init(east: World, west: World) {
@@ -73,14 +77,28 @@ final class FailoverChecker {
         owed[identity, default: [:]][number] = world.now
     }
 
+    func didMake(_ change: QueueAuditor.Change, at site: FailoverSite) {
+        owedChanges[site.role.identity, default: [:]][change] = world.now
+    }
+
+    func changes(owedBy site: FailoverSite) -> [QueueAuditor.Change] {
+        owedChanges[site.role.identity]?.keys.sorted() ?? []
+    }
+
     /// Checks an entry of a topic, when the first node applies it.
     func committed(_ chunk: Chunk, of group: GroupID, in cluster: World) {
         let site = cluster === east.world ? east : west
         guard let topic = site.topics[group] else { return }
+        topic.isFenced = chunk.header.isFenced
         chunk.forEachMessage { message in
             // The remnant of a deleted message has no payload.
             if let number = StandbyChecker.job(in: message.body.payload) {
                 add(number, at: message.sequence, to: topic, site)
+            } else if !message.body.payload.isEmpty {
+                topic.unnumbered.insert(message.sequence)
+                if !isMixed, let text = site.runs?.add(message.body, to: topic.name) {
+                    fail("\(site.name) \(text)")
+                }
             }
             return true
         }
@@ -115,6 +133,7 @@ final class FailoverChecker {
     }
 
     private func remove(from topic: Topic, _ site: FailoverSite, where isGone: (Sequence) -> Bool) {
+        topic.unnumbered = topic.unnumbered.filter { !isGone($0) }
         for sequence in topic.live.keys.filter(isGone).sorted() {
             guard let number = topic.live.removeValue(forKey: sequence), !topic.isDerived else {
                 continue
@@ -127,10 +146,9 @@ final class FailoverChecker {
         }
     }
 
-    /// A topic and a delay queue of two primaries cannot tell which messages are released.
     private func isLost(_ number: Int) -> Bool {
         let publish = publishes[number]
-        return publish.isAcknowledged && publish.copyCount == 0 && !(isMixed && publish.isDelayed)
+        return publish.isAcknowledged && publish.copyCount == 0
     }
 
     private func label(_ number: Int) -> String {
@@ -148,6 +166,7 @@ final class FailoverChecker {
         let wasComplete = site.isComplete
         site.role = state.role(of: StandbyChecker.account)
         site.isStarted = state.supervisor(of: StandbyChecker.account) != nil
+        if site.role.isFollowing { site.runs = nil }
         if site.roleText != oldText { note("is \(site.roleText)", at: site) }
         for record in state.topics(of: StandbyChecker.account) { update(record, site) }
         for group in site.topics.keys.sorted() where state.topic(group) == nil {
@@ -194,9 +213,10 @@ final class FailoverChecker {
         world.statistics.regions.savedTopics += 1
         // A promotion counts at once, while shared messages may still be being deleted.
         let isExact = site.role.isFollowing && !isMixed
-        if isExact ? count != topic.live.count : count < topic.live.count {
+        let present = topic.live.count + topic.unnumbered.count
+        if isExact ? count != present : count < present {
             fail(
-                "\(site.name) reports \(count) messages in \(new.name), which has \(topic.live.count)"
+                "\(site.name) reports \(count) messages in \(new.name), which has \(present)"
             )
         }
     }
@@ -209,7 +229,9 @@ final class FailoverChecker {
     // MARK: Promotions
 
     private func beginPromotion(of site: FailoverSite, from old: AccountRole) {
+        site.promisedRuns = RunHistory()
         guard old.isFollowing else {
+            site.promisedChanges = owedChanges[old.identity] ?? [:]
             site.promised = owed[old.identity] ?? [:]
             return
         }
@@ -218,7 +240,11 @@ final class FailoverChecker {
         if site.role.isPlanned, primary.role.isClosed(for: old) {
             claim = .max
             primary.isSealed = true
+            site.promisedRuns = primary.runs ?? RunHistory()
             for topic in primary.sortedTopics {
+                if !topic.isFenced {
+                    fail("\(site.name) ends a switchover while \(topic.name) has no fence")
+                }
                 guard let text = topic.firstMissing(in: site[topic.name]) else { continue }
                 fail("\(site.name) ends a switchover with \(text) in \(primary.name)")
             }
@@ -228,6 +254,7 @@ final class FailoverChecker {
             note("has claimed to be complete until \(claim / 1_000_000) ms", at: site)
         }
         site.promised = (owed[old.followed] ?? [:]).filter { $0.value < claim }
+        site.promisedChanges = (owedChanges[old.followed] ?? [:]).filter { $0.value < claim }
     }
 
     private func finishPromotion(of site: FailoverSite) {
@@ -238,6 +265,8 @@ final class FailoverChecker {
         }
         if site.role.skippedCount > 0 { allowMixing("has skipped topics", site) }
         owed[site.role.identity] = site.promised
+        owedChanges[site.role.identity] = site.promisedChanges
+        site.runs = site.promisedRuns
         if !isMixed, let text = firstOwed(by: site) { fail("after its promotion, \(text)") }
     }
 
@@ -260,7 +289,8 @@ final class FailoverChecker {
             if let text = copy.firstMissing(in: topic) { return "the primary has \(text)" }
         }
         guard !isMixed else { return nil }
-        for name in ["DELAYED_orders", "jobs"] {
+        if let text = primary.runs?.missing { return text }
+        for name in ["DELAYED_orders", "jobs", "DELAYED_keyed", "keyed"] {
             if let number = primary[name]?.live.values.min() {
                 return "\(label(number)) stays in \(name)"
             }

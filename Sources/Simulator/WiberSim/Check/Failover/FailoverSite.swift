@@ -8,7 +8,11 @@ final class FailoverSite {
         var configuration: TopicConfiguration
         /// The number in the payload of each message that is not deleted.
         var live: [Sequence: Int] = [:]
+        /// The messages without a number: schedules, their runs, and the jobs that get canceled.
+        var unnumbered: Set<Sequence> = []
         var first = Sequence.zero
+        /// Whether the last committed entry keeps a leader with outdated metadata from writing.
+        var isFenced = false
 
         init(_ configuration: TopicConfiguration) { self.configuration = configuration }
 
@@ -43,6 +47,12 @@ final class FailoverSite {
     private(set) var generation = 0
     /// The messages that the promotion in progress must keep, with the times of their acknowledgements.
     var promised: [Int: UInt64] = [:]
+    /// The same for the changes of the job queue.
+    var promisedChanges: [QueueAuditor.Change: UInt64] = [:]
+    /// The runs that the promotion in progress continues.
+    var promisedRuns = RunHistory()
+    /// The runs so far; `nil` while the cluster copies them from the other one.
+    var runs: RunHistory? = RunHistory()
     /// Whether a switchover has taken the last data, so that no new message may be stored.
     var isSealed = false
     /// Whether the operator has ever forced a promotion here, which opens a closed account.

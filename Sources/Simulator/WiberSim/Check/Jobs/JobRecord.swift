@@ -1,0 +1,127 @@
+import WiberBase
+import WiberJetStream
+
+/// The history of one job: its phases in the log, and the requests of all clients.
+///
+/// All times are true times in nanoseconds.
+final class JobRecord {
+    /// A kind of request that permits a change.
+    enum Request { case ack, terminate, cancel, purge, retry }
+
+    let queue: PlannedQueue
+    let tenant: String
+    /// Empty until the job is stored, if the server chooses it.
+    var id: String
+    /// The job's position among those of its queue, which is the payload of its publish.
+    let number: Int
+    /// The time before which a delayed job must not reach the workers' topic.
+    var notBefore: UInt64 = 0
+    /// The sequence of the newest copy, in the topic of the ``phase``.
+    var sequence: UInt64 = 0
+    /// The highest attempt that the log has reserved, and the number of deliveries that have arrived.
+    private(set) var attemptsMax: UInt64 = 0
+    var deliveryCount = 0
+    /// Whether a reply has promised that no further attempt is reserved.
+    var isStopped = false
+    /// Whether a reply has promised that no worker ever gets the job.
+    var isWithheld = false
+    /// The first final state that a reply has reported.
+    var outcome: JobState?
+    /// The time until which each topic has kept a copy from before a move.
+    var leftovers: [JobQueue.Part: UInt64] = [:]
+
+    /// A request counts from the moment it is sent, because it may take effect without a reply.
+    private var requests: Set<Request> = []
+    private var timeline: [(start: UInt64, phase: JobPhase)] = [(0, .absent)]
+    private var journal: [(time: UInt64, text: String)] = []
+
+    init(_ number: Int, in queue: PlannedQueue, tenant: String, id: String) {
+        self.number = number
+        self.queue = queue
+        self.tenant = tenant
+        self.id = id
+    }
+
+    var phase: JobPhase { timeline[timeline.count - 1].phase }
+    var isStored: Bool { phase.part != nil }
+    var mayBeWithdrawn: Bool { has(.cancel) || has(.purge) }
+    var wasDead: Bool { timeline.contains { $0.phase == .dead } }
+
+    /// Whether the copy from a redrive may arrive, even after the deletion of its dead letter.
+    var mayBeRedriven: Bool { has(.retry) && timeline.last { $0.phase != .ended }?.phase == .dead }
+
+    func has(_ request: Request) -> Bool { requests.contains(request) }
+
+    func willSend(_ request: Request, _ world: World) {
+        requests.insert(request)
+        note("a client sends \(request)", world)
+    }
+
+    func enter(_ phase: JobPhase, _ world: World) {
+        timeline.append((world.now, phase))
+        attemptsMax = max(attemptsMax, phase.attempts)
+        note("is \(phase) at sequence \(sequence)", world)
+    }
+
+    /// Returns the phases from `start` until now.
+    func phases(since start: UInt64) -> [JobPhase] {
+        timeline[(timeline.lastIndex { $0.start < start } ?? 0)...].map(\.phase)
+    }
+
+    /// Whether the reply to a request from `start` may report a state.
+    func mayReport(_ state: JobState, since start: UInt64, _ world: World) -> Bool {
+        // A failover can interrupt a redrive before it deletes the dead letter.
+        if state == .dead, leftovers[.dead] ?? 0 >= start { return true }
+        return phases(since: start).contains { mayReport(state, in: $0, now: world.now) }
+    }
+
+    /// The leader may be one step ahead of the log, except for the end of a job.
+    private func mayReport(_ state: JobState, in phase: JobPhase, now: UInt64) -> Bool {
+        switch state {
+        case .unknown: return phase == .absent || phase == .ended && has(.purge)
+        case .delayed: return phase == .delayed || phase == .due
+        case .waiting, .running:
+            if case .retrying(_, let due) = phase {
+                return has(.retry) || due <= now + AttemptChecker.timeError
+            }
+            return phase == .waiting || phase.isRunning || phase == .due && state == .waiting
+        case .retrying: return phase.attempts > 0
+        case .canceling: return phase.part == .jobs && mayBeWithdrawn
+        case .dead: return phase == .dead || phase == .dying || mayDie(in: phase)
+        case .done: return phase == .ended && has(.ack)
+        case .canceled: return phase == .ended && mayBeWithdrawn
+        }
+    }
+
+    func mayDie(in phase: JobPhase) -> Bool {
+        phase.attempts >= (has(.terminate) ? 1 : PlannedQueue.attemptsMax)
+    }
+
+    // MARK: Reporting
+
+    /// Adds an event to the trace, and to the text of a later violation.
+    func note(_ text: String, _ world: World) {
+        journal.append((world.now, text))
+        guard world.trace.isVerbose else { return }
+        world.trace.record("job", node: "", [("job", name), ("event", text)], world.now)
+    }
+
+    /// Reports a violation with the job's history, unless `condition` holds.
+    func require(
+        _ condition: Bool,
+        _ check: String,
+        _ problem: @autoclosure () -> String,
+        _ world: World
+    ) {
+        guard !condition else { return }
+        world.checker.now = world.now
+        world.checker.require(false, check, "job \(name) \(problem()). \(history)")
+    }
+
+    var name: String { "\(queue.name)/\(tenant)/\(id)" }
+
+    var history: String {
+        let events = journal.suffix(60).map { "\($0.time / 1_000_000) ms \($0.text)" }
+        return "History of \(name): \(events.joined(separator: "; "))"
+    }
+}

@@ -1,0 +1,45 @@
+import WiberBase
+import WiberJetStream
+
+/// Checks that each run of a queue's schedule is stored once or counted as missed
+/// (docs/invariants.md, "Scheduled runs").
+final class ScheduleChecker {
+    static let check = "scheduled runs"
+    static let tenant = "cron"
+    static let payload = "run"
+    /// The time between two runs, in nanoseconds.
+    static let period: UInt64 = 1_000_000_000
+
+    private(set) var storedCount = 0
+    /// The possible times of the first run, in periods since 1970.
+    ///
+    /// Each report implies that time: it is the next run, less the stored and the missed ones.
+    private var firstRun = Int.min...Int.max
+    private var lastReport = "nothing"
+
+    /// Checks a run that the delay queue is about to have.
+    func stored(_ run: JobRecord, _ world: World) {
+        run.require(run.phase == .absent, Self.check, "is stored twice", world)
+        storedCount += 1
+        world.statistics.features.jobs.scheduledRuns += 1
+    }
+
+    /// Checks the reply to a request that was sent when ``storedCount`` was `before`.
+    func reported(_ info: ScheduleInfo, storedBefore before: Int, _ world: World) {
+        guard !info.isPaused else { return }
+        let next = info.nextRun?.rawValue ?? 0
+        let end = Int(next / Self.period) - Int(info.missedRuns)
+        let possible = end - storedCount...end - before
+        let report =
+            "the next run \(next) after \(before) to \(storedCount) stored and \(info.missedRuns)"
+            + " missed runs at \(world.now / 1_000_000) ms"
+        let latest = MachineClock.epoch + world.now + Self.period + AttemptChecker.timeError
+        world.checker.require(
+            possible.overlaps(firstRun) && (1...latest).contains(next),
+            Self.check,
+            "the schedule for \(info.settings.subject) reports \(report), and before \(lastReport)"
+        )
+        firstRun = firstRun.clamped(to: possible)
+        lastReport = report
+    }
+}

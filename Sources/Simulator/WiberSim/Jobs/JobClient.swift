@@ -1,0 +1,221 @@
+import WiberBase
+import WiberJetStream
+
+/// The tenants and the operator of one job queue, who share a connection.
+final class JobClient {
+    let checker: JobChecker
+    /// The last request that was refused, for the text of a violation.
+    private(set) var refusal = "none"
+    private let session: NATSSession
+    private var random: RandomSource
+    /// The number of IDs that each key has used, so that all keys use the same ones.
+    private var idCounts: [String: Int] = [:]
+
+    init(_ checker: JobChecker, seed: UInt64) {
+        self.checker = checker
+        random = RandomSource(seed: seed)
+        session = NATSSession(name: "j\(checker.queue.name)", seed: random.next())
+    }
+
+    private var queue: PlannedQueue { checker.queue }
+
+    /// Sends random requests until the faults are over.
+    func live(_ world: World) {
+        guard !world.areFaultsOver else { return }
+        world.after(random.draw(1_000_000...250_000_000)) { [self] in live($0) }
+        let tenant = random.pick(PlannedQueue.tenants) ?? ""
+        let prefersStored = random.chance(perMille: 600)
+        let known = checker.jobs.filter { !$0.id.isEmpty && ($0.isStored || !prefersStored) }
+        guard let job = random.pick(known) else { return publishAny(for: tenant, world) }
+        switch random.draw(0...99) {
+        case 0...44: publishAny(for: tenant, world)
+        case 45...52: cancel(job, world)
+        case 53...57: retry(job, world)
+        case 58...60: retry(known.last { $0.phase == .dead } ?? job, world)
+        case 61...68: list(tenant, world)
+        case 69...71 where queue.hasKey: purge(PlannedQueue.purgedTenant, world)
+        case 72...75 where queue.hasKey:
+            set(PlannedQueue.tenants[0], isPaused: random.chance(perMille: 350), world) {}
+        case 76...80: listSchedules(world) {}
+        case 81...82: askForStatus(of: newJob(for: tenant, world), world)
+        case 83...84: session.disconnect(world)
+        default: askForStatus(of: job, world)
+        }
+    }
+
+    // MARK: Publishing
+
+    /// Records a job with the next ID of its key.
+    func newJob(for tenant: String, _ world: World) -> JobRecord {
+        let key = queue.hasKey ? tenant : ""
+        idCounts[key, default: 0] += 1
+        return checker.add(tenant: tenant, id: "j\(idCounts[key] ?? 0)", world)
+    }
+
+    private func publishAny(for tenant: String, _ world: World) {
+        let hasID = random.chance(perMille: 850)
+        let job = hasID ? newJob(for: tenant, world) : checker.add(tenant: tenant, id: "", world)
+        let delay = random.chance(perMille: 350) ? random.draw(50...4_000) * 1_000_000 : 0
+        job.notBefore = world.now + delay
+        publish(job, delay: delay, world)
+        if delay > 0 { world.after(delay) { [self] in watch(job, $0) } }
+        guard hasID, random.chance(perMille: 200) else { return }
+        world.after(random.draw(0...5_000_000_000)) { [self] world in
+            if !world.areFaultsOver { publish(job, delay: delay, world) }
+        }
+    }
+
+    /// Publishes a job, with a delay in nanoseconds.
+    func publish(_ job: JobRecord, delay: UInt64 = 0, _ world: World) {
+        var headers = job.id.isEmpty ? [] : ["Nats-Msg-Id: \(job.id)"]
+        if delay > 0 { headers.append("Wiber-Delay: \(delay / 1_000_000)ms") }
+        job.note("a client publishes it with \(headers)", world)
+        let replies = JobReplyChecker(start: world.now)
+        send(queue.subject(job.tenant), Array("\(job.number)".utf8), headers: headers, world) {
+            replies.published(job, $1)
+        }
+    }
+
+    // MARK: One job
+
+    /// Asks several times for a job that is about to move or end, and sometimes cancels it.
+    func watch(_ job: JobRecord, _ world: World) {
+        let span =
+            3 * (world.settings.disk.job.upperBound + world.settings.network.delay.upperBound)
+        for _ in 0..<3 {
+            world.after(random.draw(0...span)) { [self] world in
+                guard !world.areFaultsOver, !job.id.isEmpty else { return }
+                guard random.chance(perMille: 40) else { return askForStatus(of: job, world) }
+                cancel(job, world)
+            }
+        }
+    }
+
+    func askForStatus(of job: JobRecord, _ world: World) {
+        let replies = JobReplyChecker(start: world.now)
+        ask("INFO", job, world) { replies.reported($0, of: job, $1) }
+    }
+
+    func cancel(_ job: JobRecord, _ world: World) {
+        let replies = JobReplyChecker(start: world.now)
+        job.willSend(.cancel, world)
+        ask("CANCEL", job, world) { replies.canceled(job, $0, $1) }
+    }
+
+    func retry(_ job: JobRecord, _ world: World) {
+        let replies = JobReplyChecker(start: world.now)
+        job.willSend(.retry, world)
+        ask("RETRY", job, world) { replies.reported($0, of: job, $1) }
+    }
+
+    private func ask(
+        _ verb: String,
+        _ job: JobRecord,
+        _ world: World,
+        then: @escaping (JobStatus, World) -> Void
+    ) {
+        var request = JobRequest()
+        request.id = job.id
+        let endpoint = "JOB.\(verb).\(queue.scope(of: job.tenant))"
+        call(endpoint, JobRequest.table.encode(request), JobStatus.table, world, then: then)
+    }
+
+    // MARK: Keys and lists
+
+    private func list(_ tenant: String, _ world: World) {
+        var query = JobQuery()
+        query.state = random.pick([.delayed, .waiting, .running, .retrying, .dead]) ?? .dead
+        query.limit = random.pick([2, 100]) ?? 100
+        let replies = JobReplyChecker(start: world.now)
+        let endpoint = "JOB.LIST.\(queue.scope(of: tenant))"
+        call(endpoint, JobQuery.table.encode(query), JobPage.table, world) {
+            [checker] page, world in
+            let own = checker.jobs.filter { $0.tenant == tenant || !checker.queue.hasKey }
+            replies.listed(page, as: query.state, among: own, world)
+        }
+    }
+
+    private func purge(_ tenant: String, _ world: World) {
+        let replies = JobReplyChecker(start: world.now)
+        let jobs = checker.willPurge(tenant, world)
+        send("$JS.API.QUEUE.PURGE.\(queue.scope(of: tenant))", [], world) {
+            replies.purged(jobs, $1)
+        }
+    }
+
+    /// Pauses or resumes a key, and calls `then` if that succeeds.
+    func set(_ tenant: String, isPaused: Bool, _ world: World, then: @escaping () -> Void) {
+        var request = KeyRequest()
+        request.key = tenant
+        let confirm = checker.attempts.willSet(tenant, isPaused: isPaused)
+        change(isPaused ? "PAUSE" : "RESUME", request, world) {
+            confirm()
+            then()
+        }
+    }
+
+    /// Gives a key its own rate, and the limit on running jobs that the plan has for it.
+    func limit(_ tenant: String, rate: String, _ world: World, then: @escaping () -> Void) {
+        var request = KeyRequest()
+        request.key = tenant
+        request.rate = rate
+        if queue == .keyed { request.inFlight = "\(queue.runningMax(of: tenant))" }
+        change("LIMIT", request, world, then: then)
+    }
+
+    private func change(
+        _ verb: String,
+        _ request: KeyRequest,
+        _ world: World,
+        then: @escaping () -> Void
+    ) {
+        let subject = "$JS.API.CONSUMER.KEY.\(verb).\(queue.name).\(JobQueue.consumerName)"
+        send(subject, KeyRequest.table.encode(request), world) { _, _ in then() }
+    }
+
+    /// Checks the queue's schedule, and calls `then` if that succeeds.
+    func listSchedules(_ world: World, then: @escaping () -> Void) {
+        let before = checker.schedule.storedCount
+        call("SCHEDULE.LIST.\(queue.name)", [], SchedulePage.table, world) {
+            [checker] page, world in
+            let info = page.schedules.first ?? ScheduleInfo()
+            checker.schedule.reported(info, storedBefore: before, world)
+            then()
+        }
+    }
+
+    // MARK: Requests
+
+    /// Sends a request to the API, and passes on a successful response.
+    func call<Response>(
+        _ endpoint: String,
+        _ payload: [UInt8],
+        _ table: FieldTable<Response>,
+        _ world: World,
+        then: @escaping (Response, World) -> Void
+    ) {
+        send("$JS.API.\(endpoint)", payload, world) { reply, world in
+            do throws(APIError) {
+                then(try table.decode(reply.payload), world)
+            } catch {
+                world.checker.require(false, "reply", "\(endpoint) has a bad response: \(error)")
+            }
+        }
+    }
+
+    /// Sends a request, whose outcome counts as unknown unless it succeeds.
+    func send(
+        _ subject: String,
+        _ payload: [UInt8],
+        headers: [String] = [],
+        _ world: World,
+        then: @escaping NATSSession.Handler
+    ) {
+        if !session.isOpen { session.connect(world) }
+        session.request(subject, payload, headers: headers, world) { [unowned self] reply, world in
+            guard reply.isRefusal else { return then(reply, world) }
+            refusal =
+                "\(subject): \(reply.status ?? 0) \(String(decoding: reply.payload, as: UTF8.self))"
+        }
+    }
+}

@@ -1,0 +1,179 @@
+import WiberBase
+import WiberJetStream
+
+/// The clients of one queue in the scenario `jobs`, and the checks at the end of a run.
+final class JobWorkload {
+    /// A request that is repeated until it calls its second argument.
+    private typealias Step = (World, @escaping () -> Void) -> Void
+
+    private static let check = "job liveness"
+
+    private let checker: JobChecker
+    private let client: JobClient
+    private let workers: [JobWorker]
+    private var steps: [Step] = []
+    private var doneCount = 0
+
+    /// Creates the queue, and then starts its clients.
+    init(_ queue: PlannedQueue, in world: World) {
+        let checker = JobChecker(queue)
+        let client = JobClient(checker, seed: world.random.next())
+        self.checker = checker
+        self.client = client
+        workers = (1...2).map {
+            JobWorker(name: "\(queue.name)\($0)", checker, client, seed: world.random.next())
+        }
+        world.checker.jobQueues.append(checker)
+        for request in queue.creation { addStep(request.subject, request.payload) }
+        if queue.hasKey {
+            steps.append { client.set(PlannedQueue.pausedTenant, isPaused: true, $0, then: $1) }
+            steps.append {
+                client.limit(PlannedQueue.limitedTenant, rate: PlannedQueue.ownRate, $0, then: $1)
+            }
+        }
+        var schedule = ScheduleRequest()
+        schedule.cron = "@every 1s"
+        schedule.subject = queue.subject(ScheduleChecker.tenant)
+        schedule.payload = ScheduleChecker.payload
+        schedule.missed = queue == .ordered ? "skip" : "once"
+        addStep("SCHEDULE.CREATE.\(queue.name).tick", ScheduleRequest.table.encode(schedule))
+        steps.append { [workers] world, done in
+            client.live(world)
+            for worker in workers { worker.live(world) }
+            done()
+        }
+        watch(world)
+    }
+
+    private var queue: PlannedQueue { checker.queue }
+
+    private func addStep(_ endpoint: String, _ payload: [UInt8]) {
+        steps.append { [client] world, done in
+            client.send("$JS.API.\(endpoint)", payload, world) { _, _ in done() }
+        }
+    }
+
+    /// Keeps comparing the replicas, and repeating the request that has not succeeded.
+    private func watch(_ world: World) {
+        world.checker.consumers.checkReplicas(world)
+        sendStep(world)
+        world.after(400_000_000) { [self] in watch($0) }
+    }
+
+    private func sendStep(_ world: World) {
+        let index = doneCount
+        guard index < steps.count else { return }
+        steps[index](world) { [unowned self, unowned world] in
+            guard doneCount == index else { return }
+            doneCount += 1
+            sendStep(world)
+        }
+    }
+
+    // MARK: The end of a run
+
+    /// Lets the logs come to rest, so that the replicas can be compared.
+    func pause() {
+        for worker in workers { worker.mode = .paused }
+    }
+
+    /// Checks that a converged cluster ends all jobs (docs/invariants.md, "Job liveness").
+    func finish(_ world: World) {
+        guard world.checker.violation == nil else { return }
+        steps.append { [client] in client.listSchedules($0, then: $1) }
+        addStep("SCHEDULE.PAUSE.\(queue.name).tick", [])
+        for tenant in [PlannedQueue.tenants[0], PlannedQueue.pausedTenant] where queue.hasKey {
+            steps.append { [client] in client.set(tenant, isPaused: false, $0, then: $1) }
+        }
+        for worker in workers { worker.mode = .reliable }
+        awaitSteps(world)
+        wait(for: checker.jobs, "does not end", world) { !$0.isStored || $0.phase == .dead }
+        let failed = checkRetriesBlockNothing(world)
+        if queue == .keyed, world.settings.network.isCalm { checkRateIsReached(world) }
+
+        wait(for: checker.jobs, "ignores a retry or a cancel", world) { job in
+            guard job.isStored || job.leftovers[.dead] == .max else { return true }
+            if job.isStored, job.number.isMultiple(of: 2) {
+                client.retry(job, world)
+            } else {
+                client.cancel(job, world)
+            }
+            return false
+        }
+        wait(for: failed, "has no outcome", world) { job in
+            if job.outcome == nil { client.askForStatus(of: job, world) }
+            return job.outcome != nil
+        }
+        checkCounts(world)
+        pause()
+    }
+
+    /// Lets more jobs wait for a retry than may run at once, and returns them.
+    private func checkRetriesBlockNothing(_ world: World) -> [JobRecord] {
+        let jobs = (0...PlannedQueue.runningMax).map {
+            client.newJob(for: "\(JobWorker.failingPrefix)\(queue == .ordered ? $0 : 0)", world)
+        }
+        wait(for: jobs, "is blocked by jobs that wait for a retry", world) { job in
+            if job.phase == .absent { client.publish(job, world) }
+            return job.deliveryCount > 0
+        }
+        return jobs
+    }
+
+    private func checkRateIsReached(_ world: World) {
+        steps.append { [client] in client.limit("even", rate: "1/100ms", $0, then: $1) }
+        awaitSteps(world)
+        let term = checker.term
+        let jobs = (0..<30).map { _ in client.newJob(for: "even", world) }
+        for job in jobs { client.publish(job, world) }
+        _ = world.run(within: Simulation.recoveryTimeout) { jobs[0].deliveryCount > 0 }
+        world.run(until: world.now + 3_300_000_000)
+        guard checker.term == term, let last = jobs.last, last.isStored else { return }
+        last.require(last.deliveryCount > 0, Self.check, "is late for a rate of 1/100ms", world)
+    }
+
+    private func checkCounts(_ world: World) {
+        var counts: JobCounts?
+        steps.append { [client, queue] world, done in
+            client.call("QUEUE.INFO.\(queue.name)", [], QueueInfo.table, world) { info, _ in
+                counts = info.jobs
+                if counts == JobCounts() { done() }
+            }
+        }
+        world.awaitNone(Self.check) {
+            guard doneCount < steps.count else { return nil }
+            return "the empty queue \(queue.name) has \(counts.map { "\($0)" } ?? client.refusal)"
+        }
+    }
+
+    private func awaitSteps(_ world: World) {
+        world.awaitNone(Self.check) {
+            guard doneCount < steps.count else { return nil }
+            return "request \(doneCount) for \(queue.name) fails. Last refusal: \(client.refusal)"
+        }
+    }
+
+    /// Tests the jobs twice a second until all pass, and fails if none does for too long.
+    private func wait(
+        for jobs: [JobRecord],
+        _ problem: String,
+        _ world: World,
+        until isDone: (JobRecord) -> Bool
+    ) {
+        var remaining = jobs
+        var progressAt = world.now
+        while world.checker.violation == nil {
+            let before = remaining.count
+            remaining.removeAll(where: isDone)
+            guard let job = remaining.first else { return }
+            if remaining.count < before { progressAt = world.now }
+            job.require(
+                world.now < progressAt + Simulation.recoveryTimeout,
+                Self.check,
+                "\(problem). Last refusal: \(client.refusal)",
+                world
+            )
+            world.run(until: world.now + 500_000_000)
+        }
+    }
+}

@@ -1,0 +1,69 @@
+import WiberBase
+import WiberJetStream
+
+/// A job queue of the simulator, with its settings and tenants.
+enum PlannedQueue: String, CaseIterable {
+    case keyed, ordered, unkeyed
+
+    /// The tenants, weighted by how often each is listed; an operator pauses and resumes the first.
+    static let tenants = ["a", "a", limitedTenant, limitedTenant, purgedTenant, pausedTenant]
+    /// The tenant with ``ownRate``, and with one running job at a time.
+    static let limitedTenant = "limited"
+    static let ownRate = "1/300ms"
+    /// The only tenant that is purged, because a purge without a reply excuses any later deletion.
+    static let purgedTenant = "purged"
+    /// The tenant that is paused until the faults are over.
+    static let pausedTenant = "paused"
+
+    static let attemptsMax: UInt64 = 3
+    static let runningMax = 8
+    /// The length of a lease, in nanoseconds.
+    static let ackWait: UInt64 = 1_000_000_000
+
+    /// The queues of a run: the keyed one, and one of the others.
+    static func all(seed: UInt64) -> [PlannedQueue] {
+        [.keyed, (seed / 2).isMultiple(of: 2) ? .ordered : .unkeyed]
+    }
+
+    /// Returns the bounds of the policy's delay, in nanoseconds.
+    static func delays(afterAttempt count: UInt64) -> ClosedRange<UInt64> {
+        count == 1 ? 600_000_000...800_000_000 : 900_000_000...1_200_000_000
+    }
+
+    var name: String { rawValue }
+    var hasKey: Bool { self != .unkeyed }
+    var topics: [String] { JobQueue.Part.allCases.map(topic) }
+
+    /// The requests that create the queue, with their subjects after `$JS.API.`.
+    var creation: [QueuePlan.Request] {
+        var settings = [
+            "replicas": "3", "ack_wait": "1s", "retry": "800ms..1200ms",
+            "attempts": "\(Self.attemptsMax)", "max_running": "\(Self.runningMax)",
+        ]
+        if hasKey {
+            settings["key"] = "subject:2"
+            settings["key_in_flight"] = "\(runningMax(of: ""))"
+        }
+        do throws(QueuePlan.Invalid) {
+            return try QueuePlan(name, settings).requests
+        } catch {
+            preconditionFailure("the settings are invalid: \(error)")
+        }
+    }
+
+    func topic(_ part: JobQueue.Part) -> String { part.topic(of: ByteString(name)).text }
+
+    func subject(_ tenant: String) -> String { "\(name).\(tenant).job" }
+
+    /// Returns the end of the subject of a request about a tenant's jobs.
+    func scope(of tenant: String) -> String { hasKey ? "\(name).\(tenant)" : name }
+
+    /// Returns the most jobs of a tenant that may run at once.
+    func runningMax(of tenant: String) -> Int {
+        switch self {
+        case .keyed: tenant == Self.limitedTenant ? 1 : 4
+        case .ordered: 1
+        case .unkeyed: .max
+        }
+    }
+}

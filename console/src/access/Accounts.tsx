@@ -1,6 +1,6 @@
-import { AccountDetail, AccountUsage, Export, Import, Limits } from "../api/access";
 import { addressIn } from "../api/account";
 import { endpoint, get } from "../api/client";
+import { AccountDetail, AccountDetailExport, AccountDetailImport, AccountSummary } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { Column, DataTable } from "../components/DataTable";
 import { capitalize, formatBytes, formatCount, plural } from "../components/format";
@@ -25,12 +25,12 @@ const limitLabels: [key: string, label: string, format: (value: number) => strin
   ["max_ack_pending", "Unacknowledged messages", formatCount],
 ];
 
-function condition({ configured, system, jetstream }: AccountUsage): Condition {
+function condition({ configured, system, jetstream }: AccountSummary): Condition {
   if (!configured) return { tone: "warn", label: "Not configured" };
   return { tone: "neutral", label: system ? "System" : jetstream ? "JetStream" : "No JetStream" };
 }
 
-const accountColumns: Column<AccountUsage>[] = [
+const accountColumns: Column<AccountSummary>[] = [
   {
     title: "Account",
     sortKey: (row) => row.name,
@@ -56,12 +56,12 @@ function textColumn<Row>(title: string, text: (row: Row) => string, className = 
 }
 
 const exportColumns = [
-  textColumn<Export>("Subject", (row) => row.subject, "mono"),
-  textColumn<Export>("Type", (row) => capitalize(row.type)),
-  textColumn<Export>("Open to", ({ accounts }) => accounts ? accounts.join(", ") || "By activation" : "All accounts"),
+  textColumn<AccountDetailExport>("Subject", (row) => row.subject, "mono"),
+  textColumn<AccountDetailExport>("Type", (row) => capitalize(row.type)),
+  textColumn<AccountDetailExport>("Open to", ({ accounts }) => accounts ? accounts.join(", ") || "By activation" : "All accounts"),
 ];
 
-const importColumns: Column<Import>[] = [
+const importColumns: Column<AccountDetailImport>[] = [
   textColumn("Subject", (row) => row.subject, "mono"),
   textColumn("Type", (row) => capitalize(row.type)),
   textColumn("From", (row) => row.account),
@@ -77,7 +77,7 @@ const importColumns: Column<Import>[] = [
 export function Accounts() {
   const { overseesCluster } = useSession();
   const options = { intervalMs: 3000 };
-  const loadAll = (signal: AbortSignal) => get<AccountUsage[]>(endpoint(["accounts"]), signal);
+  const loadAll = (signal: AbortSignal) => get<AccountSummary[]>(endpoint(["accounts"]), signal);
   const all = usePoll(overseesCluster ? "accounts" : null, loadAll, options);
   const current = usePoll("account", (signal) => get<AccountDetail>(endpoint(["account"]), signal), options);
   return (
@@ -131,7 +131,7 @@ function Details({ account }: { account: AccountDetail }) {
   );
 }
 
-function LimitsPanel({ title, limits }: { title: string; limits: Limits }) {
+function LimitsPanel({ title, limits }: { title: string; limits: AccountDetail["limits"] }) {
   const facts = limitLabels.flatMap(([key, label, format]): Fact[] => {
     const value = limits[key];
     return value === undefined ? [] : [[label, format(value)]];

@@ -1,6 +1,6 @@
 import { useMemo, useState } from "react";
-import { SubjectRules, User, UserListing } from "../api/access";
 import { endpoint, get } from "../api/client";
+import { UserEntry, UserEntryRules, UserListing } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { Column, DataTable } from "../components/DataTable";
 import { formatCount, missing, plural } from "../components/format";
@@ -10,7 +10,7 @@ import { Empty, Loaded, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
 import { Unreachable } from "./Unreachable";
 
-const credentials: Record<User["credential"], string> = {
+const credentials: Record<UserEntry["credential"], string> = {
   password: "Password",
   token: "Token",
   nkey: "NKey",
@@ -21,22 +21,22 @@ const credentials: Record<User["credential"], string> = {
   none: "None",
 };
 
-function ruleText({ allow, deny }: SubjectRules): string {
+function ruleText({ allow, deny }: UserEntryRules): string {
   const allowed = !allow ? "all" : allow.length ? allow.join(", ") : "nothing";
   return deny.length ? `${allowed}, except ${deny.join(", ")}` : allowed;
 }
 
-function permissionLines({ permissions }: User): string[] {
+function permissionLines({ permissions }: UserEntry): string[] {
   if (!permissions) return [];
   const lines = [`Publish: ${ruleText(permissions.publish)}`, `Subscribe: ${ruleText(permissions.subscribe)}`];
   return permissions.responses ? [...lines, "May reply to requests"] : lines;
 }
 
-const title = (user: User) => user.label ?? (user.name || "Anonymous clients");
+const title = (user: UserEntry) => user.label ?? (user.name || "Anonymous clients");
 
-const rowKey = (user: User) => `${user.account} ${user.name}`;
+const rowKey = (user: UserEntry) => `${user.account} ${user.name}`;
 
-const columns: Column<User>[] = [
+const columns: Column<UserEntry>[] = [
   {
     title: "User",
     sortKey: title,

@@ -1,9 +1,11 @@
 import { chosenAccount } from "./account";
+import { Path, TopicReport } from "./generated";
 import { refreshAll } from "./poll";
-import { Topic } from "./types";
 
 const readTimeoutMs = 12_000;
 const changeTimeoutMs = 60_000;
+/** A node answers a purge when it has ended, or after an hour. */
+const purgeTimeoutMs = 3_660_000;
 
 /** A failed request. `status` is 0 if the server did not answer. */
 export class ApiError extends Error {
@@ -17,14 +19,14 @@ export const apiEvents = new EventTarget();
 
 /** The first segments of the routes that act in an account. */
 const inAccount: unknown[] = [
-  "topics", "consumers", "buckets", "kv", "objects", "mqtt",
+  "topics", "consumers", "queues", "buckets", "kv", "objects", "mqtt",
   "subscribe", "publish", "request", "users", "account", "remotes",
 ];
 
 export type Query = Record<string, string | number | undefined>;
 
 /** Builds an API address, such as `api/topics/orders?limit=5`. Empty parameters are left out. */
-export function endpoint(segments: (string | number)[], query: Query = {}): string {
+export function endpoint(segments: Path, query: Query = {}): string {
   const account = inAccount.includes(segments[0]) ? chosenAccount : undefined;
   const parameters = Object.entries({ ...query, account })
     .filter(([, value]) => value !== undefined && value !== "")
@@ -35,7 +37,8 @@ export function endpoint(segments: (string | number)[], query: Query = {}): stri
 async function send<T>(method: string, url: string, body?: object, signal?: AbortSignal) {
   const controller = new AbortController();
   const abort = () => controller.abort();
-  const timer = setTimeout(abort, method === "GET" ? readTimeoutMs : changeTimeoutMs);
+  const writeTimeoutMs = /\/purge(\?|$)/.test(url) ? purgeTimeoutMs : changeTimeoutMs;
+  const timer = setTimeout(abort, method === "GET" ? readTimeoutMs : writeTimeoutMs);
   signal?.addEventListener("abort", abort);
   const headers = { "X-Wiber-Console": "1", ...(body && { "Content-Type": "application/json" }) };
   try {
@@ -59,7 +62,7 @@ export async function get<T>(url: string, signal?: AbortSignal): Promise<T> {
 }
 
 export async function getTopics(query: Query, signal: AbortSignal) {
-  const { document, headers } = await send<Topic[]>("GET", endpoint(["topics"], query), undefined, signal);
+  const { document, headers } = await send<TopicReport[]>("GET", endpoint(["topics"], query), undefined, signal);
   return { topics: document, total: Number(headers.get("X-Total-Count") ?? document.length) };
 }
 

@@ -1,19 +1,7 @@
 import { ApiError, apiEvents } from "./client";
-import { Message } from "./types";
-
-/** A core NATS message, with at most the first 64 KiB of its payload. */
-export interface LiveMessage extends Pick<Message, "subject" | "headers" | "data" | "data_base64"> {
-  size: number;
-  reply_to?: string;
-}
+import { LiveMessage } from "./generated";
 
 export type FeedLine = LiveMessage | { dropped: number } | { error: string };
-
-export interface RequestResult {
-  outcome: "reply" | "no_responders" | "timeout";
-  elapsed_ms: number;
-  reply?: LiveMessage;
-}
 
 function failure(status: number, body: { error?: string } | null): ApiError {
   if (status === 401) apiEvents.dispatchEvent(new Event("unauthorized"));

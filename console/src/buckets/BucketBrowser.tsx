@@ -1,13 +1,14 @@
 import { ReactNode, useEffect, useState } from "react";
 import { endpoint, get, hasStatus } from "../api/client";
+import { BucketReport, TopicReport } from "../api/generated";
 import { refreshAll, usePoll } from "../api/poll";
-import { Bucket, Topic } from "../api/types";
 import { Column, Sort, TablePage, useOffset } from "../components/DataTable";
 import { capitalize, formatBytes, formatCount, formatMs } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Fact, Facts, lastPageOffset, PageHeader, Pager, Panel } from "../components/Layout";
 import { Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
+import { topicName } from "../topics/kinds";
 import { SingleReplicaNotice } from "../topics/ReplicaCount";
 import { BucketActions } from "./BucketDialogs";
 
@@ -27,7 +28,7 @@ interface Props<Row> {
   actions: (isDisabled: boolean) => ReactNode;
 }
 
-type Listing<Row> = { bucket: Bucket; total: number } & Record<Props<Row>["noun"], Row[]>;
+type Listing<Row> = { bucket: BucketReport; total: number } & Record<Props<Row>["noun"], Row[]>;
 
 /** A bucket's keys or objects, one page at a time. It is not polled, because the server sorts all of them for it. */
 export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, example, actions }: Props<Row>) {
@@ -49,11 +50,11 @@ export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, ex
   }, [offset, lastOffset]);
 
   // An invalid filter must not take the bucket's figures away while the user types.
-  const [bucket, setBucket] = useState<Bucket>();
+  const [bucket, setBucket] = useState<BucketReport>();
   useEffect(() => page.data && setBucket(page.data.bucket), [page.data]);
 
-  const topic = (noun === "keys" ? "KV_" : "OBJ_") + name;
-  const status = usePoll(topic, (signal) => get<Topic>(endpoint(["topics", topic]), signal), { intervalMs: 1000 });
+  const topic = topicName(noun === "keys" ? "kv" : "object", name);
+  const status = usePoll(topic, (signal) => get<TopicReport>(endpoint(["topics", topic]), signal), { intervalMs: 1000 });
   const isLeaderless = status.data?.leader === null;
 
   if (hasStatus(page.error, 404)) {
@@ -102,7 +103,7 @@ export function RefreshButton() {
   return <button className="button" onClick={refreshAll}>Refresh</button>;
 }
 
-function figures(bucket: Bucket): Fact[] {
+function figures(bucket: BucketReport): Fact[] {
   return [
     ["Size", formatBytes(bucket.bytes)],
     ["Maximum size", bucket.max_bytes ? formatBytes(bucket.max_bytes) : "No limit"],

@@ -1,5 +1,5 @@
 import { change, endpoint } from "../api/client";
-import { Bucket } from "../api/types";
+import { BucketReport } from "../api/generated";
 import { formatBytes } from "../components/format";
 import { ConfirmDialog, DialogButton, FormDialog } from "../components/FormDialog";
 import { millisecondsText, parseCount, sizeText } from "../components/quantities";
@@ -14,7 +14,7 @@ export function CreateBucketButton() {
   );
 }
 
-export function BucketActions({ bucket }: { bucket: Bucket }) {
+export function BucketActions({ bucket }: { bucket: BucketReport }) {
   if (!useSession().canChange) return null;
   async function remove() {
     await change("DELETE", endpoint([collection(bucket.kind), bucket.name]));
@@ -61,7 +61,7 @@ const settings: FormSetting[] = [
   { key: "compressed", label: "Compression", choices: offOn },
 ];
 
-function currentValues(bucket: Bucket): Values {
+function currentValues(bucket: BucketReport): Values {
   return {
     kind: bucket.kind, name: bucket.name, description: bucket.description ?? "", replicas: String(bucket.replicas),
     history: String(bucket.history ?? ""), ttl: millisecondsText(bucket.ttl_ms), max_bytes: sizeText(bucket.max_bytes),
@@ -78,7 +78,7 @@ function encode({ key, label }: FormSetting, text: string): unknown {
 }
 
 /** Edits `bucket`, or creates a bucket if there is none. */
-function BucketDialog({ bucket, onClose }: { bucket?: Bucket; onClose: () => void }) {
+function BucketDialog({ bucket, onClose }: { bucket?: BucketReport; onClose: () => void }) {
   const form = useSettingsForm(bucket ? settings : [...identity, ...settings], bucket && currentValues(bucket));
   const { values, values: { kind, name } } = form;
   const changed = form.changed.filter((setting) => settings.includes(setting));

@@ -1,18 +1,19 @@
 import { endpoint, get } from "../api/client";
+import { BucketList, BucketReport } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Bucket } from "../api/types";
 import { Column, DataTable } from "../components/DataTable";
 import { formatBytes, formatCount, formatMs, missing } from "../components/format";
 import { PageHeader, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
+import { topicName } from "../topics/kinds";
 import { SingleReplicaBadge } from "../topics/ReplicaCount";
 import { useTopics } from "../topics/TopicTable";
 import { CreateBucketButton } from "./BucketDialogs";
 
 export function BucketsPage() {
   const url = endpoint(["buckets"]);
-  const polled = usePoll(url, (signal) => get<{ buckets: Bucket[] }>(url, signal), { intervalMs: 2000 });
+  const polled = usePoll(url, (signal) => get<BucketList>(url, signal), { intervalMs: 2000 });
   return (
     <div className="page">
       <PageHeader title="Buckets" description="Key-value buckets hold small values. Object buckets hold files.">
@@ -32,14 +33,14 @@ export function BucketsPage() {
 
 interface TableProps {
   title: string;
-  kind: Bucket["kind"];
+  kind: BucketReport["kind"];
   example: string;
-  all: Bucket[];
+  all: BucketReport[];
 }
 
 function BucketTable({ title, kind, example, all }: TableProps) {
   const buckets = all.filter((bucket) => bucket.kind === kind);
-  const topics = useTopics(kind === "kv" ? "KV_" : "OBJ_").data?.rows ?? [];
+  const topics = useTopics(topicName(kind, "")).data?.rows ?? [];
   const columns = bucketColumns(kind, new Set(topics.filter(({ leader }) => !leader).map(({ name }) => name)));
   return (
     <Panel title={title}>
@@ -56,7 +57,7 @@ function BucketTable({ title, kind, example, all }: TableProps) {
   );
 }
 
-const revisionsColumn: Column<Bucket> = {
+const revisionsColumn: Column<BucketReport> = {
   title: "Stored revisions",
   sortKey: (row) => row.messages,
   isNumeric: true,
@@ -64,7 +65,7 @@ const revisionsColumn: Column<Bucket> = {
   cell: (row) => formatCount(row.messages),
 };
 
-const bucketColumns = (kind: Bucket["kind"], leaderlessTopics: Set<string>): Column<Bucket>[] => [
+const bucketColumns = (kind: BucketReport["kind"], leaderlessTopics: Set<string>): Column<BucketReport>[] => [
   {
     title: "Bucket",
     sortKey: ({ name }) => name,

@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { change, endpoint } from "../api/client";
-import { Revision } from "../api/types";
+import { KeyReceipt, KeyRevision } from "../api/generated";
 import { FormDialog } from "../components/FormDialog";
 import { Field, Select, TextInput } from "../components/Inputs";
 
@@ -10,7 +10,7 @@ const editedBytesMax = 32 * 1024;
 interface PutProps {
   bucket: string;
   /** The revision to replace. Without it, the dialog adds a key. */
-  latest?: Revision;
+  latest?: KeyRevision;
   onClose: () => void;
 }
 
@@ -26,7 +26,7 @@ export function PutDialog({ bucket, latest, onClose }: PutProps) {
   async function put() {
     const data = encoding === "base64" ? { data_base64: value.replace(/\s/g, "") } : { data: value };
     const body = { ...data, revision: base?.revision ?? 0 };
-    const { revision } = await change<{ revision: number }>("POST", endpoint(["kv", bucket, key]), body);
+    const { revision } = await change<KeyReceipt>("POST", endpoint(["kv", bucket, key]), body);
     return `Stored ${key} with revision ${revision}.`;
   }
 

@@ -1,7 +1,7 @@
 import { useMemo, useState } from "react";
 import { endpoint, get, hasStatus } from "../api/client";
+import { KeyHistory, KeyRevision } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Revision } from "../api/types";
 import { Column, DataTable } from "../components/DataTable";
 import { DialogButton } from "../components/FormDialog";
 import { formatTime } from "../components/format";
@@ -18,7 +18,7 @@ import { detailColumns, valueColumn } from "./KeysPage";
 export function KeyPage({ bucket, name }: { bucket: string; name: string }) {
   const { canChange } = useSession();
   const url = endpoint(["kv", bucket, name, "history"]);
-  const load = async (signal: AbortSignal) => (await get<{ revisions: Revision[] }>(url, signal)).revisions.reverse();
+  const load = async (signal: AbortSignal) => (await get<KeyHistory>(url, signal)).revisions.reverse();
   const polled = usePoll(url, load, {});
   const keys = href("buckets", bucket, "keys");
   if (hasStatus(polled.error, 404)) {
@@ -52,11 +52,11 @@ export function KeyPage({ bucket, name }: { bucket: string; name: string }) {
 }
 
 /** The history, newest first, and the value of the selected revision. */
-function Revisions({ bucket, revisions }: { bucket: string; revisions: Revision[] }) {
+function Revisions({ bucket, revisions }: { bucket: string; revisions: KeyRevision[] }) {
   const [selected, select] = useState<number>();
   const shown = revisions.find((row) => row.revision === selected) ?? revisions[0];
   const payload = useMemo(() => ({ ...preparePayload(shown), size: shown.size }), [shown]);
-  const columns: Column<Revision>[] = [
+  const columns: Column<KeyRevision>[] = [
     {
       title: "Revision",
       sortKey: (row) => row.revision,

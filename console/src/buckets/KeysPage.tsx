@@ -1,4 +1,4 @@
-import { Revision } from "../api/types";
+import { KeyRevision } from "../api/generated";
 import { Column } from "../components/DataTable";
 import { DialogButton } from "../components/FormDialog";
 import { formatBytes, formatTime } from "../components/format";
@@ -11,7 +11,7 @@ import { PutDialog } from "./KeyDialogs";
 
 export function KeysPage({ bucket }: { bucket: string }) {
   const { canChange } = useSession();
-  const columns: Column<Revision>[] = [
+  const columns: Column<KeyRevision>[] = [
     {
       title: "Key",
       sortName: "name",
@@ -42,7 +42,7 @@ export function KeysPage({ bucket }: { bucket: string }) {
   );
 }
 
-export const valueColumn: Column<Revision> = {
+export const valueColumn: Column<KeyRevision> = {
   title: "Value",
   sortKey: (row) => row.data ?? row.data_base64,
   sortName: "content",
@@ -51,7 +51,7 @@ export const valueColumn: Column<Revision> = {
     : <Badge tone="neutral" label={row.operation === "delete" ? "Deleted" : "Purged"} />,
 };
 
-export const detailColumns: Column<Revision>[] = [
+export const detailColumns: Column<KeyRevision>[] = [
   {
     title: "Written",
     sortKey: (row) => row.revision,

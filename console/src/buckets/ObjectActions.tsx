@@ -1,14 +1,14 @@
 import { useEffect, useRef, useState } from "react";
 import { change, endpoint } from "../api/client";
+import { ObjectSummary } from "../api/generated";
 import { refreshAll } from "../api/poll";
 import { upload } from "../api/streams";
-import { StoredObject } from "../api/types";
 import { formatBytes } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
 import { useSession } from "../shell/session";
 
-export function ObjectActions({ bucket, object: { name, deleted, link } }: { bucket: string; object: StoredObject }) {
+export function ObjectActions({ bucket, object: { name, deleted, link } }: { bucket: string; object: ObjectSummary }) {
   const { canChange } = useSession();
   // A browser takes these names for parts of the path, however they are encoded.
   if (deleted || name === "." || name === "..") return null;

@@ -1,4 +1,4 @@
-import { StoredObject } from "../api/types";
+import { ObjectSummary } from "../api/generated";
 import { Column } from "../components/DataTable";
 import { formatBytes, formatTime, missing } from "../components/format";
 import { DialogButton } from "../components/FormDialog";
@@ -9,7 +9,7 @@ import { ObjectActions, UploadDialog } from "./ObjectActions";
 
 export function ObjectsPage({ bucket }: { bucket: string }) {
   const { canChange } = useSession();
-  const actionColumn: Column<StoredObject> = {
+  const actionColumn: Column<ObjectSummary> = {
     title: "Actions",
     isUntitled: true,
     cell: (row) => <ObjectActions bucket={bucket} object={row} />,
@@ -27,7 +27,7 @@ export function ObjectsPage({ bucket }: { bucket: string }) {
   );
 }
 
-const columns: Column<StoredObject>[] = [
+const columns: Column<ObjectSummary>[] = [
   {
     title: "Object",
     sortName: "name",

@@ -1,4 +1,4 @@
-import { Consumer } from "../api/types";
+import { ConsumerDocument } from "../api/generated";
 import { formatCompact, formatMs, formatRate } from "../components/format";
 import { ChartSpec, HistoryCharts } from "./HistoryCharts";
 import { useHistory } from "./series";
@@ -12,12 +12,12 @@ const charts: ChartSpec[] = [
   },
 ];
 
-export function ConsumerCharts({ consumer }: { consumer: Consumer }) {
+export function ConsumerCharts({ consumer }: { consumer: ConsumerDocument }) {
   const history = useHistory(["topics", consumer.stream_name, "consumers", consumer.name]);
   return <HistoryCharts history={history} charts={charts} summary={describeDrain(consumer)} />;
 }
 
-function describeDrain({ wiber_activity: activity, num_pending, num_ack_pending }: Consumer): string | undefined {
+function describeDrain({ wiber_activity: activity, num_pending, num_ack_pending }: ConsumerDocument): string | undefined {
   if (num_pending + num_ack_pending === 0) return "No backlog.";
   if (activity?.drain_ms != null) return `At this rate, the backlog drains in about ${formatMs(activity.drain_ms)}.`;
   return activity && activity.trend !== "unknown" ? "At this rate, the backlog does not drain." : undefined;

@@ -1,5 +1,5 @@
 import { ReactNode, useMemo } from "react";
-import { SeriesRange, SeriesReport } from "../api/series";
+import { SeriesHistory, SeriesHistoryRange } from "../api/generated";
 import { Chart, ChartRow } from "../components/Chart";
 import { formatClock, formatMs, joinWithAnd } from "../components/format";
 import { Choice, Segmented } from "../components/Inputs";
@@ -17,7 +17,7 @@ export interface ChartSpec {
   emptyText?: string;
 }
 
-const ranges: Choice<SeriesRange>[] = [["5m", "5 min"], ["1h", "1 h"], ["6h", "6 h"], ["24h", "24 h"]];
+const ranges: Choice<SeriesHistoryRange>[] = [["5m", "5 min"], ["1h", "1 h"], ["6h", "6 h"], ["24h", "24 h"]];
 
 interface Props {
   history: History;
@@ -50,7 +50,7 @@ export function HistoryCharts({ history: { range, setRange, polled }, charts, su
   );
 }
 
-function SeriesChart({ spec, report }: { spec: ChartSpec; report: SeriesReport }) {
+function SeriesChart({ spec, report }: { spec: ChartSpec; report: SeriesHistory }) {
   const { title, lines, format, hint = `Peak in each ${formatMs(report.step_ms)}` } = spec;
   const rows = useMemo(() => {
     const columns = Object.keys(lines).map((name) => report.series[name]);
@@ -68,12 +68,12 @@ function SeriesChart({ spec, report }: { spec: ChartSpec; report: SeriesReport }
 }
 
 /** The index of the first point at which any series has a value, or -1. */
-function firstSample({ series }: SeriesReport): number {
+function firstSample({ series }: SeriesHistory): number {
   const columns = Object.values(series);
   return columns[0].findIndex((_, index) => columns.some((values) => values[index] !== null));
 }
 
-function Warnings({ report: { nodes, incomplete } }: { report: SeriesReport }) {
+function Warnings({ report: { nodes, incomplete } }: { report: SeriesHistory }) {
   const silent = nodes.filter(({ answered }) => !answered).map(({ id }) => id);
   return (
     <>
@@ -92,7 +92,7 @@ function Warnings({ report: { nodes, incomplete } }: { report: SeriesReport }) {
 }
 
 /** Names the nodes that started within the range, because their earlier samples are gone. */
-function describeCoverage({ nodes, start_ms, step_ms }: SeriesReport): string {
+function describeCoverage({ nodes, start_ms, step_ms }: SeriesHistory): string {
   const step = `Each point covers ${formatMs(step_ms)}.`;
   const started = nodes.flatMap(({ id, since_ms }) => (since_ms && since_ms > start_ms ? [{ id, since_ms }] : []));
   if (!started.length) return step;

@@ -1,4 +1,4 @@
-import { Topic } from "../api/types";
+import { TopicReport } from "../api/generated";
 import { formatBytes, formatCompact, formatRate } from "../components/format";
 import { ChartSpec, HistoryCharts } from "./HistoryCharts";
 import { useHistory } from "./series";
@@ -12,6 +12,6 @@ const charts: ChartSpec[] = [
   },
 ];
 
-export function TopicCharts({ topic }: { topic: Topic }) {
+export function TopicCharts({ topic }: { topic: TopicReport }) {
   return <HistoryCharts history={useHistory(["topics", topic.name])} charts={charts} />;
 }

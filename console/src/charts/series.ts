@@ -1,30 +1,30 @@
 import { useState } from "react";
 import { endpoint, get } from "../api/client";
+import { SeriesHistory, SeriesHistoryRange } from "../api/generated";
 import { Polled, usePoll } from "../api/poll";
-import { SeriesRange, SeriesReport } from "../api/series";
 
 export interface History {
-  range: SeriesRange;
-  setRange: (range: SeriesRange) => void;
-  polled: Polled<SeriesReport>;
+  range: SeriesHistoryRange;
+  setRange: (range: SeriesHistoryRange) => void;
+  polled: Polled<SeriesHistory>;
 }
 
 /** The last choice, which also applies to the charts of the next page. */
-let lastRange: SeriesRange = "5m";
+let lastRange: SeriesHistoryRange = "5m";
 
 /** Polls the series of the resource at `path`, in the range that the user has chosen. */
-export function useHistory(path: string[]): History {
+export function useHistory(path: [] | ["topics", string] | ["topics", string, "consumers", string]): History {
   const [range, setState] = useState(lastRange);
   const url = endpoint([...path, "series"], { range });
   const options = { intervalMs: range === "5m" ? 2000 : 10_000, keepPrevious: true };
-  const polled = usePoll(url, (signal) => get<SeriesReport>(url, signal), options);
+  const polled = usePoll(url, (signal) => get<SeriesHistory>(url, signal), options);
   return { range, setRange: (chosen) => setState((lastRange = chosen)), polled };
 }
 
 /** The bytes per second that clients send and receive now, whichever range the charts show. */
 export function useClientTraffic({ range, polled }: History): number | undefined {
   const url = endpoint(["series"], { points: 1 });
-  const newest = usePoll(range === "5m" ? null : url, (signal) => get<SeriesReport>(url, signal), { intervalMs: 2000 });
+  const newest = usePoll(range === "5m" ? null : url, (signal) => get<SeriesHistory>(url, signal), { intervalMs: 2000 });
   const { data, error } = newest.data ? newest : polled;
   if (data?.range !== "5m" || error) return undefined;
   const [received, sent] = [data.series.received_bytes, data.series.sent_bytes].map((values) => values.slice(-1)[0]);

@@ -1,4 +1,4 @@
-import { Topic } from "../api/types";
+import { TopicReport } from "../api/generated";
 import { Column } from "../components/DataTable";
 import { formatCount } from "../components/format";
 import { Empty } from "../components/Status";
@@ -8,7 +8,7 @@ import { reportedCommitIndex } from "../topics/Replicas";
 import { leaderColumn, nameColumn, replicasColumn, TopicTable } from "../topics/TopicTable";
 import { TransferButton } from "../topics/TransferButton";
 
-const columns: Column<Topic>[] = [
+const columns: Column<TopicReport>[] = [
   nameColumn,
   leaderColumn,
   replicasColumn,
@@ -28,7 +28,7 @@ const columns: Column<Topic>[] = [
   },
 ];
 
-const transferColumn: Column<Topic> = {
+const transferColumn: Column<TopicReport> = {
   title: "Actions",
   isNumeric: true,
   isUntitled: true,

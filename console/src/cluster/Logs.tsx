@@ -1,5 +1,6 @@
 import { memo, useLayoutEffect, useRef, useState } from "react";
 import { endpoint, get } from "../api/client";
+import { LogPage } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { formatTime, joinWithAnd } from "../components/format";
 import { Choice, TextInput } from "../components/Inputs";
@@ -32,7 +33,7 @@ class NodeLog {
 
   async update(signal: AbortSignal) {
     const url = endpoint(["nodes", this.node, "logs"], { after: this.after });
-    const reply = await get<{ lines: string[]; next: number }>(url, signal).catch(() => undefined);
+    const reply = await get<LogPage>(url, signal).catch(() => undefined);
     if (signal.aborted) return;
     this.hasFailed = !reply;
     if (!reply) return;

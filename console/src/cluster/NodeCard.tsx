@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { change, endpoint } from "../api/client";
-import { NodeProcess } from "../api/types";
+import { ProcessReport } from "../api/generated";
 import { formatCount, formatMs, formatOffset, missing, plural } from "../components/format";
 import { Facts } from "../components/Layout";
 import { Badge, Condition } from "../components/Status";
@@ -73,7 +73,7 @@ const actions = {
   kill: { label: "Kill", hint: "End the process at once, as in a crash" },
 };
 
-function ProcessControls({ process: { node, state } }: { process: NodeProcess }) {
+function ProcessControls({ process: { node, state } }: { process: ProcessReport }) {
   const [pending, setPending] = useState<keyof typeof actions>();
   const isStopped = state === "stopped";
   // Each button keeps its position and its focus when the state changes.

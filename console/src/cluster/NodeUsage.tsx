@@ -1,5 +1,5 @@
 import { endpoint, get } from "../api/client";
-import { Budget, Usage } from "../api/doctor";
+import { UsageReport, UsageReportBudget } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { formatBytes, formatCount } from "../components/format";
 import { Badge } from "../components/Status";
@@ -7,7 +7,7 @@ import "./usage.css";
 
 /** A node's disk space and budgets. Figures that could not be updated are not shown. */
 export function NodeUsage({ node, isUp }: { node: string; isUp: boolean }) {
-  const load = (signal: AbortSignal) => get<Usage>(endpoint(["nodes", node, "usage"]), signal);
+  const load = (signal: AbortSignal) => get<UsageReport>(endpoint(["nodes", node, "usage"]), signal);
   const { data, error } = usePoll(isUp ? node : null, load, { intervalMs: 3000 });
   if (!data || error) {
     const reason = !isUp ? "unknown while the node is down." : error ? `unknown. ${error.message}` : "loading…";
@@ -37,10 +37,11 @@ export function NodeUsage({ node, isUp }: { node: string; isUp: boolean }) {
           </summary>
           {budgets.map((budget) => {
             const format = budget.unit === "bytes" ? formatBytes : formatCount;
+            const cached = budget.cached ?? 0;
             return (
               <Meter
                 key={budget.name} label={budget.name} share={shareOf(budget)} isExhausted={budget.exhausted}
-                text={`${format(budget.used)} of ${format(budget.limit)}`}
+                text={`${format(budget.used - cached)} of ${format(budget.limit)}${cached > 0 ? `, ${format(cached)} cached` : ""}`}
               />
             );
           })}
@@ -50,12 +51,13 @@ export function NodeUsage({ node, isUp }: { node: string; isUp: boolean }) {
   );
 }
 
-function shareOf({ used, limit }: Budget): number {
-  return limit > 0 ? Math.min(1, used / limit) : 1;
+/** A cache does not count, because a full one is normal. */
+function shareOf({ used, cached = 0, limit }: UsageReportBudget): number {
+  return limit > 0 ? Math.min(1, (used - cached) / limit) : 1;
 }
 
 /** The meter for the disk already shows the use of `disk_reserve`. */
-function urgency(budget: Budget): number {
+function urgency(budget: UsageReportBudget): number {
   return budget.exhausted ? 2 : budget.name === "disk_reserve" ? -1 : shareOf(budget);
 }
 

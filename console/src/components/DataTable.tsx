@@ -60,14 +60,14 @@ export function DataTable<Row>({ columns, rows, rowKey, initialSort, pageSize = 
 }
 
 /** A `DataTable` for the result of `useList`. It says when rows are missing, or are updated slowly. */
-export function ListTable<Row>({ list, ...table }: Omit<Props<Row>, "rows"> & { list: List<Row> }) {
+export function ListTable<Row>({ list, ...table }: Omit<Props<Row>, "rows"> & { list: List<Row>; rows?: Row[] }) {
   const { rows, total, state, pauseMs } = list;
   const seconds = Math.round(pauseMs / 1000);
   const share = `${formatCount(rows.length)} of ${formatCount(total)} rows`;
   return (
     <>
       {state === "truncated" && <Notice tone="warn">The list is too long, so the table sorts only {share}.</Notice>}
-      <DataTable {...table} rows={rows} />
+      <DataTable rows={rows} {...table} />
       {(state === "loading" || seconds >= 5) && (
         <div className="flush-footer">
           {state === "loading" ? `Loaded ${share}…` : `This long list is updated every ${seconds} s.`}
@@ -105,7 +105,7 @@ function sortRows<Row>(
 
 interface PageProps<Row> extends Pick<Props<Row>, "columns" | "rows" | "rowKey"> {
   sort?: Sort;
-  onSort: (sort: Sort) => void;
+  onSort?: (sort: Sort) => void;
 }
 
 /** Rows that are already sorted and cut to a page, under headers that ask for another order. */
@@ -120,7 +120,7 @@ export function TablePage<Row>({ columns, rows, rowKey, sort, onSort }: PageProp
             {columns.map(({ title, sortKey, sortName, isNumeric, isUntitled }, index) => {
               const isSorted = sort?.title === title;
               const direction = isSorted ? (sort.isDescending ? "descending" : "ascending") : undefined;
-              const choose = () => onSort({ title, isDescending: isSorted ? !sort.isDescending : isNumeric });
+              const choose = () => onSort?.({ title, isDescending: isSorted ? !sort.isDescending : isNumeric });
               return (
                 <th key={title} scope="col" className={classes[index]} aria-sort={direction}>
                   {isUntitled ? <span className="visually-hidden">{title}</span>

@@ -26,18 +26,12 @@ export function sizeText(value: number | null | undefined): string {
   return exact(value, bytes);
 }
 
+/** Returns nanoseconds. */
 function readDuration(text: string): number | undefined {
   const part = /(\d+(?:\.\d+)?)(ms|us|ns|d|h|m|s)/g;
   if (!text || text.replace(part, "")) return undefined;
   const factors = Object.fromEntries(nanoseconds);
   return Math.round([...text.matchAll(part)].reduce((sum, [, count, unit]) => sum + Number(count) * factors[unit], 0));
-}
-
-/** Returns nanoseconds. */
-export function parseDuration(text: string, label: string): number {
-  const value = readDuration(text);
-  if (!value || value > 9e18) throw new Error(`${label} must be a duration, such as 500ms, 30s or 1h.`);
-  return value;
 }
 
 export function parseCount(text: string, label: string): number {

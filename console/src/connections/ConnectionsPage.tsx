@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { endpoint, get } from "../api/client";
+import { ConnectionPage, ConnectionPageEntry } from "../api/generated";
 import { nextOffset, useList } from "../api/list";
-import { Connection } from "../api/types";
 import { Column, ListTable } from "../components/DataTable";
 import { formatBytes, formatCount, missing } from "../components/format";
 import { Choice, Segmented } from "../components/Inputs";
@@ -11,14 +11,14 @@ import { Badge, Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
 
 const limit = 1024;
-const rowKey = (connection: Connection) => connection.cid;
+const rowKey = (connection: ConnectionPageEntry) => connection.cid;
 const states: Choice<string>[] = [["open", "Open"], ["closed", "Closed"]];
 
 /** Loads the connections that matter most first. If there are more, it loads all in an order that does not change. */
 async function loadPart(node: string, state: string, position: number | undefined, signal: AbortSignal) {
   const sort = position !== undefined ? "cid" : state === "open" ? "pending" : "stop";
   const url = endpoint(["nodes", node, "connz"], { state, sort, limit, offset: position });
-  const { connections, total } = await get<{ connections: Connection[]; total: number }>(url, signal);
+  const { connections, total } = await get<ConnectionPage>(url, signal);
   const next = position !== undefined ? nextOffset(position, limit, total) : total > limit ? 0 : undefined;
   return { rows: connections, total, next };
 }
@@ -68,7 +68,7 @@ export function ConnectionsPage() {
   );
 }
 
-const columns: Column<Connection>[] = [
+const columns: Column<ConnectionPageEntry>[] = [
   {
     title: "Client",
     sortKey: ({ name, mqtt_client, cid }) => mqtt_client || name || `Connection ${cid}`,
@@ -139,7 +139,7 @@ function durationSeconds(duration = ""): number {
   return parts.reduce((sum, [, count, unit]) => sum + +count * unitSeconds[unit], 0);
 }
 
-function ConnectionState({ connection: { slow, reason } }: { connection: Connection }) {
+function ConnectionState({ connection: { slow, reason } }: { connection: ConnectionPageEntry }) {
   if (reason) return <Badge tone={slow || /slow consumer/i.test(reason) ? "bad" : "neutral"} label={reason} />;
   return slow ? <Badge tone="warn" label="Slow connection" /> : <Badge tone="ok" label="Open" />;
 }

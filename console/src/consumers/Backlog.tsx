@@ -1,4 +1,4 @@
-import { Activity } from "../api/activity";
+import { ConsumerActivityDocument } from "../api/generated";
 import { formatCount, formatMs, formatRate, missing } from "../components/format";
 import { Fact } from "../components/Layout";
 import { Badge } from "../components/Status";
@@ -11,7 +11,7 @@ export function formatSpan(ms: number): string {
 }
 
 /** Says whether a backlog is stuck, grows or drains. */
-export function Backlog({ activity }: { activity: Activity }) {
+export function Backlog({ activity }: { activity: ConsumerActivityDocument }) {
   if (activity.is_stuck || activity.trend === "growing") return <BacklogWarning activity={activity} />;
   if (activity.drain_ms) return <>Drains in {formatSpan(activity.drain_ms)}</>;
   const text = activity.drain_ms === 0 ? "Empty" : activity.trend === "unknown" ? "Measuring…" : "Steady";
@@ -19,19 +19,19 @@ export function Backlog({ activity }: { activity: Activity }) {
 }
 
 /** A badge for a backlog that needs attention, and otherwise nothing. */
-export function BacklogWarning({ activity }: { activity: Activity }) {
+export function BacklogWarning({ activity }: { activity: ConsumerActivityDocument }) {
   if (activity.is_stuck) return <Badge tone="bad" label="Stuck" />;
   return activity.trend === "growing" ? <Badge tone="warn" label="Growing" /> : null;
 }
 
 /** Sorts the worst backlogs first. */
-export function backlogRank({ is_stuck, trend, drain_ms }: Activity): number {
+export function backlogRank({ is_stuck, trend, drain_ms }: ConsumerActivityDocument): number {
   if (is_stuck) return 0;
   if (trend === "growing") return 1;
   return drain_ms === null ? 2 : 3 + 1 / Math.log(3 + drain_ms);
 }
 
-export function activityFacts(activity: Activity, isPush: boolean): Fact[] {
+export function activityFacts(activity: ConsumerActivityDocument, isPush: boolean): Fact[] {
   const { last_pull_ms: pull } = activity;
   const facts: Fact[] = [
     ["Backlog", <Backlog activity={activity} />],

@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { change, endpoint } from "../api/client";
-import { Consumer, RedriveResult } from "../api/types";
+import { ConsumerDocument, RedriveResult } from "../api/generated";
 import { ConfirmDialog, DialogButton, FormDialog } from "../components/FormDialog";
 import { formatCount } from "../components/format";
 import { Field, TextInput } from "../components/Inputs";
@@ -10,15 +10,15 @@ import { ConsumerDialog } from "./ConsumerDialog";
 import { ResetDialog } from "./ResetDialog";
 
 interface DialogProps {
-  consumer: Consumer;
+  consumer: ConsumerDocument;
   onClose: () => void;
 }
 
-function address({ stream_name: topic, name }: Consumer, ...action: string[]): string {
+function address({ stream_name: topic, name }: ConsumerDocument, ...action: [] | ["pause" | "resume" | "redrive"]): string {
   return endpoint(["topics", topic, "consumers", name, ...action]);
 }
 
-export function ConsumerActions({ consumer }: { consumer: Consumer }) {
+export function ConsumerActions({ consumer }: { consumer: ConsumerDocument }) {
   function resume() {
     change("POST", address(consumer, "resume")).then(
       () => showToast(`Resumed ${consumer.name}.`),

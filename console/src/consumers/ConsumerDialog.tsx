@@ -1,11 +1,13 @@
+import { Fragment } from "react";
 import { change, endpoint } from "../api/client";
-import { Consumer } from "../api/types";
+import { ConsumerDocument, ConsumerSettingRow } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { useSettingsForm } from "../components/SettingsForm";
+import { Notice } from "../components/Status";
 import { navigate } from "../shell/route";
 import { useSession } from "../shell/session";
 import { useTopicNames } from "../topics/names";
-import { currentValues, requestBody, Setting, settings } from "./settings";
+import { currentValues, formSetting, requestBody, Setting, useSettings } from "./settings";
 
 export function CreateConsumerButton({ topic, className }: { topic?: string; className: string }) {
   if (!useSession().canChange) return null;
@@ -18,23 +20,31 @@ export function CreateConsumerButton({ topic, className }: { topic?: string; cla
 
 interface Props {
   /** The consumer to edit. Without it, the dialog creates one. */
-  consumer?: Consumer;
+  consumer?: ConsumerDocument;
   /** The topic of a new consumer. Without it, the dialog asks. */
   topic?: string;
   onClose: () => void;
 }
 
-export function ConsumerDialog({ consumer, topic, onClose }: Props) {
+export function ConsumerDialog(props: Props) {
+  const { rows, error } = useSettings();
+  if (error) return <Notice tone="bad">{error.message}</Notice>;
+  return rows ? <ConsumerForm {...props} rows={rows} /> : null;
+}
+
+function ConsumerForm({ consumer, topic, onClose, rows }: Props & { rows: ConsumerSettingRow[] }) {
   const topics = useTopicNames();
-  const identity = { group: "General" as const, isRequired: true, write: () => ({}) };
+  const identity = { group: "General", isRequired: true };
   const all: Setting[] = [
     { ...identity, key: "topic", label: "Topic", suggestions: topics, isShown: () => !topic },
     { ...identity, key: "name", label: "Name", isWide: !!topic },
-    ...settings.map((setting) => (setting.key === "dead_letters" ? { ...setting, suggestions: topics } : setting)),
+    ...rows.map((row) => formSetting(row, topics)),
   ];
-  const { values, changed, fields } = useSettingsForm(
-    consumer ? all.filter(({ read }) => read) : all,
-    consumer ? currentValues(consumer.config) : { topic: topic ?? "" },
+  const canChange = ({ key, row }: Setting) =>
+    row?.effect && (key !== "deliver_subject" || consumer?.config.deliver_subject);
+  const { values, shown, changed, fields } = useSettingsForm(
+    consumer ? all.filter(canChange) : all,
+    consumer ? currentValues(rows, consumer.config) : { topic: topic ?? "" },
   );
 
   async function submit() {
@@ -49,20 +59,22 @@ export function ConsumerDialog({ consumer, topic, onClose }: Props) {
     return `Created the consumer ${values.name}.`;
   }
 
-  const group = (name: Setting["group"]) => fields((setting) => setting.group === name);
-  const acknowledgements = group("Acknowledgements");
+  const group = (name: string) => fields((setting) => setting.group === name);
+  const titled = [...new Set(shown.map(({ group }) => group))].filter((name) => !/^(General|Advanced)$/.test(name));
   return (
     <FormDialog
       title={consumer ? `Edit ${consumer.name}` : "Create a consumer"} submitLabel={consumer ? "Save" : "Create"}
       onSubmit={submit} onClose={onClose}
     >
       {group("General")}
-      {acknowledgements.length > 0 && <h3 className="wide">Acknowledgements</h3>}
-      {acknowledgements}
+      {titled.map((name) => <Fragment key={name}><h3 className="wide">{name}</h3>{group(name)}</Fragment>)}
       <details className="wide">
         <summary>Advanced</summary>
         <div className="form-grid">{group("Advanced")}</div>
       </details>
+      {consumer && changed.map(({ key, label, row }) => (
+        <p key={key} className="wide"><strong>{label}:</strong> {row?.effect}</p>
+      ))}
       <small className="wide">
         The start, the order, the key, the ack policy and the choice of pull or push cannot be changed
         {consumer ? ". For these, create another consumer. To move this one, choose Reset." : " later."}

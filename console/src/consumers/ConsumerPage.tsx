@@ -1,6 +1,6 @@
 import { endpoint, get, hasStatus } from "../api/client";
+import { ConsumerConfig, ConsumerDocument, ConsumerSettingRow } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Consumer, ConsumerConfig } from "../api/types";
 import { ConsumerCharts } from "../charts/ConsumerCharts";
 import { capitalize, formatCount, formatMs, formatTime, missing } from "../components/format";
 import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
@@ -10,13 +10,14 @@ import { useSession } from "../shell/session";
 import { activityFacts, BacklogWarning } from "./Backlog";
 import { consumerCondition } from "./conditions";
 import { ConsumerActions } from "./ConsumerActions";
+import { unusualValues, useSettings } from "./settings";
 import { UnackedMessages } from "./UnackedMessages";
 import { WaitingKeys } from "./WaitingKeys";
 
 export function ConsumerPage({ topic, name }: { topic: string; name: string }) {
   const { canChange } = useSession();
   const url = endpoint(["topics", topic, "consumers", name]);
-  const polled = usePoll(url, (signal) => get<Consumer>(url, signal), { intervalMs: 1000 });
+  const polled = usePoll(url, (signal) => get<ConsumerDocument>(url, signal), { intervalMs: 1000 });
   if (hasStatus(polled.error, 404)) {
     return (
       <Empty title={`The topic ${topic} has no consumer ${name}`}>
@@ -42,8 +43,9 @@ export function ConsumerPage({ topic, name }: { topic: string; name: string }) {
   );
 }
 
-function Details({ consumer }: { consumer: Consumer }) {
+function Details({ consumer }: { consumer: ConsumerDocument }) {
   const { config, delivered, ack_floor: floor } = consumer;
+  const { rows } = useSettings();
   const time = (value?: string) => (value ? formatTime(value) : missing);
   return (
     <div className="page">
@@ -65,7 +67,7 @@ function Details({ consumer }: { consumer: Consumer }) {
       <DeadLetters consumer={consumer} />
       <Panel title="Details">
         <div className="flush-section settings-columns">
-          <div><h3>Delivery</h3><Facts layout="rows" facts={deliveryFacts(config)} /></div>
+          <div><h3>Delivery</h3><Facts layout="rows" facts={deliveryFacts(config, rows)} /></div>
           <div>
             <h3>Acknowledgements</h3><Facts layout="rows" facts={ackFacts(config)} />
             <h3>Activity</h3>
@@ -82,7 +84,7 @@ function Details({ consumer }: { consumer: Consumer }) {
   );
 }
 
-function DeadLetters({ consumer }: { consumer: Consumer }) {
+function DeadLetters({ consumer }: { consumer: ConsumerDocument }) {
   const { wiber_dead_letters: status, wiber_condition: condition } = consumer;
   const topic = consumer.config.metadata?.["wiber.dlq"];
   if (!status || !topic) return null;
@@ -111,27 +113,27 @@ const starts: Record<string, string | undefined> = {
 const formatNs = (nanoseconds: number) => formatMs(nanoseconds / 1e6);
 const formatLimit = (limit = 0) => (limit > 0 ? formatCount(limit) : "No limit");
 
-function deliveryFacts(config: ConsumerConfig): Fact[] {
+/** The settings that the page combines, or shows in words. All others appear unless they have their defaults. */
+const described = [
+  "description", "deliver_subject", "deliver_group", "filter", "deliver_policy", "opt_start_seq", "opt_start_time",
+  "order", "window", "key", "inactive_threshold", "ack_policy", "ack_wait", "backoff", "max_deliver", "max_ack_pending",
+  "dead_letters",
+];
+
+function deliveryFacts(config: ConsumerConfig, rows: ConsumerSettingRow[] = []): Fact[] {
   const { deliver_subject: subject, deliver_group: group, opt_start_time: time, metadata = {} } = config;
   const start = time ? formatTime(time) : `Sequence ${formatCount(config.opt_start_seq)}`;
   const window = metadata["wiber.order.window"];
   const eventTime = window ? `Event time, within ${window}` : "Event time";
   const hasPriorities = metadata["wiber.priorities"] === "true";
   const byKey = metadata["wiber.key"] ? `Turns by ${metadata["wiber.key"]}` : hasPriorities ? "Priority" : "Sequence";
-  const perSecond = (rate?: string) => rate && (rate.includes("/") ? rate : `${rate}/s`);
-  const limits: Fact[] = [
-    ["In flight for each key", metadata["wiber.key"] && capitalize(metadata["wiber.key.in_flight"] ?? "1")],
-    ["Rate for each key", perSecond(metadata["wiber.key.rate"])],
-    ["Rate", perSecond(metadata["wiber.rate"])],
-    ["Message priorities", hasPriorities && "On"],
-  ];
   return [
     ["Mode", subject ? `Push to ${subject}${group ? `, queue group ${group}` : ""}` : "Pull"],
     ["Durable", config.durable_name ? "Yes" : "No"],
     ["Filters", config.filter_subject ?? config.filter_subjects?.join(", ") ?? "All subjects"],
     ["Start", starts[config.deliver_policy] ?? start],
     ["Order", metadata["wiber.order"] === "event-time" ? eventTime : byKey],
-    ...limits.filter(([, value]) => value),
+    ...unusualValues(rows.filter(({ key }) => !described.includes(key)), config),
     ["Delete when inactive for", config.inactive_threshold ? formatNs(config.inactive_threshold) : "Never"],
   ];
 }

@@ -1,25 +1,39 @@
 import { useState } from "react";
 import { endpoint, get } from "../api/client";
+import { ConsumerDocument, ConsumerList, Path, TopicReport } from "../api/generated";
 import { nextOffset, useList } from "../api/list";
-import { Consumer, ConsumerList, Topic } from "../api/types";
 import { Column, ListTable } from "../components/DataTable";
 import { formatCount, joinWithAnd, missing } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
+import { Kinds, useKindFilter } from "../components/KindFilter";
 import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
+import { topicName } from "../topics/kinds";
 import { Backlog, backlogRank, BacklogWarning } from "./Backlog";
 import { consumerCondition } from "./conditions";
 import { CreateConsumerButton } from "./ConsumerDialog";
 
 const limit = 1000;
-const rowKey = (row: Consumer) => `${row.stream_name} ${row.name}`;
+const rowKey = (row: ConsumerDocument) => `${row.stream_name} ${row.name}`;
+
+function kindOf({ stream_name: topic, config }: ConsumerDocument) {
+  if (config.metadata?.copied_to !== undefined || topic.startsWith(topicName("mqtt", ""))) return "internal";
+  return config.deliver_subject ? "push" : "pull";
+}
+
+const kinds: Kinds<ConsumerDocument> = {
+  noun: "consumer",
+  choices: [["pull", "Pull"], ["push", "Push"], ["internal", "Internal"]],
+  kindOf,
+  isHidden: (row) => kindOf(row) === "internal" && !row.wiber_activity.is_stuck,
+};
 
 /** The consumers of one topic, or of all topics. */
-export function ConsumerTable({ topic }: { topic?: Topic }) {
+export function ConsumerTable({ topic }: { topic?: TopicReport }) {
   const [text, setText] = useState("");
   const search = useDebounced(text.trim());
-  const path = topic ? ["topics", topic.name, "consumers"] : ["consumers"];
+  const path: Path = topic ? ["topics", topic.name, "consumers"] : ["consumers"];
   const polled = useList(endpoint(path, { search }), {
     rowKey,
     load: async (offset = 0, signal) => {
@@ -27,6 +41,7 @@ export function ConsumerTable({ topic }: { topic?: Topic }) {
       return { ...part, rows: consumers, next: nextOffset(offset, limit, part.total) };
     },
   });
+  const filter = useKindFilter(polled.data, kinds);
 
   const searchBox = !topic && (
     <TextInput type="search" aria-label="Search topics" placeholder="Search by topic" value={text} onChange={setText} />
@@ -34,7 +49,7 @@ export function ConsumerTable({ topic }: { topic?: Topic }) {
   return (
     <Panel
       title={topic ? "Consumers" : "All consumers"}
-      actions={topic ? <CreateConsumerButton topic={topic.name} className="small" /> : searchBox}
+      actions={<>{filter.menu}{topic ? <CreateConsumerButton topic={topic.name} className="small" /> : searchBox}</>}
     >
       <Loaded polled={polled} noun="the consumers">
         {(list) => list.total === 0 ? <NoConsumers topic={topic} search={search} /> : (
@@ -44,10 +59,13 @@ export function ConsumerTable({ topic }: { topic?: Topic }) {
                 The consumers of {joinWithAnd(shortened(list.unavailable))} are missing: no leader answered.
               </Notice>
             )}
-            <ListTable columns={columns} list={list} rowKey={rowKey} resetKey={search} />
+            <ListTable
+              columns={columns} list={list} rows={filter.rows} rowKey={rowKey} resetKey={search + filter.kind}
+            />
           </>
         )}
       </Loaded>
+      {filter.note}
     </Panel>
   );
 }
@@ -56,7 +74,7 @@ function shortened(topics: string[]): string[] {
   return topics.length > 6 ? [...topics.slice(0, 5), `${formatCount(topics.length - 5)} other topics`] : topics;
 }
 
-function NoConsumers({ topic, search }: { topic?: Topic; search: string }) {
+function NoConsumers({ topic, search }: { topic?: TopicReport; search: string }) {
   if (search) return <Empty title="No matching consumers">Try another topic name.</Empty>;
   return (
     <Empty title="No consumers yet">
@@ -65,7 +83,7 @@ function NoConsumers({ topic, search }: { topic?: Topic; search: string }) {
   );
 }
 
-const columns: Column<Consumer>[] = [
+const columns: Column<ConsumerDocument>[] = [
   {
     title: "Consumer",
     sortKey: (row) => row.name,
@@ -74,7 +92,7 @@ const columns: Column<Consumer>[] = [
         <a className="clipped strong" href={href("consumers", row.stream_name, row.name)} title={row.name}>
           {row.name}
         </a>
-        <small className="clipped">{row.stream_name} · {row.config.deliver_subject ? "push" : "pull"}</small>
+        <small className="clipped">{row.stream_name} · {kindOf(row)}</small>
         <div className="phone-only"><Badge {...consumerCondition(row)} /></div>
         <div className="phone-only"><BacklogWarning activity={row.wiber_activity} /></div>
       </>

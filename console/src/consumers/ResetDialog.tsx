@@ -1,7 +1,6 @@
 import { change, endpoint, get } from "../api/client";
+import { ConsumerDocument, Path, ResetPlan } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { ResetPlan } from "../api/settings";
-import { Consumer } from "../api/types";
 import { FormDialog } from "../components/FormDialog";
 import { useDebounced } from "../components/Inputs";
 import { parseCount, parseTime, timeHint } from "../components/quantities";
@@ -17,8 +16,8 @@ const settings: FormSetting[] = [
 ];
 
 /** Moves a consumer. The server first says which messages that skips or delivers again. */
-export function ResetDialog({ consumer, onClose }: { consumer: Consumer; onClose: () => void }) {
-  const path = ["topics", consumer.stream_name, "consumers", consumer.name, "reset"];
+export function ResetDialog({ consumer, onClose }: { consumer: ConsumerDocument; onClose: () => void }) {
+  const path: Path = ["topics", consumer.stream_name, "consumers", consumer.name, "reset"];
   const { values, fields } = useSettingsForm(settings, { sequence: String(consumer.ack_floor.stream_seq + 1) });
   const { target, sequence, time } = values;
   const key = JSON.stringify(values);

@@ -1,17 +1,16 @@
 import { useState } from "react";
-import { UnackedMessage } from "../api/activity";
 import { change, endpoint } from "../api/client";
-import { Consumer } from "../api/types";
+import { ConsumerDocument, UnackedEntry } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
-import { showToast } from "../components/Toasts";
+import { ActionButton } from "../components/RowActions";
 
 interface Props {
-  consumer: Consumer;
-  message: UnackedMessage;
+  consumer: ConsumerDocument;
+  message: UnackedEntry;
 }
 
-function address({ consumer, message }: Props, action: string): string {
+function address({ consumer, message }: Props, action: "retry" | "terminate"): string {
   return endpoint(["topics", consumer.stream_name, "consumers", consumer.name, "unacked", message.sequence, action]);
 }
 
@@ -20,20 +19,14 @@ export function UnackedActions(props: Props) {
   const { sequence, state, deliveries } = props.message;
   const most = props.consumer.config.max_deliver ?? 0;
   const isLast = most > 0 && deliveries >= most;
-  function retry() {
-    change("POST", address(props, "retry")).then(
-      () => showToast(`Message ${sequence} goes to the next worker.`),
-      (error: Error) => showToast(error.message, "bad"),
-    );
-  }
+  const retry = () =>
+    change("POST", address(props, "retry")).then(() => `Message ${sequence} goes to the next worker.`);
   return (
-    <div className="actions unacked-actions" role="group" aria-label={`Message ${sequence}`}>
-      <button
-        className="button small" disabled={state === "dead" || isLast} onClick={retry}
+    <div className="actions" role="group" aria-label={`Message ${sequence}`}>
+      <ActionButton
+        label="Retry now" action={retry} disabled={state === "dead" || isLast}
         title={isLast ? "The message has used all its deliveries." : undefined}
-      >
-        Retry now
-      </button>
+      />
       <DialogButton label="Terminate" className="small danger" disabled={state === "dead"}>
         {(close) => <TerminateDialog {...props} onClose={close} />}
       </DialogButton>

@@ -1,7 +1,6 @@
-import { UnackedPage } from "../api/activity";
 import { endpoint, get } from "../api/client";
+import { ConsumerDocument, MessagePage, Path, UnackedList } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Consumer, History } from "../api/types";
 import { plural } from "../components/format";
 import { PageHeader, Panel } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
@@ -17,14 +16,14 @@ export function UnackedMessagePage({ topic, name, sequence }: { topic: string; n
   const { canChange } = useSession();
   const url = endpoint(["topics", topic, "history"], { from: sequence, limit: 1 });
   const stored = usePoll(url, async (signal) => {
-    const { messages } = await get<History>(url, signal);
+    const { messages } = await get<MessagePage>(url, signal);
     return messages.filter((message) => message.sequence === sequence).map(prepare);
   }, {});
-  const path = ["topics", topic, "consumers", name];
+  const path: Path = ["topics", topic, "consumers", name];
   const state = usePoll(url, async (signal) => {
     const [consumer, { messages }] = await Promise.all([
-      get<Consumer>(endpoint(path), signal),
-      get<UnackedPage>(endpoint([...path, "unacked"], { from: sequence, limit: 1 }), signal),
+      get<ConsumerDocument>(endpoint(path), signal),
+      get<UnackedList>(endpoint([...path, "unacked"], { from: sequence, limit: 1 }), signal),
     ]);
     return { consumer, message: messages.find((message) => message.sequence === sequence) };
   }, { intervalMs: 1000 }).data;

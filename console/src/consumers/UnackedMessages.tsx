@@ -1,10 +1,10 @@
-import { UnackedMessage, UnackedPage } from "../api/activity";
 import { endpoint, get } from "../api/client";
+import { ConsumerDocument, Path, UnackedEntry, UnackedList } from "../api/generated";
 import { useList } from "../api/list";
-import { Consumer } from "../api/types";
 import { Column, ListTable } from "../components/DataTable";
 import { formatCount, missing } from "../components/format";
 import { Panel } from "../components/Layout";
+import { useActions } from "../components/RowActions";
 import { Badge, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
@@ -12,9 +12,9 @@ import { formatSpan } from "./Backlog";
 import { UnackedActions } from "./UnackedActions";
 import "./unacked.css";
 
-const rowKey = ({ sequence }: UnackedMessage) => sequence;
+const rowKey = ({ sequence }: UnackedEntry) => sequence;
 
-const states: Record<UnackedMessage["state"], string> = {
+const states: Record<UnackedEntry["state"], string> = {
   in_flight: "With a worker",
   in_progress: "In progress",
   delayed: "Delayed",
@@ -23,26 +23,21 @@ const states: Record<UnackedMessage["state"], string> = {
 };
 
 /** The messages that a consumer has delivered, and that wait for an acknowledgement. */
-export function UnackedMessages({ consumer }: { consumer: Consumer }) {
-  const { canChange, info } = useSession();
-  const path = ["topics", consumer.stream_name, "consumers", consumer.name, "unacked"];
+export function UnackedMessages({ consumer }: { consumer: ConsumerDocument }) {
+  const { info } = useSession();
+  const path: Path = ["topics", consumer.stream_name, "consumers", consumer.name, "unacked"];
   const isShown = consumer.config.ack_policy !== "none" && !info.monitoring_only;
   const polled = useList(isShown ? endpoint(path) : null, {
     rowKey,
     rowsMax: 1000,
     pausePerRowMs: 10,
     load: async (from, signal) => {
-      const { messages, ...part } = await get<UnackedPage>(endpoint(path, { from, limit: 250 }), signal);
+      const { messages, ...part } = await get<UnackedList>(endpoint(path, { from, limit: 250 }), signal);
       return { ...part, rows: messages };
     },
   });
+  const columns = useActions(factColumns(consumer), (row) => <UnackedActions consumer={consumer} message={row} />);
   if (!isShown) return null;
-
-  const columns = factColumns(consumer);
-  if (canChange) {
-    const cell = (message: UnackedMessage) => <UnackedActions consumer={consumer} message={message} />;
-    columns.push({ title: "Actions", isUntitled: true, cell });
-  }
   return (
     <Panel title="Unacknowledged messages">
       <Culprit consumer={consumer} />
@@ -55,11 +50,11 @@ export function UnackedMessages({ consumer }: { consumer: Consumer }) {
   );
 }
 
-const messageHref = ({ stream_name: topic, name }: Consumer, sequence: number) =>
+const messageHref = ({ stream_name: topic, name }: ConsumerDocument, sequence: number) =>
   href("consumers", topic, name, String(sequence));
 
 /** Points out the message at which a consumer is stuck. */
-function Culprit({ consumer }: { consumer: Consumer }) {
+function Culprit({ consumer }: { consumer: ConsumerDocument }) {
   const { canChange } = useSession();
   const { is_stuck: isStuck, oldest_unacked: message } = consumer.wiber_activity;
   if (!isStuck || !message || message.state === "dead") return null;
@@ -84,7 +79,7 @@ function Culprit({ consumer }: { consumer: Consumer }) {
   );
 }
 
-function factColumns(consumer: Consumer): Column<UnackedMessage>[] {
+function factColumns(consumer: ConsumerDocument): Column<UnackedEntry>[] {
   return [
     {
       title: "Message",

@@ -1,4 +1,4 @@
-import { Consumer } from "../api/types";
+import { ConsumerDocument } from "../api/generated";
 import { Condition } from "../components/Status";
 
 /** A warning means that a client wants messages, and that the consumer cannot deliver them. */
@@ -10,6 +10,7 @@ const conditions: Record<string, Condition | undefined> = {
   scanning: { tone: "accent", label: "Scanning" },
   reordering: { tone: "accent", label: "Reordering" },
   keys_busy: { tone: "accent", label: "Waiting for keys" },
+  keys_paused: { tone: "neutral", label: "Keys paused" },
   standing_by: { tone: "neutral", label: "Standing by" },
   throttled: { tone: "accent", label: "Throttled" },
   no_pull_request: { tone: "neutral", label: "No pull request" },
@@ -25,7 +26,7 @@ const conditions: Record<string, Condition | undefined> = {
 /** The time for which a loss counts as going on, as on the server. */
 const recentMs = 15 * 60_000;
 
-export function consumerCondition({ wiber_condition: word, wiber_activity: activity, config }: Consumer): Condition {
+export function consumerCondition({ wiber_condition: word, wiber_activity: activity, config }: ConsumerDocument): Condition {
   const condition = conditions[word] ?? { tone: "neutral", label: word };
   // A consumer that gives up on its messages has no backlog, and has not caught up either.
   const isGivingUp = (activity?.last_given_up_ms ?? recentMs) < recentMs && !config.metadata?.["wiber.dlq"];

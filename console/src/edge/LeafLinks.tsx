@@ -1,17 +1,17 @@
 import { endpoint, get } from "../api/client";
+import { LeafPage, LeafPageLink } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { LeafLink } from "../api/types";
 import { Column, DataTable } from "../components/DataTable";
 import { formatCount, joinWithAnd, missing } from "../components/format";
 import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
 
-type Row = LeafLink & { node: string };
+type Row = LeafPageLink & { node: string };
 
 async function loadLinks(nodes: string[], signal: AbortSignal) {
   const pages = await Promise.all(nodes.map((node) =>
-    get<{ leafs: LeafLink[] }>(endpoint(["nodes", node, "leafz"]), signal).catch(() => undefined)));
+    get<LeafPage>(endpoint(["nodes", node, "leafz"]), signal).catch(() => undefined)));
   return {
     rows: nodes.flatMap((node, index) => (pages[index]?.leafs ?? []).map((link): Row => ({ ...link, node }))),
     silent: nodes.filter((_, index) => !pages[index]),

@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { change, endpoint, get } from "../api/client";
+import { MQTTSession, MQTTSessionPage } from "../api/generated";
 import { useList } from "../api/list";
-import { MqttSession, MqttSessionPage } from "../api/types";
 import { Column, ListTable } from "../components/DataTable";
 import { formatCount, formatMs, formatTime, missing } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
@@ -10,9 +10,10 @@ import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
+import { topicName } from "../topics/kinds";
 
 const limit = 500;
-const rowKey = ({ id }: MqttSession) => id;
+const rowKey = ({ id }: MQTTSession) => id;
 
 /** The MQTT sessions of the account. */
 export function MqttSessions() {
@@ -23,7 +24,7 @@ export function MqttSessions() {
     rowKey,
     load: async (from, signal) => {
       const url = endpoint(["mqtt", "sessions"], { limit, prefix, from });
-      const { sessions, ...part } = await get<MqttSessionPage>(url, signal);
+      const { sessions, ...part } = await get<MQTTSessionPage>(url, signal);
       return { ...part, rows: sessions };
     },
   });
@@ -51,7 +52,7 @@ export function MqttSessions() {
   );
 }
 
-const columns: Column<MqttSession>[] = [
+const columns: Column<MQTTSession>[] = [
   {
     title: "Client ID",
     sortKey: (row) => row.client_id,
@@ -90,29 +91,30 @@ const columns: Column<MqttSession>[] = [
     title: "Consumer",
     sortKey: ({ consumer }) => consumer,
     isSecondary: true,
-    cell: ({ consumer }) => consumer ? <a href={href("consumers", "$MQTT_msgs", consumer)}>{consumer}</a> : missing,
+    cell: ({ consumer }) =>
+      consumer ? <a href={href("consumers", topicName("mqtt", "msgs"), consumer)}>{consumer}</a> : missing,
   },
 ];
 
-const actions: Column<MqttSession> = { title: "Actions", isUntitled: true, cell: (row) => <Remove session={row} /> };
+const actions: Column<MQTTSession> = { title: "Actions", isUntitled: true, cell: (row) => <Remove session={row} /> };
 
 function formatSecond(rfc3339: string): string {
   return formatTime(rfc3339).replace(/\.\d+$/, "");
 }
 
 /** When the session expires, if a connected client disconnected now. */
-function expiryTime({ expires_at, expiry_seconds }: MqttSession): number | undefined {
+function expiryTime({ expires_at, expiry_seconds }: MQTTSession): number | undefined {
   if (expires_at) return Date.parse(expires_at);
   return expiry_seconds === undefined ? undefined : Date.now() + expiry_seconds * 1000;
 }
 
-function describeExpiry({ expires_at, expiry_seconds }: MqttSession): string {
+function describeExpiry({ expires_at, expiry_seconds }: MQTTSession): string {
   if (expires_at) return formatSecond(expires_at);
   if (expiry_seconds === undefined) return "Never";
   return expiry_seconds === 0 ? "At disconnect" : `After ${formatMs(expiry_seconds * 1000)} offline`;
 }
 
-function Remove({ session: { id, client_id, connected, will } }: { session: MqttSession }) {
+function Remove({ session: { id, client_id, connected, will } }: { session: MQTTSession }) {
   async function remove() {
     await change("DELETE", endpoint(["mqtt", "sessions", id]));
     return `Removed MQTT session ${client_id}.`;

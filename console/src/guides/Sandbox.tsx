@@ -1,15 +1,16 @@
 import { useState } from "react";
+import { GuideListEntry } from "../api/generated";
 import { ConsumerControls } from "./ConsumerControls";
 import { Player } from "./player";
 import { Command, isExported, useSandbox } from "./source";
 import { Failure, Loading, Notice } from "./Status";
-import { formatMs, GuideInfo, isCut, lastAt, nodesAt, Timeline } from "./timeline";
+import { formatMs, isCut, lastAt, nodesAt, Timeline } from "./timeline";
 import { Viewer } from "./Viewer";
 
 const skews = [-60_000, -5_000, -200, 0, 200, 5_000, 60_000];
 const ages = [0, 100, 250, 500, 1_500];
 
-export function Sandbox({ guide }: { guide: GuideInfo }) {
+export function Sandbox({ guide }: { guide: GuideListEntry }) {
   const [attempt, setAttempt] = useState(0);
   if (isExported()) {
     return (
@@ -26,7 +27,7 @@ export function Sandbox({ guide }: { guide: GuideInfo }) {
   return <Session key={attempt} guide={guide} onReset={() => setAttempt(attempt + 1)} />;
 }
 
-function Session({ guide, onReset }: { guide: GuideInfo; onReset: () => void }) {
+function Session({ guide, onReset }: { guide: GuideListEntry; onReset: () => void }) {
   const { timeline, failure, refusal, send } = useSandbox(guide.id);
   const [choice, setChoice] = useState<string>();
   if (failure) return <Failure title="The sandbox is not running" error={failure} onRetry={onReset} />;

@@ -1,9 +1,10 @@
+import { GuideListEntry } from "../api/generated";
 import { isExported, loadStory, useLoaded } from "./source";
 import { Failure, Loading } from "./Status";
-import { countUntil, GuideInfo } from "./timeline";
+import { countUntil } from "./timeline";
 import { Viewer } from "./Viewer";
 
-export function Story({ guide, next }: { guide: GuideInfo; next?: GuideInfo }) {
+export function Story({ guide, next }: { guide: GuideListEntry; next?: GuideListEntry }) {
   const { value: timeline, error, retry } = useLoaded(() => loadStory(guide.id));
   if (error) return <Failure title="Cannot load the story" error={error} onRetry={retry} />;
   if (!timeline) return <Loading text="Running the story in the simulator…" />;

@@ -2,11 +2,11 @@ import "./guides.css";
 import "./stage.css";
 import "./consumer.css";
 import "./spacetime.css";
+import { GuideListEntry } from "../api/generated";
 import { Sandbox } from "./Sandbox";
 import { isExported, loadGuides, useLoaded } from "./source";
 import { Failure, Loading, Notice } from "./Status";
 import { Story } from "./Story";
-import { GuideInfo } from "./timeline";
 
 /** The pages under `#/guides`. `path` is empty, `[id]` or `[id, "sandbox"]`. */
 export function Guides({ path }: { path: string[] }) {
@@ -61,7 +61,7 @@ function Welcome() {
   );
 }
 
-function Contents({ guides }: { guides: GuideInfo[] }) {
+function Contents({ guides }: { guides: GuideListEntry[] }) {
   return (
     <div className="guide-contents">
       <h1>How Wiber works</h1>

@@ -1,5 +1,6 @@
 import { useCallback, useEffect, useRef, useState } from "react";
-import { extend, GuideInfo, Timeline, Tracks } from "./timeline";
+import { GuideListEntry } from "../api/generated";
+import { extend, Timeline, Tracks } from "./timeline";
 
 declare global {
   interface Window {
@@ -42,8 +43,8 @@ async function request<T>(path: string, body?: object): Promise<T> {
 
 export const isExported = () => window.wiberStories !== undefined;
 
-export async function loadGuides(): Promise<GuideInfo[]> {
-  return window.wiberStories?.map(({ guide }) => guide) ?? (await request<{ guides: GuideInfo[] }>("guides")).guides;
+export async function loadGuides(): Promise<GuideListEntry[]> {
+  return window.wiberStories?.map(({ guide }) => guide) ?? (await request<{ guides: GuideListEntry[] }>("guides")).guides;
 }
 
 export async function loadStory(id: string): Promise<Timeline> {

@@ -1,13 +1,5 @@
-/** The JSON that the simulator writes (docs/guides.md, "The timeline"). Times are simulated milliseconds. */
+import { GuideListEntry } from "../api/generated";
 
-export interface GuideInfo {
-  id: string;
-  title: string;
-  summary: string;
-  topic: string;
-  nodes: string[];
-  ideas: string[];
-}
 
 export interface Entry {
   index: number;
@@ -112,7 +104,7 @@ export interface Tracks {
 }
 
 export interface Timeline extends Tracks {
-  guide: GuideInfo;
+  guide: GuideListEntry;
   rules: Record<string, Rule>;
   consumerSettings?: ConsumerSettings;
   window?: number;

@@ -1,24 +1,24 @@
 import { useState } from "react";
 import { change, endpoint, get } from "../api/client";
+import { DelayReceipt, DelayedEntry, DelayedPage, TopicReport } from "../api/generated";
 import { useList } from "../api/list";
-import { DelayedMessage, DelayedPage, Topic } from "../api/types";
-import { Column, ListTable } from "../components/DataTable";
+import { ListTable } from "../components/DataTable";
 import { formatBytes, formatExactTime } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
 import { Panel } from "../components/Layout";
+import { DangerButton, useActions } from "../components/RowActions";
 import { Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
 
-const rowKey = ({ id }: DelayedMessage) => id;
+const rowKey = ({ id }: DelayedEntry) => id;
 
 /** The messages that wait for a topic. */
-export function DelayedMessages({ topic }: { topic: Topic }) {
+export function DelayedMessages({ topic }: { topic: TopicReport }) {
   const { canChange } = useSession();
-  // The server reads each of these messages with a request of its own.
   const polled = useList(topic.name, {
     rowKey,
-    pausePerRowMs: 6,
+    pausePerRowMs: 2,
     rowsMax: 10_000,
     load: async (from, signal) => {
       const url = endpoint(["topics", topic.name, "delayed"], { from, limit: 100 });
@@ -27,7 +27,7 @@ export function DelayedMessages({ topic }: { topic: Topic }) {
     },
   });
 
-  const columns: Column<DelayedMessage>[] = [
+  const columns = useActions<DelayedEntry>([
     { title: "ID", sortKey: ({ id }) => id, cell: ({ id }) => id, isNumeric: true },
     {
       title: "Subject",
@@ -42,10 +42,7 @@ export function DelayedMessages({ topic }: { topic: Topic }) {
       isNumeric: true,
       isSecondary: true,
     },
-  ];
-  if (canChange) {
-    columns.push({ title: "Actions", isUntitled: true, cell: ({ id }) => <Actions topic={topic.name} id={id} /> });
-  }
+  ], ({ id }) => <Actions topic={topic.name} id={id} />);
 
   return (
     <Panel title="Delayed messages">
@@ -74,21 +71,14 @@ function Actions({ topic, id }: Props) {
     return `Canceled delayed message ${id}.`;
   }
   return (
-    <div className="actions">
+    <>
       <DialogButton label="Reschedule" className="small">
         {(close) => <RescheduleDialog topic={topic} id={id} onClose={close} />}
       </DialogButton>
-      <DialogButton label="Cancel delivery" className="small danger">
-        {(close) => (
-          <FormDialog
-            title={`Cancel delayed message ${id}?`} submitLabel="Cancel delivery" isDestructive
-            onSubmit={cancel} onClose={close}
-          >
-            <p className="wide">The message is deleted, and is never delivered.</p>
-          </FormDialog>
-        )}
-      </DialogButton>
-    </div>
+      <DangerButton label="Cancel delivery" question={`Cancel delayed message ${id}?`} action={cancel}>
+        The message is deleted, and is never delivered.
+      </DangerButton>
+    </>
   );
 }
 
@@ -96,7 +86,7 @@ function RescheduleDialog({ topic, id, onClose }: Props & { onClose: () => void 
   const [delay, setDelay] = useState("");
   async function reschedule() {
     const url = endpoint(["topics", topic, "delayed", id]);
-    const result = await change<{ id: number }>("POST", url, { delay: delay.trim() });
+    const result = await change<DelayReceipt>("POST", url, { delay: delay.trim() });
     return `Rescheduled delayed message ${id}. Its new ID is ${result.id}.`;
   }
   return (

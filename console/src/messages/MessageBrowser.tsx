@@ -1,7 +1,7 @@
 import { FormEvent, useState } from "react";
 import { endpoint, get, Query } from "../api/client";
+import { MessagePage, TopicReport } from "../api/generated";
 import { refreshAll, usePoll } from "../api/poll";
-import { History, Topic } from "../api/types";
 import { formatCount } from "../components/format";
 import { Choice, Field, Select, TextInput } from "../components/Inputs";
 import { Panel } from "../components/Layout";
@@ -26,12 +26,12 @@ interface Search {
   isNewestFirst: boolean;
 }
 
-export function MessageBrowser({ topic }: { topic: Topic }) {
+export function MessageBrowser({ topic }: { topic: TopicReport }) {
   const [search, setSearch] = useState<Search>({ subject: "", position: {}, isNewestFirst: true });
   const query = { limit: pageSize, subject: search.subject, ...search.position };
   const url = endpoint(["topics", topic.name, "history"], query);
   const load = async (signal: AbortSignal) => {
-    const history = await get<History>(url, signal);
+    const history = await get<MessagePage>(url, signal);
     const messages = history.messages.map(prepare);
     return { ...history, messages: search.isNewestFirst ? messages.reverse() : messages };
   };

@@ -2,6 +2,7 @@ import { memo, useContext, useState } from "react";
 import { endpoint } from "../api/client";
 import { formatBytes, formatExactTime, formatTime } from "../components/format";
 import { Fact, Facts } from "../components/Layout";
+import { Badge } from "../components/Status";
 import { useSession } from "../shell/session";
 import { DeleteMessageButton, StoringTopic } from "./DeleteMessage";
 import { ShownMessage } from "./payload";
@@ -42,13 +43,22 @@ const MessageItem = memo(function MessageItem({ message, onOpen }: { message: Sh
         <span className="strong">{message.sequence}</span>
         <span className="muted">{formatTime(message.time)}</span>
         <span className="mono">{message.subject}</span>
-        <span className="mono muted">{message.size ? message.preview : "(empty)"}</span>
+        <span className="mono muted"><DeathReason {...message} />{message.size ? message.preview : "(empty)"}</span>
         <span className="muted">{formatBytes(message.size)}</span>
       </button>
       {isOpen && <MessageDetail message={message} onDeleted={() => setDeleted(true)} />}
     </li>
   );
 });
+
+/** The reason why a message is a dead letter; nothing for any other message. */
+function DeathReason({ headers }: Pick<ShownMessage, "headers">) {
+  const [reason, detail] = ["Wiber-Dead-Reason", "Wiber-Dead-Detail"]
+    .map((wanted) => headers.find(([name]) => name === wanted)?.[1]);
+  if (!reason) return null;
+  const label = (reason === "max_deliver" ? "no attempts left" : reason) + (detail ? `: ${detail}` : "");
+  return <span title={label}><Badge tone="bad" label={label} />{" "}</span>;
+}
 
 export function MessageDetail({ message, onDeleted }: { message: ShownMessage; onDeleted?: () => void }) {
   const topic = useContext(StoringTopic);

@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { change, endpoint } from "../api/client";
-import { Topic } from "../api/types";
+import { StoreReceipt, TopicReport } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, Select, TextInput } from "../components/Inputs";
 
@@ -8,7 +8,7 @@ export const emptyDraft = { subject: "", payload: "", encoding: "text", id: "", 
 type Draft = typeof emptyDraft;
 
 /** Opens the publish form. The draft outlives the dialog, so that a similar message is quick to send. */
-export function PublishButton({ topic }: { topic: Topic }) {
+export function PublishButton({ topic }: { topic: TopicReport }) {
   const [draft, setDraft] = useState({ ...emptyDraft, subject: exampleSubject(topic) });
   const bind = (key: keyof Draft) => ({
     value: draft[key],
@@ -23,7 +23,7 @@ export function PublishButton({ topic }: { topic: Topic }) {
 
   async function publish() {
     const url = endpoint(["topics", topic.name, "messages"]);
-    const reply = await change<{ sequence: number; duplicate: boolean }>("POST", url, requestBody(draft));
+    const reply = await change<StoreReceipt>("POST", url, requestBody(draft));
     if (reply.duplicate) return `Not stored again: this is a duplicate of message ${reply.sequence}.`;
     if (draft.delay.trim()) return "Published. The message is on the Delayed tab until it is due.";
     return `Published message ${reply.sequence}.`;
@@ -55,7 +55,7 @@ export function PublishButton({ topic }: { topic: Topic }) {
 }
 
 /** A subject that the topic captures. */
-function exampleSubject({ name, subjects }: Topic): string {
+function exampleSubject({ name, subjects }: TopicReport): string {
   const literal = subjects.find((subject) => !subject.split(".").some(isWildcard));
   return literal ?? subjects[0]?.split(".").map((token) => (isWildcard(token) ? "test" : token)).join(".") ?? name;
 }

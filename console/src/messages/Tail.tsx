@@ -1,7 +1,7 @@
 import { useCallback, useRef, useState } from "react";
 import { endpoint, get } from "../api/client";
+import { MessagePage, TopicReport } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { History, Topic } from "../api/types";
 import { plural } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Panel } from "../components/Layout";
@@ -20,13 +20,13 @@ interface TailState {
 }
 
 /** A node that lags also reports a lower sequence, but then the last message is an older one. */
-function wasRecreated(before: Topic, now: Topic): boolean {
+function wasRecreated(before: TopicReport, now: TopicReport): boolean {
   if (now.last_sequence >= before.last_sequence) return false;
   return !now.last_time || !before.last_time || now.last_time > before.last_time;
 }
 
 /** Shows messages as they are published. */
-export function Tail({ topic }: { topic: Topic }) {
+export function Tail({ topic }: { topic: TopicReport }) {
   const [filter, setFilter] = useState("");
   const subject = useDebounced(filter.trim());
   const [isPaused, setPaused] = useState(false);
@@ -42,7 +42,7 @@ export function Tail({ topic }: { topic: Topic }) {
     if (topic.last_sequence < next.current) return;
     const from = Math.max(next.current, topic.last_sequence + 1 - (subject ? filteredBacklogMax : messagesMax));
     const url = endpoint(["topics", topic.name, "history"], { from, subject, limit: messagesMax });
-    const history = await get<History>(url, signal);
+    const history = await get<MessagePage>(url, signal);
     if (signal.aborted) return;
     const skipped = from - next.current;
     const fresh = history.messages.map(prepare).reverse();

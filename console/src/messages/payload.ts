@@ -1,4 +1,4 @@
-import { Message } from "../api/types";
+import { StoredMessage } from "../api/generated";
 
 /** The console keeps this much of a payload or of a message's headers. That bounds the memory of a list. */
 export const shownBytesMax = 64 * 1024;
@@ -16,7 +16,7 @@ export interface ShownPayload {
   preview: string;
 }
 
-type MessageFields = Pick<Message, "sequence" | "time" | "subject" | "lamport" | "event_time" | "id">;
+type MessageFields = Pick<StoredMessage, "sequence" | "time" | "subject" | "lamport" | "event_time" | "id">;
 
 export interface ShownMessage extends ShownPayload, MessageFields {
   headers: [name: string, value: string][];
@@ -24,7 +24,7 @@ export interface ShownMessage extends ShownPayload, MessageFields {
   replyTo?: string;
 }
 
-export function preparePayload({ data, data_base64 }: Pick<Message, "data" | "data_base64">): ShownPayload {
+export function preparePayload({ data, data_base64 }: Pick<StoredMessage, "data" | "data_base64">): ShownPayload {
   const isBinary = data_base64 !== undefined;
   const payload = data_base64 === undefined ? new TextEncoder().encode(data ?? "") : decodeBase64(data_base64);
   const bytes = payload.slice(0, shownBytesMax);
@@ -34,7 +34,7 @@ export function preparePayload({ data, data_base64 }: Pick<Message, "data" | "da
   return { bytes, size: payload.length, isBinary, preview };
 }
 
-export function prepare({ data, data_base64, headers, headers_base64, ...fields }: Message): ShownMessage {
+export function prepare({ data, data_base64, headers, headers_base64, ...fields }: StoredMessage): ShownMessage {
   const pairs = headers_base64 === undefined
     ? Object.entries(headers ?? {}).flatMap(([name, values]) => values.map((value): [string, string] => [name, value]))
     : parseHeaderBlock(toText(decodeBase64(headers_base64).subarray(0, shownBytesMax)));

@@ -1,7 +1,6 @@
 import { useState } from "react";
 import { change, endpoint } from "../api/client";
-import { Origin } from "../api/settings";
-import { Topic } from "../api/types";
+import { TopicReport, TopicReportOrigin } from "../api/generated";
 import { formatCount, formatTime, missing, plural } from "../components/format";
 import { ConfirmDialog, DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
@@ -10,19 +9,18 @@ import { parseCount, parseList } from "../components/quantities";
 import { useSettingsForm } from "../components/SettingsForm";
 import { navigate } from "../shell/route";
 import { useSession } from "../shell/session";
+import { bucketKind } from "../topics/kinds";
 import { originBody, useOriginSettings } from "./form";
 import { describeRules, OriginBadge, OriginName, OriginProblem } from "./OriginStatus";
 
-export function mirrorOf(topic?: Topic): Origin | undefined {
+export function mirrorOf(topic?: TopicReport): TopicReportOrigin | undefined {
   return topic?.origins?.find(({ kind }) => kind === "mirror");
 }
 
-const isBucket = (name: string) => /^(KV|OBJ)_/.test(name);
-
-export function Mirror({ topic, origin }: { topic: Topic; origin: Origin }) {
+export function Mirror({ topic, origin }: { topic: TopicReport; origin: TopicReportOrigin }) {
   const promote = useSession().canChange && (
     <DialogButton label="Promote" className="small">
-      {(close) => <PromoteDialog name={topic.name} origin={origin} onClose={close} />}
+      {(close) => <PromoteDialog topic={topic} origin={origin} onClose={close} />}
     </DialogButton>
   );
   return (
@@ -45,7 +43,8 @@ export function Mirror({ topic, origin }: { topic: Topic; origin: Origin }) {
   );
 }
 
-function PromoteDialog({ name, origin, onClose }: { name: string; origin: Origin; onClose: () => void }) {
+function PromoteDialog({ topic, origin, onClose }: { topic: TopicReport; origin: TopicReportOrigin; onClose: () => void }) {
+  const { name, kind } = topic;
   const [subjects, setSubjects] = useState("");
   async function promote() {
     const body = subjects.trim() ? { subjects: parseList(subjects) } : {};
@@ -62,7 +61,7 @@ function PromoteDialog({ name, origin, onClose }: { name: string; origin: Origin
       </p>
       <Field label="Subjects" hint="Separate them with spaces." isWide>
         <TextInput
-          placeholder={isBucket(name) ? "Those of the bucket" : `${name} ${name}.>`}
+          placeholder={kind === "kv" || kind === "object" ? "Those of the bucket" : `${name} ${name}.>`}
           value={subjects} onChange={setSubjects}
         />
       </Field>
@@ -83,8 +82,8 @@ export function MirrorDialog({ onClose }: { onClose: () => void }) {
       mirror: originBody(values),
       ...(replicas && { replicas: parseCount(replicas, "Replicas") }),
       // The mirror of a bucket must delete old values as its origin does.
-      ...(isBucket(origin) && { rollup: true }),
-      ...(origin.startsWith("KV_") && { retention: { max_per_subject: 64 } }),
+      ...(bucketKind(origin) && { rollup: true }),
+      ...(bucketKind(origin) === "kv" && { retention: { max_per_subject: 64 } }),
     });
     navigate("topics", name);
     return `Created the mirror ${name}.`;

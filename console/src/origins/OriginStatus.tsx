@@ -1,5 +1,5 @@
 import { ReactNode } from "react";
-import { Origin } from "../api/settings";
+import { TopicReportOrigin } from "../api/generated";
 import { DialogButton } from "../components/FormDialog";
 import { Badge, Notice, withCode } from "../components/Status";
 import { href } from "../shell/route";
@@ -7,17 +7,17 @@ import { useSession } from "../shell/session";
 import { TopicDialog } from "../topics/TopicDialog";
 import { useRemotes } from "./Remotes";
 
-export function OriginName({ origin: { name, remote, api } }: { origin: Origin }) {
+export function OriginName({ origin: { name, remote, api } }: { origin: TopicReportOrigin }) {
   return remote || api ? <>{name} at {remote ?? api}</> : <a href={href("topics", name)}>{name}</a>;
 }
 
-export function OriginBadge({ origin: { error, lag, last_contact } }: { origin: Origin }) {
+export function OriginBadge({ origin: { error, lag, last_contact } }: { origin: TopicReportOrigin }) {
   if (error) return <Badge tone="bad" label="Stopped" />;
   if (!last_contact) return <Badge tone="neutral" label="Starting" />;
   return lag > 0 ? <Badge tone="accent" label="Copying" /> : <Badge tone="ok" label="Up to date" />;
 }
 
-export function describeRules({ rules }: Origin): string {
+export function describeRules({ rules }: TopicReportOrigin): string {
   const texts = rules.map(({ source, destination }) => (destination ? `${source || ">"} as ${destination}` : source));
   return texts.filter(Boolean).join(", ") || "All subjects";
 }
@@ -26,7 +26,7 @@ const deletedOrigin =
   "The origin does not exist any more. Restore it from a backup, or promote or delete this mirror.";
 
 interface ProblemProps {
-  origin: Origin;
+  origin: TopicReportOrigin;
   /** A mirror that has sequences cannot continue with a new origin. */
   hasMirrored?: boolean;
   /** Further actions that can help. */

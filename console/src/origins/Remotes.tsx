@@ -1,29 +1,29 @@
 import { endpoint, get } from "../api/client";
+import { RemoteList, RemoteReport } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Remote } from "../api/settings";
 import { Column, DataTable } from "../components/DataTable";
 import { Panel } from "../components/Layout";
 import { Badge, Condition, withCode } from "../components/Status";
 import { useSession } from "../shell/session";
 
 /** The account's remotes. The answering node connects to each of them, so they are not polled often. */
-export function useRemotes(): Remote[] | undefined {
+export function useRemotes(): RemoteReport[] | undefined {
   const url = endpoint(["remotes"]);
   const key = useSession().info.monitoring_only ? null : url;
-  return usePoll(key, (signal) => get<{ remotes: Remote[] }>(url, signal), { intervalMs: 10_000 }).data?.remotes;
+  return usePoll(key, (signal) => get<RemoteList>(url, signal), { intervalMs: 10_000 }).data?.remotes;
 }
 
-const conditions: Record<Remote["state"], Condition> = {
+const conditions: Record<RemoteReport["state"], Condition> = {
   reachable: { tone: "ok", label: "Reachable" },
   unreachable: { tone: "bad", label: "Unreachable" },
   denied: { tone: "bad", label: "Denied" },
 };
 
-const logins: Record<Remote["login"], string> = {
+const logins: Record<RemoteReport["login"], string> = {
   none: "None", password: "Password", token: "Token", nkey: "NKey", jwt: "JWT",
 };
 
-const columns: Column<Remote>[] = [
+const columns: Column<RemoteReport>[] = [
   { title: "Remote", sortKey: ({ name }) => name, cell: ({ name }) => <span className="clipped strong">{name}</span> },
   {
     title: "Servers",

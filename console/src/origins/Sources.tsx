@@ -1,6 +1,5 @@
 import { change, endpoint } from "../api/client";
-import { Origin } from "../api/settings";
-import { Topic } from "../api/types";
+import { TopicReport, TopicReportOrigin } from "../api/generated";
 import { Column, DataTable } from "../components/DataTable";
 import { formatCount, formatTime } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
@@ -14,7 +13,7 @@ import { Mirror, mirrorOf } from "./Mirror";
 import { describeRules, OriginBadge, OriginName, OriginProblem } from "./OriginStatus";
 
 /** The state of a mirror, or the first sources that have stopped. */
-export function OriginSummary({ topic }: { topic: Topic }) {
+export function OriginSummary({ topic }: { topic: TopicReport }) {
   const mirror = mirrorOf(topic);
   if (mirror) return <Mirror topic={topic} origin={mirror} />;
   return (
@@ -28,14 +27,14 @@ export function OriginSummary({ topic }: { topic: Topic }) {
   );
 }
 
-const keyOf = ({ name, remote, api, rules }: Origin) => JSON.stringify([name, remote, api, rules]);
+const keyOf = ({ name, remote, api, rules }: TopicReportOrigin) => JSON.stringify([name, remote, api, rules]);
 
-function address(topic: string, source: Origin): string {
+function address(topic: string, source: TopicReportOrigin): string {
   const query = { remote: source.remote ?? source.api, filter: filterOf(source) };
   return endpoint(["topics", topic, "sources", source.name], query);
 }
 
-const columns: Column<Origin>[] = [
+const columns: Column<TopicReportOrigin>[] = [
   {
     title: "Source",
     sortKey: ({ name }) => name,
@@ -77,14 +76,14 @@ const columns: Column<Origin>[] = [
   },
 ];
 
-export function Sources({ topic: { name, origins = [] } }: { topic: Topic }) {
+export function Sources({ topic: { name, origins = [] } }: { topic: TopicReport }) {
   const { canChange } = useSession();
   const add = canChange && (
     <DialogButton label="Add source" className="small">
       {(close) => <SourceDialog topic={name} onClose={close} />}
     </DialogButton>
   );
-  const actions: Column<Origin> = {
+  const actions: Column<TopicReportOrigin> = {
     title: "Actions", isUntitled: true, cell: (source) => <Actions topic={name} source={source} />,
   };
   return (
@@ -96,7 +95,7 @@ export function Sources({ topic: { name, origins = [] } }: { topic: Topic }) {
   );
 }
 
-function Actions({ topic, source }: { topic: string; source: Origin }) {
+function Actions({ topic, source }: { topic: string; source: TopicReportOrigin }) {
   async function remove() {
     await change("DELETE", address(topic, source));
     return `Removed the source ${source.name}.`;
@@ -124,7 +123,7 @@ function Actions({ topic, source }: { topic: string; source: Origin }) {
 }
 
 /** Edits `source`, or adds a source if there is none. */
-function SourceDialog({ topic, source, onClose }: { topic: string; source?: Origin; onClose: () => void }) {
+function SourceDialog({ topic, source, onClose }: { topic: string; source?: TopicReportOrigin; onClose: () => void }) {
   // A change resets the source's position, so the default start is the next message.
   const current = source && {
     remote: source.remote ?? "", filter: filterOf(source), start: "sequence", sequence: String(source.sequence + 1),

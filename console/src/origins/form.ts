@@ -1,4 +1,4 @@
-import { Origin } from "../api/settings";
+import { TopicReportOrigin } from "../api/generated";
 import { parseCount, parseTime, timeHint } from "../components/quantities";
 import { FormSetting, Values } from "../components/SettingsForm";
 import { useTopicNames } from "../topics/names";
@@ -33,6 +33,6 @@ export function originBody(values: Values): object {
   return { name: origin, remote: remote || undefined, filter: filter || undefined, ...startFields(values) };
 }
 
-export function filterOf({ rules }: Origin): string {
+export function filterOf({ rules }: TopicReportOrigin): string {
   return rules[0]?.source ?? "";
 }

@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { addressIn, chosenAccount } from "../api/account";
-import { Finding } from "../api/doctor";
+import { DoctorReportFinding } from "../api/generated";
 import { formatMs, plural } from "../components/format";
 import { Panel } from "../components/Layout";
 import { Badge, Condition, Notice, withCode } from "../components/Status";
@@ -8,7 +8,7 @@ import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import "./attention.css";
 
-const severities: Record<Finding["severity"], Condition> = {
+const severities: Record<DoctorReportFinding["severity"], Condition> = {
   critical: { tone: "bad", label: "Critical" },
   warning: { tone: "warn", label: "Warning" },
   notice: { tone: "neutral", label: "Notice" },
@@ -20,7 +20,7 @@ const foldedCount = 6;
 const notableAgeMs = 5000;
 
 /** The server's findings, worst first. It is hidden while there are none. */
-export function Attention({ only }: { only?: (finding: Finding) => boolean }) {
+export function Attention({ only }: { only?: (finding: DoctorReportFinding) => boolean }) {
   const { data, error } = useSession().doctor;
   const [isUnfolded, setIsUnfolded] = useState(false);
   const findings = data?.findings.filter(only ?? (() => true)) ?? [];
@@ -57,7 +57,7 @@ export function Attention({ only }: { only?: (finding: Finding) => boolean }) {
   );
 }
 
-function Item({ finding }: { finding: Finding }) {
+function Item({ finding }: { finding: DoctorReportFinding }) {
   const { login, overseesCluster } = useSession();
   const account = finding.account ?? "$G";
   const isElsewhere = finding.topic !== undefined && account !== (chosenAccount ?? login?.account ?? "$G");
@@ -83,7 +83,7 @@ const pagesOfKinds: Record<string, string | undefined> = {
 };
 
 /** The page on which the user sees the details, and can act. */
-function pageOf({ kind, topic, consumer }: Finding): string[] {
+function pageOf({ kind, topic, consumer }: DoctorReportFinding): string[] {
   if (topic === undefined) return [pagesOfKinds[kind] ?? "cluster"];
   if (consumer !== undefined) return ["consumers", topic, consumer];
   if (kind.startsWith("archive_")) return ["topics", topic, "archive"];

@@ -1,8 +1,7 @@
 import "./search.css";
 import { endpoint, get } from "../api/client";
+import { MessagePage, SearchMatch, TopicReport } from "../api/generated";
 import { refreshAll, usePoll } from "../api/poll";
-import { Match } from "../api/search";
-import { History, Topic } from "../api/types";
 import { Column, DataTable } from "../components/DataTable";
 import { formatBytes, formatTime, plural } from "../components/format";
 import { Panel } from "../components/Layout";
@@ -14,7 +13,7 @@ import { SearchForm } from "./SearchForm";
 import { Search, useSearch } from "./useSearch";
 
 /** Searches a topic's messages. An address that ends in a sequence shows that message, and keeps the results. */
-export function SearchTab({ topic: { name } }: { topic: Topic }) {
+export function SearchTab({ topic: { name } }: { topic: TopicReport }) {
   const { search, start, stop, resume } = useSearch(name);
   const sequence = Number(useRoute()[3]) || undefined;
   return (
@@ -71,7 +70,7 @@ function Results({ topic, search: { matches, state, query } }: { topic: string; 
   if (matches.length === 0) {
     return state === "done" ? <Empty title="No matches">Try a shorter text, or a wider range.</Empty> : null;
   }
-  const columns: Column<Match>[] = [
+  const columns: Column<SearchMatch>[] = [
     {
       title: "Sequence",
       sortKey: (row) => row.sequence,
@@ -104,7 +103,7 @@ function Results({ topic, search: { matches, state, query } }: { topic: string; 
   return <DataTable columns={columns} rows={matches} rowKey={(row) => row.sequence} initialSort={initialSort} />;
 }
 
-function Excerpt({ match: { found_in, before, match, after } }: { match: Match }) {
+function Excerpt({ match: { found_in, before, match, after } }: { match: SearchMatch }) {
   const visible = (text: string) => toText(new TextEncoder().encode(text));
   return (
     <span className="excerpt mono">
@@ -117,7 +116,7 @@ function Excerpt({ match: { found_in, before, match, after } }: { match: Match }
 function FoundMessage({ topic, sequence }: { topic: string; sequence: number }) {
   const url = endpoint(["topics", topic, "history"], { from: sequence, limit: 1 });
   const load = async (signal: AbortSignal) =>
-    (await get<History>(url, signal)).messages.filter((message) => message.sequence === sequence).map(prepare);
+    (await get<MessagePage>(url, signal)).messages.filter((message) => message.sequence === sequence).map(prepare);
   const polled = usePoll(url, load, {});
   const back = <a className="button small" href={href("topics", topic, "search")}>Back to the search</a>;
   return (

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "react";
 import { endpoint, get, hasStatus, Query } from "../api/client";
-import { Match, SearchPage } from "../api/search";
+import { SearchMatch, SearchPage } from "../api/generated";
 
 /** A search pauses after this many further matches, so that a common text does not fill the browser's memory. */
 const matchesPerRun = 1000;
@@ -14,7 +14,7 @@ export interface Search {
   /** `paused` means that the search has found `matchesPerRun` matches. */
   state: "running" | "stopped" | "paused" | "failed" | "done";
   error?: string;
-  matches: Match[];
+  matches: SearchMatch[];
   messages: number;
   /** The numbers of sequences that are searched, and that are left. */
   scanned: number;

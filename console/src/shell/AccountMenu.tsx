@@ -1,8 +1,8 @@
 import { useEffect } from "react";
 import { addressIn, chosenAccount } from "../api/account";
 import { endpoint, get } from "../api/client";
+import { AccountSummary } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Account } from "../api/types";
 import { Choice, Select } from "../components/Inputs";
 import { Badge } from "../components/Status";
 import { href } from "./route";
@@ -26,7 +26,7 @@ export function useSuitableAccount({ login, overseesCluster }: Session): boolean
 
 /** The current account in the top bar. It is hidden if the cluster has only the global account. */
 export function AccountMenu({ session: { login, overseesCluster }, section }: { session: Session; section: string }) {
-  const load = (signal: AbortSignal) => get<Account[]>(endpoint(["accounts"]), signal);
+  const load = (signal: AbortSignal) => get<AccountSummary[]>(endpoint(["accounts"]), signal);
   const accounts = usePoll(overseesCluster ? "accounts" : null, load, { intervalMs: 10_000 }).data ?? [];
   const current = chosenAccount ?? login?.account ?? globalAccount;
   if (overseesCluster === false) {

@@ -1,8 +1,8 @@
 import { Component, ReactNode, useEffect, useState } from "react";
 import { AccessPage } from "../access/AccessPage";
 import { apiEvents, endpoint, get } from "../api/client";
+import { ConsoleInfo } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { ConsoleInfo } from "../api/types";
 import { BucketsPage } from "../buckets/BucketsPage";
 import { KeyPage } from "../buckets/KeyPage";
 import { KeysPage } from "../buckets/KeysPage";
@@ -19,6 +19,8 @@ import { Guides } from "../guides";
 import { Attention } from "../overview/Attention";
 import { describeHealth } from "../overview/health";
 import { OverviewPage } from "../overview/OverviewPage";
+import { QueuePage } from "../queues/QueuePage";
+import { QueuesPage } from "../queues/QueuesPage";
 import { SubjectsPage } from "../subjects/SubjectsPage";
 import { TimePage } from "../time/TimePage";
 import { TopicPage } from "../topics/TopicPage";
@@ -37,6 +39,7 @@ const sections = [
   { id: "cluster", title: "Cluster" },
   { id: "topics", title: "Topics" },
   { id: "consumers", title: "Consumers" },
+  { id: "queues", title: "Queues" },
   { id: "buckets", title: "Buckets" },
   { id: "subjects", title: "Subjects" },
   { id: "connections", title: "Connections" },
@@ -47,7 +50,9 @@ const sections = [
 ];
 
 /** The sections for a user who is confined to one account. */
-const accountSections = ["topics", "consumers", "buckets", "subjects", "access", "edge"];
+const accountSections = ["topics", "consumers", "queues", "buckets", "subjects", "access", "edge"];
+/** The sections that a console for monitoring does not have. */
+const dataSections = ["queues", "buckets", "subjects", "access"];
 
 /** `loginError` is the reason why the login with which the browser has arrived has failed. */
 export function App({ loginError }: { loginError?: string }) {
@@ -102,7 +107,7 @@ function Console({ info, route }: { info: ConsoleInfo; route: string[] }) {
   );
   // A confined user has no overview.
   const showsFindings = !isVisible(overview.id) && path.length === 1 && path[0] === accountSections[0];
-  const refused = [!info.guides && guides.id, ...(info.monitoring_only ? ["buckets", "subjects", "access"] : [])];
+  const refused = [!info.guides && guides.id, ...(info.monitoring_only ? dataSections : [])];
   const isRefused = info.monitoring_only && refused.includes(path[0]);
   const hidden = [...refused, !session.cluster.data?.mqtt && !session.cluster.data?.leafnodes && "edge"];
   return (
@@ -130,6 +135,8 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
       if (rest.length < 2) return <ConsumersPage />;
       if (rest.length > 2) return <UnackedMessagePage topic={rest[0]} name={rest[1]} sequence={Number(rest[2])} />;
       return <ConsumerPage key={rest.join("/")} topic={rest[0]} name={rest[1]} />;
+    case "queues":
+      return rest.length ? <QueuePage key={rest[0]} name={rest[0]} tab={rest[1]} /> : <QueuesPage />;
     case "buckets":
       if (rest.length === 0) return <BucketsPage />;
       if (rest[1] === "objects") return <ObjectsPage key={rest[0]} bucket={rest[0]} />;

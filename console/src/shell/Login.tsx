@@ -1,6 +1,6 @@
 import { FormEvent, useEffect, useState } from "react";
 import { change, endpoint, get } from "../api/client";
-import { Login } from "../api/types";
+import { LoginStatus } from "../api/generated";
 import { Choice, Field, Segmented, TextInput } from "../components/Inputs";
 import { Notice } from "../components/Status";
 import { showToast } from "../components/Toasts";
@@ -15,10 +15,10 @@ export function LoginPage({ firstError, onLogin }: { firstError?: string; onLogi
   const [secret, setSecret] = useState("");
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState(firstError);
-  const [providers, setProviders] = useState<Login["providers"]>();
+  const [providers, setProviders] = useState<LoginStatus["providers"]>();
   useEffect(() => {
     // Without an answer, the form remains, and reports the failure when it is used.
-    get<Login>(endpoint(["login"])).then((login) => setProviders(login.providers), () => {});
+    get<LoginStatus>(endpoint(["login"])).then((login) => setProviders(login.providers), () => {});
   }, []);
 
   async function submit(event: FormEvent) {
@@ -67,7 +67,7 @@ export function LoginPage({ firstError, onLogin }: { firstError?: string; onLogi
 }
 
 /** The user's name and role in the top bar. */
-export function UserMenu({ login: { user, role, has_session } }: { login: Login }) {
+export function UserMenu({ login: { user, role, has_session } }: { login: LoginStatus }) {
   const label = `${user} (${role})`;
   const logOut = () => change("POST", endpoint(["logout"])).catch((error: Error) => showToast(error.message, "bad"));
   return (

@@ -1,17 +1,16 @@
 import { createContext, useContext } from "react";
 import { endpoint, get } from "../api/client";
-import { Diagnosis } from "../api/doctor";
+import { ClusterReport, ClusterReportNode, ConsoleInfo, DoctorReport, LoginStatus, NodeStats, ProcessReport } from "../api/generated";
 import { Polled, usePoll } from "../api/poll";
-import { Cluster, ClusterNode, ConsoleInfo, Login, NodeProcess, Stats } from "../api/types";
 import { useNodeStats } from "./nodeStats";
 
 /** One node, as the cluster and the launcher see it. */
 export interface NodeView {
   id: string;
   /** Absent while no node answers. */
-  member?: ClusterNode;
+  member?: ClusterReportNode;
   /** Present only under `wiber cluster up`. */
-  process?: NodeProcess;
+  process?: ProcessReport;
   /** Whether a request to the node is likely to get an answer. */
   isUp: boolean;
 }
@@ -19,21 +18,21 @@ export interface NodeView {
 /** The data that all pages share. It is polled once for the whole console. */
 export interface Session {
   info: ConsoleInfo;
-  login?: Login;
+  login?: LoginStatus;
   /** Whether the user may publish, and manage topics and consumers. */
   canChange: boolean;
   /** Whether the user may manage nodes and the cluster. */
   canAdminister: boolean;
   /** Whether the user may see the nodes and all accounts. Absent until the server has named the user. */
   overseesCluster?: boolean;
-  cluster: Polled<Cluster>;
+  cluster: Polled<ClusterReport>;
   /** What needs attention, and the verdict. */
-  doctor: Polled<Diagnosis>;
+  doctor: Polled<DoctorReport>;
   nodes: NodeView[];
   /** The current figures of each node that answers. */
-  nodeStats: Map<string, Stats>;
+  nodeStats: Map<string, NodeStats>;
   /** The cluster-wide figures, as the answering node sees them. */
-  stats?: Stats;
+  stats?: NodeStats;
 }
 
 export const SessionContext = createContext<Session | null>(null);
@@ -45,17 +44,17 @@ export function useSession(): Session {
 }
 
 export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): Session {
-  const cluster = usePoll("cluster", (signal) => get<Cluster>(endpoint(["cluster"]), signal), { intervalMs: 1000 });
-  const doctor = usePoll("doctor", (signal) => get<Diagnosis>(endpoint(["doctor"]), signal), { intervalMs: 1000 });
+  const cluster = usePoll("cluster", (signal) => get<ClusterReport>(endpoint(["cluster"]), signal), { intervalMs: 1000 });
+  const doctor = usePoll("doctor", (signal) => get<DoctorReport>(endpoint(["doctor"]), signal), { intervalMs: 1000 });
   const processes = usePoll(
     info.mode === "launcher" ? "processes" : null,
-    (signal) => get<NodeProcess[]>(endpoint(["processes"]), signal),
+    (signal) => get<ProcessReport[]>(endpoint(["processes"]), signal),
     { intervalMs: 1000 },
   );
   // A reload of the configuration can change the role.
   const login = usePoll(
     info.mode === "node" ? "login" : null,
-    (signal) => get<Login>(endpoint(["login"]), signal),
+    (signal) => get<LoginStatus>(endpoint(["login"]), signal),
     { intervalMs: 5000 },
   ).data;
   const isOpen = info.mode !== "node" || login?.auth_required === false;
@@ -71,7 +70,7 @@ export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): S
   return { info, login, canChange, canAdminister, overseesCluster, cluster, doctor, nodes, nodeStats, stats };
 }
 
-function mergeNodes(cluster: Polled<Cluster>, processes: NodeProcess[]): NodeView[] {
+function mergeNodes(cluster: Polled<ClusterReport>, processes: ProcessReport[]): NodeView[] {
   const members = cluster.data?.nodes ?? [];
   const ids = new Set([...processes.map((process) => process.node), ...members.map((member) => member.id)]);
   return [...ids].map((id) => {

@@ -1,6 +1,6 @@
 import { FormEvent, useState } from "react";
 import { change, endpoint } from "../api/client";
-import { RequestResult } from "../api/streams";
+import { RequestResult } from "../api/generated";
 import { formatMs } from "../components/format";
 import { Choice, Field, Segmented, Select, TextInput } from "../components/Inputs";
 import { Panel } from "../components/Layout";

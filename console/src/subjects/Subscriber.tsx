@@ -1,6 +1,7 @@
 import { FormEvent, useCallback, useEffect, useRef, useState } from "react";
 import { ApiError, endpoint } from "../api/client";
-import { FeedLine, LiveMessage, readFeed } from "../api/streams";
+import { LiveMessage } from "../api/generated";
+import { FeedLine, readFeed } from "../api/streams";
 import { formatCount, plural } from "../components/format";
 import { TextInput } from "../components/Inputs";
 import { Panel } from "../components/Layout";

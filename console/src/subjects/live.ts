@@ -1,4 +1,4 @@
-import { LiveMessage } from "../api/streams";
+import { LiveMessage } from "../api/generated";
 import { prepare, ShownMessage } from "../messages/payload";
 
 /** Gives a core NATS message a number, and the browser's time of its arrival. */

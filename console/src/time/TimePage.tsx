@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { endpoint, get } from "../api/client";
+import { TimeReport, TimeReportPeer } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { ClusterTime, PeerClock } from "../api/types";
 import { Column, DataTable } from "../components/DataTable";
 import { formatExactTime, formatMs, formatOffset, formatTime } from "../components/format";
 import { Facts, PageHeader, Panel } from "../components/Layout";
@@ -14,7 +14,7 @@ export function TimePage() {
   const { cluster, nodes } = useSession();
   const [chosen, setChosen] = useState<string>();
   const node = chosen ?? cluster.data?.node;
-  const load = (signal: AbortSignal) => get<ClusterTime>(endpoint(["nodes", node ?? "", "timez"]), signal);
+  const load = (signal: AbortSignal) => get<TimeReport>(endpoint(["nodes", node ?? "", "timez"]), signal);
   const polled = usePoll(node ?? null, load, { intervalMs: 1000, keepPrevious: true });
 
   return (
@@ -34,15 +34,15 @@ export function TimePage() {
   );
 }
 
-function Clocks({ time }: { time: ClusterTime }) {
+function Clocks({ time }: { time: TimeReport }) {
   const quality = qualities[time.quality];
-  const own: PeerClock = { ...time, offset_ms: 0, bound_ms: null, rtt_ms: null };
+  const own: TimeReportPeer = { ...time, offset_ms: 0, bound_ms: null, rtt_ms: null };
   const clocks = [own, ...time.peers].sort((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
   const { nodes } = useSession();
-  const condition = ({ node, state }: PeerClock): Condition =>
+  const condition = ({ node, state }: TimeReportPeer): Condition =>
     nodes.some(({ id, isUp }) => id === node && !isUp) ? { tone: "bad", label: "Down" } : clockConditions[state];
   const scaleMs = plotScale(clocks);
-  const columns: Column<PeerClock>[] = [
+  const columns: Column<TimeReportPeer>[] = [
     { title: "Node", sortKey: ({ node }) => node, cell: ({ node }) => <span className="strong">{node}</span> },
     {
       title: "State",
@@ -113,13 +113,13 @@ function Clocks({ time }: { time: ClusterTime }) {
 }
 
 /** A round half-width that fits every clock. Round values keep the plot from rescaling on each update. */
-function plotScale(clocks: PeerClock[]): number {
+function plotScale(clocks: TimeReportPeer[]): number {
   const reach = Math.max(1, ...clocks.map((clock) => Math.abs(clock.cluster_offset_ms ?? 0) + (clock.bound_ms ?? 0)));
   const power = 10 ** Math.floor(Math.log10(reach));
   return power * ([1, 2, 5].find((factor) => factor * power >= reach) ?? 10);
 }
 
-function OffsetBar({ clock: { cluster_offset_ms, bound_ms, state }, scaleMs }: { clock: PeerClock; scaleMs: number }) {
+function OffsetBar({ clock: { cluster_offset_ms, bound_ms, state }, scaleMs }: { clock: TimeReportPeer; scaleMs: number }) {
   const percent = (ms: number) => `${(50 * ms) / scaleMs}%`;
   const bound = bound_ms ?? 0;
   return (

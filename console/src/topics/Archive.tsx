@@ -1,16 +1,16 @@
-import { Tiering, Topic } from "../api/types";
+import { TopicReport, TopicReportTiering } from "../api/generated";
 import { formatBytes, formatCount, formatMs, plural } from "../components/format";
 import { Facts, Panel } from "../components/Layout";
 import { Badge, Condition, Notice } from "../components/Status";
 
-const conditions: Record<Tiering["state"], Condition> = {
+const conditions: Record<TopicReportTiering["state"], Condition> = {
   ok: { tone: "ok", label: "Working" },
   behind: { tone: "warn", label: "Behind" },
   failing: { tone: "bad", label: "Failing" },
 };
 
 /** Explains why a topic's uploads are late. Shows nothing while they keep up. */
-export function ArchiveNotice({ topic: { tiering } }: { topic: Topic }) {
+export function ArchiveNotice({ topic: { tiering } }: { topic: TopicReport }) {
   if (!tiering || tiering.state === "ok") return null;
   const cause = tiering.error ?? `An upload has been due for ${formatMs(tiering.lag_ms)}.`;
   return (
@@ -20,7 +20,7 @@ export function ArchiveNotice({ topic: { tiering } }: { topic: Topic }) {
   );
 }
 
-export function Archive({ topic: { tiering } }: { topic: Topic }) {
+export function Archive({ topic: { tiering } }: { topic: TopicReport }) {
   if (!tiering) return null;
   return (
     <Panel title="Archive">

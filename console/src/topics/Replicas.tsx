@@ -1,4 +1,4 @@
-import { Replica, Topic } from "../api/types";
+import { TopicReport, TopicReportReplica } from "../api/generated";
 import { Column, DataTable } from "../components/DataTable";
 import { capitalize, formatCount, joinWithAnd, missing } from "../components/format";
 import { Facts, Panel } from "../components/Layout";
@@ -9,7 +9,7 @@ import { TransferButton } from "./TransferButton";
 
 const countOrUnknown = (count: number | null) => (count === null ? "Unknown" : formatCount(count));
 
-export function replicaCondition(replica: Replica, topic: Topic, nodes: NodeView[]): Condition {
+export function replicaCondition(replica: TopicReportReplica, topic: TopicReport, nodes: NodeView[]): Condition {
   if (nodes.some(({ id, isUp }) => id === replica.node && !isUp)) return { tone: "bad", label: "Down" };
   // Only a leader knows the progress of the replicas.
   if (!topic.leader || !replica.match_index) return { tone: "neutral", label: "Unknown" };
@@ -17,23 +17,23 @@ export function replicaCondition(replica: Replica, topic: Topic, nodes: NodeView
 }
 
 /** The last entry that a majority has in the leader's report. Unlike `commit_index`, every node knows it. */
-export function reportedCommitIndex({ leader, replicas }: Topic): number | null {
+export function reportedCommitIndex({ leader, replicas }: TopicReport): number | null {
   const matches = replicas.filter(({ role }) => role !== "learner").map(({ match_index }) => match_index ?? 0);
   return (leader && matches.sort((a, b) => b - a)[Math.floor(matches.length / 2)]) || null;
 }
 
-export function Replicas({ topic }: { topic: Topic }) {
+export function Replicas({ topic }: { topic: TopicReport }) {
   const { nodes, canChange } = useSession();
   // A leader reports 0 for a replica that it has not heard from since its election.
-  const matchOf = ({ node, match_index }: Replica) =>
+  const matchOf = ({ node, match_index }: TopicReportReplica) =>
     topic.leader && match_index && !nodes.some(({ id, isUp }) => id === node && !isUp) ? match_index : null;
   const end = Math.max(0, ...topic.replicas.map(({ match_index }) => match_index ?? 0));
-  const lagOf = (replica: Replica) => {
+  const lagOf = (replica: TopicReportReplica) => {
     const match = matchOf(replica);
     return match === null ? null : end - match;
   };
   const inSync = topic.replicas.filter((replica) => replicaCondition(replica, topic, nodes).tone === "ok");
-  const columns: Column<Replica>[] = [
+  const columns: Column<TopicReportReplica>[] = [
     { title: "Node", sortKey: ({ node }) => node, cell: ({ node }) => <span className="strong">{node}</span> },
     { title: "Role", sortKey: ({ role }) => role, cell: ({ role }) => capitalize(role) },
     {

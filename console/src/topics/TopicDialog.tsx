@@ -1,14 +1,14 @@
 import { useState } from "react";
 import { change, endpoint } from "../api/client";
-import { Topic } from "../api/types";
+import { SettingDescription, TopicReport } from "../api/generated";
 import { FormDialog } from "../components/FormDialog";
 import { Field, Select, TextInput } from "../components/Inputs";
 import { Notice } from "../components/Status";
 import { navigate } from "../shell/route";
-import { choicesOf, initialValues, placeholderOf, requestBody, Setting, useSettings, Values } from "./settings";
+import { choicesOf, initialValues, placeholderOf, requestBody, useSettings, Values } from "./settings";
 
 interface Props {
-  topic?: Topic;
+  topic?: TopicReport;
   initialName?: string;
   onClose: () => void;
 }
@@ -22,7 +22,7 @@ export function TopicDialog(props: Props) {
 
 const mainGroups = ["General", "Retention", "Tiering"];
 
-function TopicForm({ settings, topic, initialName = "", onClose }: Props & { settings: Setting[] }) {
+function TopicForm({ settings, topic, initialName = "", onClose }: Props & { settings: SettingDescription[] }) {
   const [initial] = useState(() => initialValues(settings, topic));
   const [values, setValues] = useState(initial);
   const [name, setName] = useState(initialName);
@@ -39,7 +39,7 @@ function TopicForm({ settings, topic, initialName = "", onClose }: Props & { set
     return `Created the topic ${name}.`;
   }
 
-  function field(setting: Setting) {
+  function field(setting: SettingDescription) {
     const [{ key, label, help, kind }, choices, placeholder] = [setting, choicesOf(setting), placeholderOf(setting)];
     const forms: Values = { list: " Use spaces between them.", size: " Example: 10GiB.", duration: " Example: 7d." };
     const hint = kind === "text" && setting.group === "General" ? undefined : help + (forms[kind] ?? "");
@@ -55,8 +55,8 @@ function TopicForm({ settings, topic, initialName = "", onClose }: Props & { set
   }
 
   const isMirror = topic?.origins?.[0]?.kind === "mirror";
-  const isEditable = ({ key, fixed }: Setting) => !(topic && fixed) && !(isMirror && key === "subjects");
-  const fields = (group: Setting["group"]) =>
+  const isEditable = ({ key, fixed }: SettingDescription) => !(topic && fixed) && !(isMirror && key === "subjects");
+  const fields = (group: SettingDescription["group"]) =>
     settings.filter((setting) => setting.group === group && isEditable(setting)).map(field);
   const otherGroups = [...new Set(settings.map(({ group }) => group))].filter((group) => !mainGroups.includes(group));
 

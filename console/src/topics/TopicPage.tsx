@@ -1,6 +1,6 @@
 import { endpoint, get, hasStatus } from "../api/client";
+import { TopicReport } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Topic } from "../api/types";
 import { TopicCharts } from "../charts/TopicCharts";
 import { formatBytes, formatCount, formatRate, missing } from "../components/format";
 import { Facts, PageHeader } from "../components/Layout";
@@ -39,11 +39,12 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   const { canChange, info } = useSession();
   const isRefused = ({ id }: { id: string }) =>
     info.monitoring_only && ["messages", "search", "tail", "delayed"].includes(id);
-  const polled = usePoll(name, (signal) => get<Topic>(endpoint(["topics", name]), signal), { intervalMs: 500 });
+  const polled = usePoll(name, (signal) => get<TopicReport>(endpoint(["topics", name]), signal), { intervalMs: 500 });
   const isMirror = !!mirrorOf(polled.data);
   const onlyCopies = !!polled.data?.origins && polled.data.subjects.length === 0;
+  const isQueue = polled.data?.kind === "queue" && !polled.data.inert;
   const tabs = allTabs.filter(({ id }) => id !== "archive" || polled.data?.tiering)
-    .filter(({ id }) => !isMirror || (id !== "delayed" && id !== "sources"));
+    .filter(({ id }) => !(isMirror || isQueue) || (id !== "delayed" && id !== "sources"));
   const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];
   if (hasStatus(polled.error, 404)) {
     return <Empty title={`The topic ${name} does not exist`}><a href={href("topics")}>Show all topics</a></Empty>;
@@ -53,6 +54,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   return (
     <div className="page">
       <PageHeader title={title} description={polled.data?.description}>
+        {isQueue && <a className="button" href={href("queues", name)}>Show jobs</a>}
         {canChange && polled.data && !onlyCopies && <PublishButton topic={polled.data} />}
       </PageHeader>
       <Loaded polled={polled} noun="the topic">
@@ -79,7 +81,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   );
 }
 
-function Figures({ topic }: { topic: Topic }) {
+function Figures({ topic }: { topic: TopicReport }) {
   return (
     <Facts layout="figures" facts={[
       ["Messages", formatCount(topic.messages)],

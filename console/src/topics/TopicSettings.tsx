@@ -1,6 +1,6 @@
 import { Fragment, useState } from "react";
 import { change, endpoint } from "../api/client";
-import { Topic } from "../api/types";
+import { SettingDescription, TopicReport } from "../api/generated";
 import { plural } from "../components/format";
 import { ConfirmDialog, DialogButton } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
@@ -8,14 +8,14 @@ import { Fact, Facts, Panel } from "../components/Layout";
 import { Notice } from "../components/Status";
 import { navigate } from "../shell/route";
 import { useSession } from "../shell/session";
-import { choicesOf, initialValues, placeholderOf, Setting, useSettings, valueOf } from "./settings";
+import { choicesOf, initialValues, placeholderOf, useSettings, valueOf } from "./settings";
 import { TopicDialog } from "./TopicDialog";
 
-export function TopicSettings({ topic }: { topic: Topic }) {
+export function TopicSettings({ topic }: { topic: TopicReport }) {
   const { canChange } = useSession();
   const { settings = [], error } = useSettings();
   const defaults = initialValues(settings);
-  const isShown = (setting: Setting) =>
+  const isShown = (setting: SettingDescription) =>
     setting.group !== "NATS compatibility" || valueOf(setting, topic) !== defaults[setting.key];
   const shown = settings.filter(isShown);
   const sections = [...new Set(shown.map(({ group }) => group))].map((group) => (
@@ -59,14 +59,14 @@ export function TopicSettings({ topic }: { topic: Topic }) {
   );
 }
 
-function describe(setting: Setting, topic: Topic): Fact {
+function describe(setting: SettingDescription, topic: TopicReport): Fact {
   const text = valueOf(setting, topic);
   const shown = choicesOf(setting)?.find(([value]) => value === text)?.[1] ?? text;
   return [setting.label, shown || <span className="muted">{placeholderOf(setting)}</span>];
 }
 
 interface DialogProps {
-  topic: Topic;
+  topic: TopicReport;
   onClose: () => void;
 }
 

@@ -1,10 +1,11 @@
 import { ReactNode, useState } from "react";
 import { getTopics } from "../api/client";
+import { TopicReport } from "../api/generated";
 import { nextOffset, useList } from "../api/list";
-import { Topic } from "../api/types";
 import { Column, ListTable } from "../components/DataTable";
 import { formatBytes } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
+import { Kinds, useKindFilter } from "../components/KindFilter";
 import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
@@ -14,14 +15,24 @@ import { replicaCondition } from "./Replicas";
 
 interface Props {
   title: string;
-  columns: Column<Topic>[];
+  columns: Column<TopicReport>[];
   pageSize: number;
   /** Shown if the cluster has no topics. */
   children: ReactNode;
 }
 
 const limit = 1000;
-const rowKey = (topic: Topic) => topic.name;
+const rowKey = (topic: TopicReport) => topic.name;
+
+const kinds: Kinds<TopicReport> = {
+  noun: "topic",
+  choices: [
+    ["plain", "Plain topics"], ["queue", "Job queues"], ["kv", "Key-value buckets"], ["object", "Object buckets"],
+    ["internal", "Internal"],
+  ],
+  kindOf: (topic) => (topic.internal ? "internal" : topic.kind),
+  isHidden: (topic) => !!topic.internal && !!topic.leader && !topic.lost && !topic.copying_stopped,
+};
 
 /** Polls the topics whose names contain `search`. */
 export function useTopics(search: string) {
@@ -40,12 +51,13 @@ export function TopicTable({ title, columns, pageSize, children }: Props) {
   const [text, setText] = useState("");
   const search = useDebounced(text.trim());
   const polled = useTopics(search);
+  const filter = useKindFilter(polled.data, kinds);
 
   const searchBox = (
     <TextInput type="search" aria-label="Search topics" placeholder="Search by name" value={text} onChange={setText} />
   );
   return (
-    <Panel title={title} actions={searchBox}>
+    <Panel title={title} actions={<>{filter.menu}{searchBox}</>}>
       <Loaded polled={polled} noun="the topics">
         {(list) => {
           const { total } = list;
@@ -56,29 +68,30 @@ export function TopicTable({ title, columns, pageSize, children }: Props) {
           if (total === 0) return children;
           return (
             <ListTable
-              columns={columns} list={list} rowKey={rowKey} initialSort={{ title: nameColumn.title }}
-              pageSize={pageSize} resetKey={search}
+              columns={columns} list={list} rows={filter.rows} rowKey={rowKey} initialSort={{ title: nameColumn.title }}
+              pageSize={pageSize} resetKey={search + filter.kind}
             />
           );
         }}
       </Loaded>
+      {filter.note}
     </Panel>
   );
 }
 
-const inertLabels = {
+const inertLabels: Record<string, string> = {
   closed: "Closed: takes no writes",
   parked: "Inert until it is activated",
   saved: "Saved: only this cluster had these messages",
 };
 
-export const nameColumn: Column<Topic> = {
+export const nameColumn: Column<TopicReport> = {
   title: "Topic",
   sortKey: ({ name }) => name,
   cell: ({ name, tiering, internal, part_of, standby_of, inert, inert_reason }) => (
     <>
       <a className="clipped strong" href={href("topics", name)} title={name}>{name}</a>
-      {internal && <small>{part_of ? `Internal: the delayed messages of ${part_of}` : "Internal"}</small>}
+      {internal && <small>{part_of ? `Internal: a part of ${part_of}` : "Internal"}</small>}
       {standby_of && <small>Standby of {standby_of}</small>}
       {inert && inert !== "standby" && <small title={inert_reason}>{inertLabels[inert]}</small>}
       {tiering && <small>Tiered, {formatBytes(tiering.archived_bytes)} in the archive</small>}
@@ -86,20 +99,20 @@ export const nameColumn: Column<Topic> = {
   ),
 };
 
-export const leaderColumn: Column<Topic> = {
+export const leaderColumn: Column<TopicReport> = {
   title: "Leader",
   sortKey: (topic) => topic.leader ?? "",
   cell: (topic) => topic.leader ?? <Badge tone="bad" label="No leader" />,
 };
 
-export const replicasColumn: Column<Topic> = {
+export const replicasColumn: Column<TopicReport> = {
   title: "Replicas",
   sortKey: (topic) => topic.replicas.length,
   isSecondary: true,
   cell: (topic) => <ReplicaDots topic={topic} />,
 };
 
-function ReplicaDots({ topic }: { topic: Topic }) {
+function ReplicaDots({ topic }: { topic: TopicReport }) {
   const { nodes } = useSession();
   return (
     <span className="replica-dots">

@@ -1,4 +1,4 @@
-import { Topic } from "../api/types";
+import { TopicReport } from "../api/generated";
 import { Column } from "../components/DataTable";
 import { formatBytes, formatCount, formatRate, missing } from "../components/format";
 import { DialogButton } from "../components/FormDialog";
@@ -12,7 +12,7 @@ import { SingleReplicaBadge } from "./ReplicaCount";
 import { TopicDialog } from "./TopicDialog";
 import { leaderColumn, nameColumn, replicasColumn, TopicTable } from "./TopicTable";
 
-const columns: Column<Topic>[] = [
+const columns: Column<TopicReport>[] = [
   {
     ...nameColumn,
     cell: (topic) => (
@@ -60,7 +60,7 @@ const columns: Column<Topic>[] = [
   },
 ];
 
-function StoppedCopyBadge({ origins }: Pick<Topic, "origins">) {
+function StoppedCopyBadge({ origins }: Pick<TopicReport, "origins">) {
   return origins?.some(({ error }) => error) ? <Badge tone="bad" label="Copy stopped" /> : null;
 }
 

@@ -1,11 +1,11 @@
 import { useState } from "react";
 import { change, endpoint } from "../api/client";
-import { Topic } from "../api/types";
+import { TopicReport } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, Select } from "../components/Inputs";
 import { useSession } from "../shell/session";
 
-export function TransferButton({ topic, label }: { topic: Topic; label: string }) {
+export function TransferButton({ topic, label }: { topic: TopicReport; label: string }) {
   const { nodes } = useSession();
   const candidates = topic.replicas
     .filter(({ node, role }) => role === "follower" && nodes.some(({ id, isUp }) => id === node && isUp))

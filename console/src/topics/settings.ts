@@ -1,36 +1,22 @@
 import { useEffect, useState } from "react";
 import { endpoint, get } from "../api/client";
-import { Topic } from "../api/types";
+import { SettingDescription, TopicReport } from "../api/generated";
 import { Choice } from "../components/Inputs";
 import { millisecondsText, sizeText } from "../components/quantities";
 
-/** One row of the server's table of settings. The form, the request and the Settings tab all derive from it. */
-export interface Setting {
-  /** The key in the request. A dot separates an object from its key. */
-  key: string;
-  label: string;
-  help: string;
-  group: string;
-  kind: "flag" | "count" | "size" | "duration" | "choice" | "text" | "list" | "map";
-  /** Whether only a new topic can have the setting. */
-  fixed: boolean;
-  default: unknown;
-  choices?: Choice<string>[];
-}
-
-const replicas: Setting = {
+const replicas: SettingDescription = {
   key: "replicas", label: "Replicas", help: "The default is 3, or 1 with fewer nodes.", group: "General", kind: "count",
   fixed: true, default: null,
 };
 
-let known: Setting[] | undefined;
+let known: SettingDescription[] | undefined;
 
 /** The table, which is loaded once. Until then, `settings` is missing. */
-export function useSettings(): { settings?: Setting[]; error?: Error } {
+export function useSettings(): { settings?: SettingDescription[]; error?: Error } {
   const [state, setState] = useState<ReturnType<typeof useSettings>>({ settings: known });
   useEffect(() => {
     if (known) return;
-    get<Setting[]>(endpoint(["topic-settings"])).then(
+    get<SettingDescription[]>(endpoint(["topic-settings"])).then(
       (table) => setState({ settings: (known = [...table, replicas]) }),
       (error) => setState({ error }),
     );
@@ -38,19 +24,19 @@ export function useSettings(): { settings?: Setting[]; error?: Error } {
   return state;
 }
 
-export function choicesOf({ kind, choices }: Setting): Choice<string>[] | undefined {
-  return kind === "flag" ? [["false", "Off"], ["true", "On"]] : choices;
+export function choicesOf({ kind, choices }: SettingDescription): Choice<string>[] | undefined {
+  return kind === "flag" ? [["false", "Off"], ["true", "On"]] : choices?.map(([value, label]) => [value, label]);
 }
 
 /** The meaning of an empty value. */
-export function placeholderOf(setting: Setting): string {
+export function placeholderOf(setting: SettingDescription): string {
   if (setting === replicas) return "Default";
   const isLimit = ["count", "size", "duration"].includes(setting.kind) && /^(retention|quota)\.|max|count/.test(setting.key);
   return text(setting.default) || (isLimit ? "No limit" : "None");
 }
 
 /** The value as a form shows it, which is empty if there is none. */
-export function valueOf(setting: Setting, topic: Topic): string {
+export function valueOf(setting: SettingDescription, topic: TopicReport): string {
   if (setting === replicas) return String(topic.replicas.length);
   const path = (setting.kind === "duration" ? `${setting.key}_ms` : setting.key).split(".");
   const value = path.reduce<unknown>((object, key) => (object as Record<string, unknown> | undefined)?.[key], topic);
@@ -67,14 +53,14 @@ function text(value: unknown): string {
 export type Values = Record<string, string>;
 
 /** The form's initial values: those of the topic, or the defaults for a new topic. */
-export function initialValues(settings: Setting[], topic?: Topic): Values {
-  const initial = (setting: Setting) =>
+export function initialValues(settings: SettingDescription[], topic?: TopicReport): Values {
+  const initial = (setting: SettingDescription) =>
     topic ? valueOf(setting, topic) : choicesOf(setting) ? text(setting.default) : "";
   return Object.fromEntries(settings.map((setting) => [setting.key, initial(setting)]));
 }
 
 /** Builds a request from the changed values only, so that it does not undo a concurrent edit of other settings. */
-export function requestBody(settings: Setting[], initial: Values, values: Values): Record<string, unknown> {
+export function requestBody(settings: SettingDescription[], initial: Values, values: Values): Record<string, unknown> {
   const body: Record<string, unknown> = {};
   for (const setting of settings) {
     const entered = values[setting.key].trim();
@@ -86,7 +72,7 @@ export function requestBody(settings: Setting[], initial: Values, values: Values
   return body;
 }
 
-function encode({ kind, label }: Setting, entered: string): unknown {
+function encode({ kind, label }: SettingDescription, entered: string): unknown {
   switch (kind) {
     case "list":
       return entered.split(/\s+/);

@@ -1,0 +1,80 @@
+import { change, endpoint, get, hasStatus } from "../api/client";
+import { QueueDocument } from "../api/generated";
+import { usePoll } from "../api/poll";
+import { formatCount } from "../components/format";
+import { ConfirmDialog, DialogButton } from "../components/FormDialog";
+import { Fact, Facts, PageHeader } from "../components/Layout";
+import { Empty, Loaded } from "../components/Status";
+import { href, navigate } from "../shell/route";
+import { useSession } from "../shell/session";
+import { formatAge, listedStates } from "./jobs";
+import { JobTable } from "./JobTable";
+import { QueueKeys } from "./QueueKeys";
+import { Schedules } from "./Schedules";
+import "./queues.css";
+
+/** `tab` is a state of jobs, `keys` or `schedules`. */
+export function QueuePage({ name, tab }: { name: string; tab?: string }) {
+  const { canChange } = useSession();
+  const url = endpoint(["queues", name]);
+  const polled = usePoll(url, (signal) => get<QueueDocument>(url, signal), { intervalMs: 1000 });
+  if (hasStatus(polled.error, 404)) {
+    return (
+      <Empty title={`The queue ${name} does not exist, or is incomplete`}>
+        <a href={href("queues")}>Show all queues</a>
+      </Empty>
+    );
+  }
+  async function remove() {
+    await change("DELETE", url);
+    navigate("queues");
+    return `Deleted the queue ${name}.`;
+  }
+  const title = <><a className="crumb" href={href("queues")}>Queues</a> <span className="crumb">/</span> {name}</>;
+  const description = (
+    <>
+      Its <a href={href("topics", name)}>topic</a> has the payloads, and
+      its <a href={href("consumers", name, "workers")}>consumer</a> has the retry policy and the limits.
+    </>
+  );
+  return (
+    <div className="page queue-page">
+      <PageHeader title={title} description={description}>
+        {canChange && (
+          <DialogButton label="Delete queue" className="danger">
+            {(close) => (
+              <ConfirmDialog verb="Delete" name={name} onSubmit={remove} onClose={close}>
+                <p className="wide">This deletes the queue with all of its jobs and schedules. You cannot undo it.</p>
+              </ConfirmDialog>
+            )}
+          </DialogButton>
+        )}
+      </PageHeader>
+      <Loaded polled={polled} noun="the queue">{(queue) => <Contents queue={queue} tab={tab} />}</Loaded>
+    </div>
+  );
+}
+
+function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
+  const { name } = queue;
+  const state = listedStates.find(({ id }) => id === tab) ?? listedStates[1];
+  const tabs = [[state.id, "Jobs"], ...(queue.key_token ? [["keys", "Keys"]] : []), ["schedules", "Schedules"]];
+  const [current] = tabs.find(([id]) => id === tab) ?? tabs[0];
+  const link = (id: string) =>
+    ({ href: href("queues", name, id), "aria-current": id === current ? "page" as const : undefined });
+  const counts = listedStates.map(({ id, title }): Fact => {
+    const count = formatCount(queue.jobs[id]);
+    return [title, <a className="job-count" aria-label={`${count} ${id}`} {...link(id)}>{count}</a>];
+  });
+  return (
+    <div className="page">
+      <Facts layout="figures" facts={[...counts, ["Oldest job", formatAge(queue.oldest)]]} />
+      <nav className="nav-tabs underlined" aria-label="Queue">
+        {tabs.map(([id, title]) => <a key={title} {...link(id)}>{title}</a>)}
+      </nav>
+      {current === "keys" ? <QueueKeys queue={name} />
+        : current === "schedules" ? <Schedules queue={name} />
+        : <JobTable queue={queue} state={state} />}
+    </div>
+  );
+}

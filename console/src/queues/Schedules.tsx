@@ -1,0 +1,119 @@
+import { change, endpoint, get } from "../api/client";
+import { ScheduleDocument, ScheduleListDocument } from "../api/generated";
+import { usePoll } from "../api/poll";
+import { Column, TablePage } from "../components/DataTable";
+import { formatCount } from "../components/format";
+import { DialogButton, FormDialog } from "../components/FormDialog";
+import { Panel } from "../components/Layout";
+import { ActionButton, DangerButton, useActions } from "../components/RowActions";
+import { FormSetting, useSettingsForm } from "../components/SettingsForm";
+import { Badge, Empty, Loaded } from "../components/Status";
+import { useSession } from "../shell/session";
+import { When } from "./jobs";
+import { useCursor } from "./useCursor";
+
+const factColumns: Column<ScheduleDocument>[] = [
+  {
+    title: "Schedule",
+    cell: ({ name, config }) => (
+      <>
+        <span className="clipped strong" title={name}>{name}</span>
+        <small className="clipped">{config.subject}</small>
+      </>
+    ),
+  },
+  {
+    title: "Cron",
+    isSecondary: true,
+    cell: ({ config }) => <><span className="clipped mono">{config.cron}</span><small>{config.zone ?? "UTC"}</small></>,
+  },
+  {
+    title: "Next run",
+    cell: (row) => row.paused ? <Badge tone="warn" label="Paused" /> : <When time={row.next_run} />,
+  },
+  { title: "Last run", isSecondary: true, cell: (row) => <When time={row.last_run} /> },
+  { title: "Missed runs", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.missed_runs) },
+];
+
+export function Schedules({ queue }: { queue: string }) {
+  const { canChange } = useSession();
+  const { position, pager } = useCursor<string>(queue);
+  const url = endpoint(["queues", queue, "schedules"], { after: position });
+  const polled = usePoll(url, (signal) => get<ScheduleListDocument>(url, signal), { intervalMs: 2000 });
+  const columns = useActions(factColumns, (schedule) => <ScheduleActions queue={queue} schedule={schedule} />);
+  const add = canChange && (
+    <DialogButton label="Add schedule" className="small">
+      {(close) => <ScheduleDialog queue={queue} onClose={close} />}
+    </DialogButton>
+  );
+  return (
+    <Panel title="Schedules" actions={add}>
+      <Loaded polled={polled} noun="the schedules">
+        {({ schedules, next }) => (
+          <>
+            {schedules.length > 0
+              ? <TablePage columns={columns} rows={schedules} rowKey={({ name }) => name} />
+              : <Empty title="No schedules">A schedule adds a job at regular times.</Empty>}
+            {pager(next)}
+          </>
+        )}
+      </Loaded>
+    </Panel>
+  );
+}
+
+interface Props {
+  queue: string;
+  schedule?: ScheduleDocument;
+}
+
+function ScheduleActions({ queue, schedule }: Required<Props>) {
+  const { name, paused } = schedule;
+  async function toggle() {
+    await change("POST", endpoint(["queues", queue, "schedules", name, paused ? "resume" : "pause"]));
+    return `${paused ? "Resumed" : "Paused"} the schedule ${name}.`;
+  }
+  async function remove() {
+    await change("DELETE", endpoint(["queues", queue, "schedules", name]));
+    return `Deleted the schedule ${name}.`;
+  }
+  return (
+    <>
+      <ActionButton label={paused ? "Resume" : "Pause"} action={toggle} />
+      <DialogButton label="Edit" className="small">
+        {(close) => <ScheduleDialog queue={queue} schedule={schedule} onClose={close} />}
+      </DialogButton>
+      <DangerButton label="Delete" question={`Delete the schedule ${name}?`} action={remove}>
+        It adds no further jobs. The jobs of its earlier runs stay.
+      </DangerButton>
+    </>
+  );
+}
+
+const settings: FormSetting[] = [
+  { key: "name", label: "Name", hint: "It replaces a schedule with the same name.", isRequired: true },
+  { key: "subject", label: "Subject", hint: "For example, mail.acme.report.", isRequired: true },
+  { key: "cron", label: "Cron", hint: "For example, 0 3 * * * or @every 15m.", isRequired: true },
+  { key: "zone", label: "Time zone", placeholder: "UTC", hint: "For example, Europe/Berlin." },
+  { key: "missed", label: "After an outage", choices: [["once", "Run once"], ["skip", "Skip the late runs"]] },
+  { key: "payload", label: "Payload", isMultiline: true, isWide: true },
+];
+
+function ScheduleDialog({ queue, schedule, onClose }: Props & { onClose: () => void }) {
+  const { values, changed, fields } = useSettingsForm(settings.slice(schedule ? 1 : 0), { ...schedule?.config });
+  const name = schedule?.name ?? values.name;
+  async function save() {
+    // The form trims its values, so an unchanged payload must come from the schedule.
+    const changes = changed.filter(({ key }) => key !== "name").map(({ key }) => [key, values[key]]);
+    const body = { ...schedule?.config, ...Object.fromEntries(changes) };
+    await change("POST", endpoint(["queues", queue, "schedules", name]), body);
+    return `Saved the schedule ${name}.`;
+  }
+  return (
+    <FormDialog
+      title={schedule ? `Edit ${name}` : "Add a schedule"} submitLabel="Save" onSubmit={save} onClose={onClose}
+    >
+      {fields()}
+    </FormDialog>
+  );
+}

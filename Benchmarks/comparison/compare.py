@@ -6,10 +6,13 @@ Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row fa
 `./dev bench all` adds the other benchmarks of docs/benchmarks.md.
 `./dev bench neighbors` measures one account while another floods the cluster.
 `./dev bench fairness` measures the wait of a small tenant beside a flood.
+`./dev bench jobs` measures the rate of a job queue, a status, and a million waiting retries.
 `./dev bench waiting` measures publishers that wait for each acknowledgement, also on a slow disk.
 `./dev bench costs` measures a lone commit, an idle node and a start.
 `./dev bench threads` measures the effect of I/O threads.
+`./dev bench memory` checks that a node with 512 MiB stays below it under a mixed load.
 `./dev bench applications` measures publishers and event streams on the application port.
+`./dev bench growth` measures an event store with up to 20 million subjects.
 """
 
 import argparse

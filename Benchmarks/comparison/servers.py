@@ -53,8 +53,8 @@ def preloading(name, directory):
     return ["env", f"LD_PRELOAD={library}"]
 
 
-def retry(action):
-    deadline = time.monotonic() + PATIENCE
+def retry(action, patience=PATIENCE):
+    deadline = time.monotonic() + patience
     while True:
         try:
             return action()

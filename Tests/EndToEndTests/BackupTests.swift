@@ -70,6 +70,17 @@ extension EndToEnd {
                 let command = try wiber(words, at: cluster.nodes)
                 #expect(command.output.hasPrefix(line), "\(command.output)\(command.errors)")
             }
+            for words in [
+                "topic edit jobs --max-age 1h", "backup jobs --to \(folder)2",
+                "restore \(folder)2 --topic jobs --no-subjects --as aged",
+            ] {
+                #expect(try wiber(words, at: cluster.nodes).isSuccess)
+            }
+            #expect(
+                try wiber("topic activate aged", at: cluster.nodes).errors.contains("add --yes")
+            )
+            let confirmed = try wiber("topic activate aged --yes", at: cluster.nodes)
+            #expect(confirmed.output.hasPrefix("Activated aged."))
             for (topic, names) in [("with", #"["c"]"#), ("without", "[]")] {
                 try client.send("PUB $JS.API.CONSUMER.NAMES.\(topic) in 0\r\n\r\n")
                 #expect(try (client.line() + client.line()).contains(#""consumers":"# + names))
@@ -140,6 +151,11 @@ extension EndToEnd {
             )
             #expect(restored.isSuccess, "\(restored.errors)")
             for node in other.nodes {
+                // The comparison covers only the messages that this replica has applied.
+                try eventually("\(node.id) has all messages") {
+                    let count = try node.topic("orders-2").messages
+                    return checked.output.contains("\"messages\":\(count),")
+                }
                 try expectSame(("Orders", cluster.nodes[0]), ("orders-2", node))
             }
             let report = try other.nodes[2].topic("orders-2")
@@ -222,10 +238,11 @@ extension EndToEnd {
             #expect(try other.nodes[0].client().request("PUB orders2 yes") == "OK \(next)")
             for node in other.nodes {
                 try expectSame(("orders2", node), ("Orders", cluster.nodes[0]))
-                let (copy, original) = (
-                    try node.topic("orders2"), try cluster.nodes[0].topic("Orders")
-                )
-                #expect(copy.messages == original.messages + 1)
+                let expected = try cluster.nodes[0].topic("Orders").messages + 1
+                // Unlike a read, the status of a node can be out of date.
+                try eventually("\(node.id) has all messages") {
+                    try node.topic("orders2").messages == expected
+                }
             }
         }
 

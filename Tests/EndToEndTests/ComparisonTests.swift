@@ -57,9 +57,11 @@ extension EndToEnd {
         @Test(arguments: [
             ("waiting --part disk --nodes 1 --rounds 1", "64 KiB"),
             ("fairness --nodes 1 --rounds 1", "all flood"),
+            ("jobs --rounds 1", "until a new job runs"),
             ("threads --rounds 1", "Longest turn"),
             ("applications --rounds 1", "Event streams"),
             ("costs --part idle", "Empty"),
+            ("growth --part small", "First conditional publish"),
         ])
         func `the other benchmarks print their tables`(line: String, expected: String) throws {
             let files = FileManager.default

@@ -65,6 +65,11 @@ extension EndToEnd {
             try publish(70_000, to: "orders", at: first)
             let before = try sample("orders", first)
             #expect(before.count == 320)
+            for node in cluster.nodes {
+                try eventually("\(node.id) has all messages") {
+                    try node.topic("orders").lastSequence == 70_000
+                }
+            }
             let sizes = try cluster.nodes.map { try segmentBytes($0) }
             #expect(sizes.allSatisfy { $0 > 80_000_000 }, "\(sizes)")
             _ = try wiber(["topic", "update", "orders", "--compression", "zstd"], at: first)

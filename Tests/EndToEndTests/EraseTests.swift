@@ -78,6 +78,89 @@ extension EndToEnd {
             #expect(check.isSuccess, "\(check.output)")
         }
 
+        private static let keyCount = 40_000
+
+        /// A key of about 280 bytes, so that the keys alone are ten times the smallest budget.
+        private func key(_ number: Int) -> String {
+            "\(number)-of-\(number)-" + String(repeating: "k", count: 265)
+        }
+
+        /// Gets and replaces a sample of the keys, each of which has its number as its sequence.
+        private func useKeys(from first: Int, at node: Node) throws {
+            let client = try JetStreamClient(node)
+            for number in stride(from: first, to: Self.keyCount, by: 1_999) {
+                #expect(try sequence(of: key(number), client) == number)
+                let header = "Nats-Expected-Last-Subject-Sequence:"
+                let created = try outcome {
+                    _ = try client.publish(key(number), headers: ["\(header) 0"])
+                }
+                #expect(created == "400/10071")
+                let stored = try client.publish(key(number), headers: ["\(header) \(number)"])
+                #expect(try sequence(of: key(number), client) == stored.seq)
+            }
+        }
+
+        /// The sequence of a key's value, or 0 if it has none.
+        private func sequence(of key: String, _ client: JetStreamClient) throws -> Int {
+            try obtain("an answer to a get", within: .seconds(30)) { () throws -> Int? in
+                let inbox = try client.connection.ask("$JS.API.DIRECT.GET.S.s.\(key)")
+                let reply = try client.connection.next(inbox)
+                if reply.status?.hasPrefix("404") == true { return 0 }
+                return reply.headers["Nats-Sequence"].flatMap { Int($0) }
+            }
+        }
+
+        @Test
+        func `a bucket of ten times its budget survives a failover, an erasure and a restore`()
+            throws
+        {
+            let cluster = try Cluster.started(nodes: 3, more: "subject_memory: 1MiB\n")
+            try JetStreamClient(cluster.nodes[0])
+                .createStream(#""num_replicas":3,"max_msgs_per_subject":1,"allow_direct":true"#)
+            let old = try cluster.streamLeader()
+            let writer = try JetStreamClient(old)
+            for number in 1...Self.keyCount {
+                guard number.isMultiple(of: 500) else {
+                    try writer.connection.publish("s.\(key(number))", "value")
+                    continue
+                }
+                try #require(try writer.publish(key(number), headers: []).seq == number)
+            }
+
+            try old.kill()
+            let node = try cluster.leader(of: "S")
+            try useKeys(from: 1, at: node)
+            try old.startAndWait()
+            try useKeys(from: 2, at: old)
+            #expect(try node.topic("S").messages == Self.keyCount)
+
+            // An index file omits only the start of a key, which it shares with the key before.
+            let secret = "-of-777-"
+            try eventually("an index file has the key") {
+                try holders(of: secret, cluster).contains { $0.contains(": subjects/") }
+            }
+            let erased = try wiber("topic remove S 777 --erase --yes", at: node)
+            try #require(erased.isSuccess, "\(erased.errors)")
+            try awaitErasure(cluster)
+            #expect(try holders(of: secret, cluster) == [])
+
+            let folder = cluster.folder.appending(path: "backup").path
+            for words in [
+                "backup S --to \(folder)", "topic rm S --yes", "restore \(folder)",
+            ] {
+                let command = try wiber(words, at: node)
+                try #require(command.isSuccess, "\(words): \(command.errors)")
+            }
+            let leader = try cluster.leader(of: "S")
+            try useKeys(from: 3, at: leader)
+            #expect(try sequence(of: key(777), JetStreamClient(leader)) == 0)
+            #expect(try leader.topic("S").messages == Self.keyCount - 1)
+            let used = #"wiber_budget_used{budget="subject_memory"}"#
+            try eventually("the index is within its budget") {
+                try (0...1_048_576).contains(metric(used, leader))
+            }
+        }
+
         @Test func `a single node erases one message among many through HTTP`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]

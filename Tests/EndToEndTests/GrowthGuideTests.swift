@@ -26,7 +26,7 @@ extension EndToEnd {
             #expect(history.contains("first"))
             try eventually("the cluster is healthy") {
                 try reader.run("wiber cluster status --server nats://10.0.0.4:4222")
-                    .contains("Healthy: 4 of 4 nodes up, all topics fully replicated.")
+                    .contains("Healthy: 4 of 4 nodes up, 1 topic with one replica.")
             }
         }
     }

@@ -22,6 +22,20 @@ extension EndToEnd {
             }
         }
 
+        @Test func `a topic without a majority makes a node unhealthy, but leaves it ready`() throws
+        {
+            let cluster = try Cluster.started(nodes: 3)
+            try #require(try cluster.nodes[0].run("topic add pair --replicas 2").isSuccess)
+            let leader = try cluster.leader(of: "pair")
+            try leader.kill()
+            let survivor = try obtain("the node with the other replica") {
+                try cluster.others(than: leader).first {
+                    try HTTP.get("/healthz", port: $0.httpPort).text.contains("pair has no leader")
+                }
+            }
+            #expect(try HTTP.get("/readyz", port: survivor.httpPort).status == 200)
+        }
+
         @Test(arguments: [
             "", "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n", "GET /healthz HT",
             "POST /api/topics HTTP/1.1\r\nContent-Type: application/json\r\n"

@@ -54,8 +54,10 @@ extension EndToEnd {
                     == (node.process?.pid).map { "\($0)" }
             )
             let console = node.data.appending(path: "logs/console.log")
-            #expect(try !String(contentsOf: console, encoding: .utf8).isEmpty)
-            #expect(!node.log.isEmpty)
+            try eventually("the log file is written") {
+                try !String(contentsOf: console, encoding: .utf8).isEmpty
+            }
+            try eventually("standard error is written") { !node.log.isEmpty }
         }
     }
 }

@@ -14,7 +14,7 @@ struct ByteNameTests {
     /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.
     static let exceptions: Set = [
         "NodeTag.swift", "MetaState+Placement.swift", "Handshake.swift", "ArchiveName.swift",
-        "ConnectionReport.swift", "HostPort.swift",
+        "ConnectionReport.swift", "HostPort.swift", "QueuePlan.swift",
     ]
 
     /// Code that compares or splits by Unicode's rules.

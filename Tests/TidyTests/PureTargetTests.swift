@@ -25,6 +25,7 @@ struct PureTargetTests {
         PureTarget("WiberAuth", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
+        PureTarget("WiberIndexFiles", ["WiberBase", "WiberLog", "WiberSubject"]),
         PureTarget("WiberMeta", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberLog", "WiberTopic", "WiberMeta"]),
         PureTarget("WiberJSON", ["WiberBase"]),
@@ -73,7 +74,7 @@ struct PureTargetTests {
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
         "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
         "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup", "WiberSnapshot", "WiberMQTT",
-        "WiberAppProtocol", "WiberSettings",
+        "WiberAppProtocol", "WiberSettings", "WiberIndexFiles",
     ]
 
     /// The layers of a shard, from the bottom up.

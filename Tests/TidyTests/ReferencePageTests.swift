@@ -10,23 +10,30 @@ struct ReferencePageTests {
         try Self.expect(codes.map { "`\($0)`" }, on: "docs/reference/errors.md")
     }
 
-    @Test func `every HTTP route is documented`() throws {
-        let files = try ["WiberHTTP", "WiberCLI"]
-            .flatMap { try Project.swiftFiles(of: $0) }
-            .filter { $0.text.contains("Router") }
-        let paths = Self.captures(of: #/"(/[a-z][a-z_/:]*)"/#, in: files).map { path in
-            // The router writes a parameter as `:name`, and the page as `{name}`.
-            path.replacing(#/:(\w+)/#) { "{\($0.output.1)}" }
-        }
-        try Self.expect(paths.map { " \($0)`" }, on: "docs/reference/http-api.md")
-    }
-
     @Test func `every metric is documented`() throws {
         let markers = ["Metric(", "[Metric]", ".counter(", ".gauge("]
         let files = try Project.swiftFiles(under: "Sources")
             .filter { file in markers.contains { file.text.contains($0) } }
         let names = Self.captures(of: #/"((?:wiber|process)_[a-z_]*[a-z])"/#, in: files)
         try Self.expect(names.map { "`\($0)`" }, on: "docs/reference/metrics.md")
+    }
+
+    @Test func `every header and metadata key of Wiber is documented`() throws {
+        let files = try Project.swiftFiles(under: "Sources")
+        var names: [String] = []
+        // The names of queues, loggers and files are no keys.
+        for line in files.flatMap({ $0.text.utf8.split(separator: 10) }).map(Substring.init)
+        where line.utf8.contains(34) && !line.contains("label: \"") {
+            guard line.contains("Wiber-") || line.contains("\"wiber.") else { continue }
+            names += line.matches(of: #/[^-](Wiber(?:-[A-Z][a-z]+)+-?)/#).map {
+                String($0.output.1)
+            }
+            names += line.matches(of: #/"(wiber\.(?!pid)[a-z_.]+)"/#).map { String($0.output.1) }
+        }
+        let letters = files.filter { $0.text.contains("enum DeadLetterHeaders") }
+        names += Self.captures(of: #/add\("(\w+)"/#, in: letters).map { "Wiber-Dead-" + $0 }
+        let texts = names.map { $0.hasSuffix("-") ? "| `\($0)" : "| `\($0)`" }
+        try Self.expect(texts, on: "docs/reference/headers.md")
     }
 
     @Test func `every invariant that a comment cites exists`() throws {

@@ -30,7 +30,8 @@ struct WallTests {
         (
             "forEachMessage",
             [
-                "BackupSession", "ClusterRebuild", "FilterIndex", "MarkerWriter", "OriginLinks",
+                "BackupSession", "ClusterRebuild", "FilterIndex", "GapReader", "MarkerWriter",
+                "OriginLinks",
                 "RangeIndexer", "RecentMessages", "RemoteOperation", "Republisher",
                 "ShardInspector", "SubjectIndexer", "TopicReports", "TopicSalvage",
             ]

@@ -6,9 +6,9 @@
 
 // The command line. main.c explains each option.
 struct options {
-    const char *subject, *stream, *user, *password;
+    const char *subject, *stream, *consumer, *user, *password;
     long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient, flow;
-    long run, shuffle, backlog;
+    long run, shuffle, backlog, entities, first, expects, fail;
     double seconds, rate;
 };
 
@@ -71,6 +71,8 @@ void publisher_abandon(struct connection *);
 struct connection *batch_open(int id);
 // Fails unless the stream has grown by exactly the messages of the finished batch.
 void batch_verify(struct connection *);
+
+struct connection *events_open(int id);
 
 struct connection *worker_open(int id);
 

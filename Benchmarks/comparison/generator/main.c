@@ -17,10 +17,15 @@
 //                        the messages that it holds back. This corrects for coordinated omission.
 //     workers, stream    This many more connections process the messages of that stream. Latency
 //                        then ends at the delivery instead of the acknowledgement.
+//     consumer           The consumer of the workers, by default "worker".
+//     fail=1             The workers answer each message with a nak.
 //     backlog            The workers also drain this many older messages. Each new one has a key of its own,
 //                        which starts with "small".
 //     flow, stream       Publish one batch to that stream with fast ingest, and ask for an acknowledgement
 //                        every `flow` messages. The window is twice the flow that the server grants.
+//     entities, first    Append events to this many subjects in turn, and begin with the event of that number.
+//                        The stream has exactly the earlier events.
+//     expects=1          Give each of these events the sequence of its subject's last one as a condition.
 //     span               Also report the rates of the first and the last `span` of the `messages`.
 //     lenient=1          Count duplicates and refused or unanswered publishes instead of failing.
 //     tls=1              Use TLS.
@@ -40,7 +45,7 @@ enum { REPLY_TIMEOUT = 5 };
 
 struct options options = {
     .password = "", .topics = 1, .run = 1, .size = 128, .connections = 1, .window = 1,
-    .messages = 1000000000, .seconds = 1,
+    .messages = 1000000000, .seconds = 1, .consumer = "worker",
 };
 struct progress progress;
 
@@ -64,7 +69,8 @@ static void parse_option(char *value) {
     OPTION(port, atol) OPTION(tls, atol) OPTION(topics, atol) OPTION(keys, atol) OPTION(size, atol)
     OPTION(ids, atol) OPTION(connections, atol) OPTION(window, atol) OPTION(messages, atol)
     OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol) OPTION(flow, atol)
-    OPTION(run, atol) OPTION(shuffle, atol) OPTION(backlog, atol)
+    OPTION(run, atol) OPTION(shuffle, atol) OPTION(backlog, atol) OPTION(consumer, strdup) OPTION(fail, atol)
+    OPTION(entities, atol) OPTION(first, atol) OPTION(expects, atol)
     OPTION(seconds, atof) OPTION(rate, atof)
     errx(2, "there is no option '%s'", name);
 }
@@ -127,6 +133,7 @@ int main(int argc, char **argv) {
     int count = options.connections + options.workers;
     struct connection **connections = allocate(count, sizeof *connections);
     struct connection *(*sender_open)(int) = options.flow ? batch_open : publisher_open;
+    if (options.entities) sender_open = events_open;
     for (int id = 0; id < count; id++)
         connections[id] = id < options.connections ? sender_open(id) : worker_open(id);
     run(connections, count);

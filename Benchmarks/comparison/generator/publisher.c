@@ -73,7 +73,10 @@ static void consume(struct connection *c, struct message reply) {
     if (count > 0) settle(p, count);
 
     bool names_stream = reply.length > 9 && !memcmp(reply.body, "{\"stream\"", 9);
-    if (names_stream && number_before(reply.body + reply.length - 1) > 0) {
+    // The sequence is the last field, except for the ID that a job queue adds.
+    const char *end = reply.body + reply.length - 1;
+    if (names_stream && end[-1] == '"') end = memmem(reply.body, reply.length, ",\"job_id\"", 9);
+    if (names_stream && end && number_before(end) > 0) {
         progress.stored++;
         figures_note_stored();
         if (!figures_time_acknowledgements()) return;

@@ -1,11 +1,11 @@
-// A connection that pulls batches from the consumer "worker", and acknowledges each message.
+// A connection that pulls batches from a consumer, and answers each message.
 #include <err.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "generator.h"
 
-enum { BATCH = 100, PULL_LENGTH_MAX = 256 };
+enum { BATCH = 100, PULL_LENGTH_MAX = 320 };
 
 struct worker {
     struct connection connection;
@@ -25,8 +25,8 @@ static void enqueue(struct worker *w, const char *bytes, long length) {
 static void pull(struct worker *w) {
     char body[64], request[PULL_LENGTH_MAX];
     int length = sprintf(body, "{\"batch\":%d,\"expires\":%ld}", BATCH, 1000000000L);
-    length = sprintf(request, "PUB $JS.API.CONSUMER.MSG.NEXT.%.100s.worker _INBOX.c%d.pull %d\r\n%s\r\n",
-                     options.stream, w->connection.id, length, body);
+    length = sprintf(request, "PUB $JS.API.CONSUMER.MSG.NEXT.%.100s.%.50s _INBOX.c%d.pull %d\r\n%s\r\n",
+                     options.stream, options.consumer, w->connection.id, length, body);
     enqueue(w, request, length);
     w->awaited = BATCH;
 }
@@ -51,7 +51,8 @@ static void consume(struct connection *c, struct message message) {
     }
     enqueue(w, "PUB ", 4);
     enqueue(w, reply, strchr(reply, ' ') - reply);
-    enqueue(w, " 0\r\n\r\n", 6);
+    const char *answer = options.fail ? " 4\r\n-NAK\r\n" : " 0\r\n\r\n";
+    enqueue(w, answer, strlen(answer));
     w->awaited--;
     if (options.backlog && !memmem(message.line, reply - message.line, ".small", 6)) {
         if (++progress.drained == options.backlog) progress.drained_at = now();

@@ -46,6 +46,8 @@ extension EndToEnd {
             let decided = HTTPRouteCase.all.map { "\($0.route) \($0.scope ?? "undecided")" }
             #expect(Set(served).symmetricDifference(decided) == [], "Update HTTPRouteCase.")
 
+            // The audit log keeps only a user's first refusals, so the one to look for comes first.
+            #expect(try tenants.send("GET /api/cluster?account=CLOAKED", as: "blue").status == 403)
             for sample in HTTPRouteCase.all where sample.route != "POST /api/login" {
                 // The global account has no topics, so its operator must find nothing.
                 for user in ["plain", "blue"] {

@@ -51,7 +51,8 @@ extension EndToEnd {
                 #expect(refused.errors.hasSuffix("To confirm, add --yes.\n"), "\(refused)")
             }
             let json = try node.run("topic rm orders --json")
-            #expect(json.exit == .code(1) && json.output.hasPrefix(#"{"error":"#), "\(json)")
+            #expect(json.exit == .code(1))
+            #expect(json.output.hasPrefix(#"{"code":"BAD_ARGUMENTS","error":"#), "\(json)")
             #expect(try node.topic("orders").messages == 5)
             for (index, flag) in ["--yes", "-y", "--force", "-f"].enumerated() {
                 let removed = try node.run("topic rmm orders \(index + 1) \(flag)")

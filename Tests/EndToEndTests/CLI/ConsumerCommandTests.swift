@@ -210,9 +210,9 @@ extension EndToEnd {
                 ("next orders pushed", 1, "Subscribe to 'out' instead."),
                 ("next orders free --nak", 1, "it takes no acknowledgements"),
                 ("add orders a.b", 64, "1 to 255 bytes"),
-                ("add orders w --from 1 --deliver new", 64, "at most one of"),
+                ("add orders w --from 1 --deliver new", 64, "--from requires --deliver-policy"),
                 ("add orders w --backoff 1s,", 64, "Use a duration"),
-                ("add orders w --order event-time", 64, "requires --window"),
+                ("add orders w --window 1s", 64, "requires --order event-time"),
                 ("pause orders free 2020-01-01T00:00:00Z", 64, "a future time"),
             ] as [(String, Int32, String)] {
                 let command = try node.run("consumer " + line)

@@ -113,6 +113,22 @@ extension EndToEnd {
             #expect(try settings("w", cluster) == before)
         }
 
+        @Test func `a narrower filter on an interest topic needs a confirmation`() throws {
+            let cluster = try start()
+            try cluster.succeed(
+                """
+                wiber topic add mail --retention interest
+                wiber consumer add mail w --filter mail.a
+                wiber pub mail.a text
+                wiber consumer edit mail w --filter 'mail.*'
+                """
+            )
+            let narrow = "wiber consumer edit mail w --filter mail.b"
+            try cluster.expectFailure(narrow, saying: "To confirm, add --yes.")
+            try cluster.succeed("wiber consumer info mail w | grep 'Pending  *1'")
+            try cluster.succeed(narrow + " --yes")
+        }
+
         @Test func `a consumer's fixed settings are refused with a remedy`() throws {
             let cluster = try start()
             try cluster.succeed("wiber consumer add orders w --from 2 --key subject:2")
@@ -186,6 +202,20 @@ extension EndToEnd {
                 "wiber consumer reset orders late -y --from 4",
                 saying: "cannot go back before the start"
             )
+        }
+
+        @Test func `leaving an interest topic that looks empty needs a confirmation`() throws {
+            let cluster = try start()
+            try cluster.succeed(
+                """
+                wiber topic add news --retention interest; wiber consumer add news slow
+                wiber topic add all; wiber topic source add all news
+                """
+            )
+            for command in ["rm all news", "edit all news --new-filter news.b --from 1"] {
+                try cluster.expectFailure("wiber topic source \(command)", saying: "add --yes")
+            }
+            try cluster.succeed("wiber topic source rm all news --yes")
         }
 
         @Test func `sources are added, changed and removed`() throws {

@@ -95,8 +95,15 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3, topics: "  - name: orders\n")
             let node = cluster.nodes[0]
             #expect(try node.run("topic add single --replicas 1").isSuccess)
-            let healthy = "Healthy: 3 of 3 nodes up, all topics fully replicated."
+            let healthy = "Healthy: 3 of 3 nodes up, 1 topic with one replica."
             #expect(try status(at: node, healthy).isSuccess)
+            try eventually("the checklist names the topic, and has the setup of every node") {
+                let doctor = try node.run("doctor --production")
+                return doctor.exit == .code(2)
+                    && doctor.output.contains("fewer than three replicas: single.")
+                    && doctor.output.contains("without credentials: n1, n2 and n3.")
+                    && lines(doctor).contains("unchecked Try a restore. [restore]")
+            }
 
             let victim = try cluster.leader(of: "single")
             let others = cluster.others(than: victim)
@@ -119,7 +126,7 @@ extension EndToEnd {
             }
             try eventually("the disks of the other nodes are known") {
                 let usage = try others[0].run("cluster usage")
-                return usage.errors.contains(victim.id)
+                return usage.errors.contains(victim.id) && usage.output.contains("MEMORY")
                     && lines(usage).count { $0.contains(" max_connections ") } == 2
             }
 

@@ -105,7 +105,7 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             try post(#"{"name":"a"}"#, "", node)
-            try post(#"{"name":"x"}"#, "/a/consumers", node)
+            try post(#"{"name":"x","ack_wait":"1m","rate":"5/s"}"#, "/a/consumers", node)
             let create = "POST /api/topics/a/consumers"
             for (request, body, status, text) in [
                 ("GET /api/topics/b/consumers", "", 404, "Topic 'b' does not exist"),
@@ -118,7 +118,7 @@ extension EndToEnd {
                 (create, "{}", 400, "Example"),
                 (create, #"{"name":"y.>"}"#, 400, "Invalid consumer name"),
                 (create, #"{"name":"y","max_delivr":1}"#, 400, "Unknown field"),
-                (create, #"{"name":"y","ack_wait":"1s"}"#, 400, "ack_wait"),
+                (create, #"{"name":"y","ack_wait":"soon"}"#, 400, "ack_wait"),
                 (create, #"{"name":"x","max_deliver":1}"#, 400, "with other settings"),
                 (create + "/x/pause", #"{"until":"2020-01-01T00:00:00Z"}"#, 400, "future time"),
                 (create + "/x/resume", #"{"until":"1h"}"#, 400, "Unknown field"),

@@ -185,7 +185,7 @@ extension EndToEnd {
                 TenantCluster.dataSettings.replacing("news.>", with: "news.b")
             )
             tenants.node.process?.signal(SIGHUP)
-            try feeds[0].read(through: #"{"error":"#)
+            try feeds[0].read(through: #"","error":"#)
         }
 
         @Test func `the list of users has no secret, and no foreign user`() throws {

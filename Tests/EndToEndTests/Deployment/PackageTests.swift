@@ -49,10 +49,18 @@ extension EndToEnd {
                     xz --decompress <"$0" >symbols
                     nm --no-sort symbols | grep -c ' main$'
                     for file in symbols bin/wiber; do readelf -h $file | grep Entry; done | uniq | wc -l
+                    ulimit -c 0
+                    mkfifo blocked.yaml
+                    SWIFT_BACKTRACE=enable=no bin/wiber serve --config blocked.yaml 2>report &
+                    exec 3>blocked.yaml
+                    kill -ILL $!
+                    wait $! || grep 'wiber: stack' report | grep -o ' 0x[0-9a-f]*' >addresses
+                    addr2line -f -p -e symbols $(cat addresses) >names
+                    grep -c -m1 -v '^??' names
                     """
                 let symbols = try Artifacts.file(".debug.xz").path
                 let check = try Command.run(["bash", "-c", script, symbols], folder: folder)
-                #expect(check.output == "1\n1\n", "\(check)")
+                #expect(check.output == "1\n1\n1\n", "\(check)")
             }
         }
 

@@ -51,7 +51,9 @@ extension EndToEnd {
             let theirs = try leader.client().history("moving", from: last - 50)
             #expect(own.messages.map(\.data) == theirs.messages.map(\.data))
             #expect(own.messages.last?.sequence == last)
-            #expect(away.log.contains("replacing log with snapshot"), "\(away.logTail)")
+            try eventually("the snapshot is logged") {
+                away.log.contains("replacing log with snapshot")
+            }
             // The installed snapshot survives a crash.
             try away.kill()
             try away.startAndWait()

@@ -29,7 +29,16 @@ final class NATSSocket {
     }
 
     /// The next line, without its terminator.
+    ///
+    /// It skips the node's pings, because their time depends on the speed of the machine.
     func line(within limit: Duration = .seconds(30)) throws -> String {
+        while true {
+            let line = try anyLine(within: limit)
+            if line != "PING" { return line }
+        }
+    }
+
+    private func anyLine(within limit: Duration) throws -> String {
         while true {
             if let end = rest.firstIndex(of: 10) {
                 defer { rest.removeFirst(end + 1) }
@@ -46,7 +55,7 @@ final class NATSSocket {
         let end = ContinuousClock.now + limit
         while ContinuousClock.now < end {
             do {
-                _ = try line(within: max(.milliseconds(1), end - .now))
+                _ = try anyLine(within: max(.milliseconds(1), end - .now))
             } catch Socket.Failure.closed {
                 return true
             } catch Socket.Failure.timedOut {

@@ -50,7 +50,7 @@ extension EndToEnd {
             for (topic, option) in [("events", "--no-consumers"), ("jobs", "--keep-all")] {
                 let copy = "--as \(topic)2 --no-subjects"
                 try succeed("restore \(backup) --topic \(topic) \(copy) \(option)", on: node)
-                try succeed("topic activate \(topic)2", on: node)
+                try succeed("topic activate \(topic)2 --yes", on: node)
                 let json = try succeed("topic info \(topic)2 --json", on: node)
                 let info = try JSONSerialization.jsonObject(with: Data(json.utf8)) as? [String: Any]
                 #expect(info?["messages"] as? Int == 1)

@@ -37,7 +37,9 @@ extension EndToEnd {
             }
             #expect(peak < base + 90)
             #expect(try metric("wiber_clients_shed_total", node) >= 8)
-            #expect(node.log.contains("client disconnected: client_memory is full"))
+            try eventually("the disconnects are logged") {
+                node.log.contains("client disconnected: client_memory is full")
+            }
             for client in stuck { _ = try? client.send("NONSENSE\r\n") }
             try eventually("the memory is returned", within: .seconds(40)) {
                 try node.megabytes() < base + 20

@@ -11,7 +11,7 @@ extension EndToEnd {
 
         @Test func `max_payload and max_topics hold for every protocol`() throws {
             let limits = "max_payload: 100\nmax_topics: 1\nmax_pending: 2MiB\nping_interval: 1m\n"
-            let cluster = try Cluster.started(nodes: 1, more: limits)
+            let cluster = try Cluster.started(nodes: 1, more: "memory: 512MiB\n" + limits)
             let node = cluster.nodes[0]
             let (fits, long) = (
                 String(repeating: "x", count: 100), String(repeating: "x", count: 101)
@@ -34,7 +34,11 @@ extension EndToEnd {
                 #expect(shown.contains(field))
             }
             let check = try Command.wiber(["config", "check", cluster.configuration.path])
-            #expect(check.output.contains("client_memory 256MiB, max_payload 100,"))
+            #expect(check.output.contains("client_memory 64MiB, max_payload 100,"))
+            #expect(check.output.contains("from the setting: memory 512MiB, dedup_memory 32MiB,"))
+            try eventually("the budgets are logged") {
+                node.log.contains("memory budgets client_memory=64MiB")
+            }
         }
 
         @Test func `a client beyond max_connections is told why`() throws {

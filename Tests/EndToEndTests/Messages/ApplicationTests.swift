@@ -9,6 +9,18 @@ extension EndToEnd {
         func `a check of the script passes`(check: String) throws {
             try runApplicationCheck("wibertests.apps.port", check)
         }
+
+        @Test func `a tenant finds, retries and cancels only its own jobs`() throws {
+            try runApplicationCheck("wibertests.apps.jobs", "routes")
+        }
+    }
+
+    @Suite("The management API and its OpenAPI document")
+    struct ManagementSchemaTests {
+        @Test(arguments: ["replies", "lists", "codes", "schema"])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("wibertests.apps.management", check)
+        }
     }
 
     @Suite("The application port with failures and with other features")
@@ -18,6 +30,21 @@ extension EndToEnd {
         ])
         func `a check of the script passes`(check: String) throws {
             try runApplicationCheck("wibertests.apps.cluster", check)
+        }
+    }
+
+    @Suite("The example application with a job queue")
+    struct JobExampleTests {
+        @Test func `the mail service keeps its jobs and its pauses in a failover`() throws {
+            try runApplicationCheck("wibertests.apps.jobs", "example")
+        }
+    }
+
+    @Suite("The HTTP ports behind nginx and HAProxy")
+    struct ReverseProxyTests {
+        @Test(arguments: ["nginx", "haproxy", "page", "addresses"])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("wibertests.apps.proxies", check)
         }
     }
 

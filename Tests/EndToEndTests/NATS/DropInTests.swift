@@ -296,7 +296,8 @@ extension EndToEnd {
             #expect(served.isSuperset(of: ["GET /varz", "GET /jsz", "GET /metrics", "GET /"]))
             #expect(served.isDisjoint(with: ["GET /api/logs", "GET /api/guides/{id}"]))
             let console = try HTTP.get("/api/console", port: http).text
-            #expect(console.contains(#""monitoring_only":true,"guides":false"#))
+            #expect(console.contains(#""monitoring_only":true"#))
+            #expect(console.contains(#""guides":false"#))
             for (path, status) in [("/varz", 200), ("/jsz", 200), ("/api/topics", 403)] {
                 let reply = try HTTP.send("GET " + path, headers: ["Host: nats:8222"], port: http)
                 #expect(reply.status == status, "\(path)")

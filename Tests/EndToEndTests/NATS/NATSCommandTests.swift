@@ -77,7 +77,10 @@ extension EndToEnd {
                     && lines.first?.contains(#""headers":{"Kind":["test"],"Region":["EU"]}"#)
                         == true
             )
-            #expect(try node.topic("orders").messages == 3)
+            // A subscriber gets a core message before the topic has committed it.
+            try eventually("the topic has the core message") {
+                try node.topic("orders").messages == 3
+            }
             let plain = try Command.wiber(["pub", "orders", "{{Count}}", "--count", "2"] + server)
             #expect(plain.isSuccess, "\(plain.errors)")
             let last = try node.client().history("orders", from: 5).messages.first

@@ -53,6 +53,11 @@ extension EndToEnd {
         @Test func `varz, subsz and routez have real figures`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let node = cluster.nodes[0]
+            // A follower is ready without a link to the other follower.
+            try eventually("both links are open") {
+                let count = try page("/routez", of: node)["num_routes"] as? Int
+                return count == 2
+            }
             let client = try NATSSocket(node)
             try client.send("SUB a.> 1\r\nPUB a.b 5\r\nhello\r\nPING\r\n")
             while try client.line() != "PONG" {}

@@ -213,18 +213,14 @@ extension EndToEnd {
             }
             for subscriber in subscribers {
                 try subscriber.send("UNSUB 9\r\n")
-                func line() throws -> String {
-                    let line = try subscriber.line()
-                    return line == "PING" ? try subscriber.line() : line
-                }
                 for text in payloads {
-                    var first = try line()
-                    while !first.hasPrefix("MSG a ") { first = try line() }
+                    var first = try subscriber.line()
+                    while !first.hasPrefix("MSG a ") { first = try subscriber.line() }
                     #expect(first == "MSG a 1 \(text.count)")
-                    #expect(try line() == text)
-                    #expect(try line() == "HMSG a 1 12 \(text.count + 12)")
-                    #expect(try line() == "NATS/1.0" && line() == "")
-                    #expect(try line() == text)
+                    #expect(try subscriber.line() == text)
+                    #expect(try subscriber.line() == "HMSG a 1 12 \(text.count + 12)")
+                    #expect(try subscriber.line() == "NATS/1.0" && subscriber.line() == "")
+                    #expect(try subscriber.line() == text)
                 }
             }
         }

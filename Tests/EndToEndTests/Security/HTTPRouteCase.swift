@@ -31,10 +31,11 @@ struct HTTPRouteCase {
         guard role != nil else { return "shared" }
         guard parts.first == "api" else { return "cluster" }
         return switch parts[1] {
-        case "routes", "console", "login", "topic-settings": "shared"
+        case "routes", "openapi.json", "console", "login", "topic-settings", "consumer-settings":
+            "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
-        case "backups": "account"
+        case "backups", "plans", "queues": "account"
         case "series", "usage", "silences": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
@@ -45,7 +46,7 @@ struct HTTPRouteCase {
     var request: String {
         [
             "name": name, "source": "spare", "sequence": "1", "consumer": "billing", "key": "pin",
-            "id": "none", "object": "copy",
+            "id": "none", "object": "copy", "schedule": "nightly",
         ]
         .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) } + query
     }
@@ -75,10 +76,12 @@ struct HTTPRouteCase {
     private static let reader: [Self] = [
         Self("GET /metrics"), Self("GET /varz"), Self("GET /routez"), Self("GET /timez"),
         Self("GET /gatewayz"), Self("GET /leafz"), Self("GET /accountz"), Self("GET /accstatz"),
-        Self("GET /subscriptionsz"),
+        Self("GET /subscriptionsz"), Self("POST /api/plans/check", body: #"{"steps":[]}"#),
         Self("GET /connz", query: "?state=any&auth=1&subs=detail"),
         Self("GET /subsz", query: "?subs=1"), Self("GET /jsz", query: "?consumers=1&config=1"),
-        Self("GET /api/routes"), Self("GET /api/console"), Self("GET /api/topic-settings"),
+        Self("GET /api/routes"), Self("GET /api/openapi.json"), Self("GET /api/console"),
+        Self("GET /api/topic-settings"),
+        Self("GET /api/consumer-settings"),
         Self("GET /api/cluster"),
         Self("GET /api/accounts"), Self("GET /api/stats"), Self("GET /api/logs"),
         Self("GET /api/nodes/{name}/stats", name: "n1"),
@@ -105,6 +108,12 @@ struct HTTPRouteCase {
         Self("GET /api/topics/{name}/series"),
         Self("GET /api/topics/{name}/consumers/{consumer}/series"),
         Self("GET /api/topics/{name}/consumers/{consumer}/reset", query: "?position=end"),
+        Self("GET /api/queues"),
+        Self("GET /api/queues/{name}", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/jobs", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/jobs/{id}", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/keys/{key}", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/schedules", name: "mail", status: 404, isDenied: true),
         Self("GET /api/remotes"), Self("GET /api/buckets"),
         Self("GET /api/objects/{name}", name: "files", isDenied: true),
         Self("GET /api/kv/{name}", name: "vault", isDenied: true),
@@ -159,7 +168,12 @@ struct HTTPRouteCase {
         Self("DELETE /api/mqtt/sessions/{id}", status: 400), Self("POST /api/standby", status: 400),
         Self("POST /api/backups", isDenied: true),
         Self("POST /api/standby/promote", status: 404, isDenied: true),
-        Self("POST /api/standby/role", status: 400, isDenied: true),
+        Self(
+            "POST /api/standby/role",
+            body: #"{"action":"switch_over"}"#,
+            status: 400,
+            isDenied: true
+        ),
         Self("DELETE /api/standby", status: 404, isDenied: true),
         Self("POST /api/topics/{name}/purge"),
         Self("POST /api/topics", body: #"{"name":"extra"}"#),
@@ -180,6 +194,22 @@ struct HTTPRouteCase {
         Self("POST /api/topics/{name}/promote", name: "extra", status: 400),
         Self("POST /api/topics/{name}/activate", name: "extra"),
         Self("DELETE /api/topics/{name}", name: "extra"),
+        Self("POST /api/queues", body: #"{"name":"mail","key":"subject:2"}"#),
+        Self("POST /api/queues/{name}/jobs/{id}/cancel", name: "mail", query: "?key=pin"),
+        Self("POST /api/queues/{name}/jobs/{id}/retry", name: "mail", query: "?key=pin"),
+        Self("POST /api/queues/{name}/keys/{key}/pause", name: "mail"),
+        Self("POST /api/queues/{name}/keys/{key}/resume", name: "mail"),
+        Self("POST /api/queues/{name}/keys/{key}/limit", name: "mail", body: #"{"rate":"1/s"}"#),
+        Self(
+            "POST /api/queues/{name}/schedules/{schedule}",
+            name: "mail",
+            body: #"{"cron":"@every 24h","subject":"mail.pin"}"#
+        ),
+        Self("POST /api/queues/{name}/schedules/{schedule}/pause", name: "mail"),
+        Self("POST /api/queues/{name}/schedules/{schedule}/resume", name: "mail"),
+        Self("DELETE /api/queues/{name}/schedules/{schedule}", name: "mail"),
+        Self("POST /api/queues/{name}/purge", name: "mail", body: #"{"key":"pin"}"#),
+        Self("DELETE /api/queues/{name}", name: "mail"),
         Self("POST /api/kv", body: #"{"name":"extra"}"#),
         Self("PATCH /api/kv/{name}", name: "extra", body: #"{"history":2}"#),
         Self("DELETE /api/kv/{name}", name: "extra"),

@@ -40,6 +40,14 @@ def apply(cluster, text, *options, status=0):
     return cluster.run("apply", "-f", "wanted.yaml", *options, status=status)
 
 
+def refused(cluster, text, reason, *options, login=()):
+    """Expects the same refusal from a dry run and a real run, and no change."""
+    before = cluster.run("export", *login)
+    dry = apply(cluster, text, "--dry-run", *options, *login, status=1)
+    assert reason in dry, dry
+    expect([apply(cluster, text, *options, *login, status=1), cluster.run("export", *login)], [dry, before])
+
+
 STREAMS = {
     "plain": {},
     "limits": {
@@ -112,6 +120,8 @@ def check_changes():
     apply(cluster, first)
     for text in ("one", "two"):
         cluster.run("pub", "a", text)
+    # A node without a replica learns the count from the leader's next report.
+    until(lambda: cluster.api("GET", "/api/topics/a")["messages"] == 2, "the count of the messages")
     second = """topics:
       - { name: a, replicas: 3, retention: { max_messages: 1 }, consumers: [{ name: c, ack_wait: 5s }] }
       - { name: copy, sources: [{ name: a }, { name: b }] }"""
@@ -121,12 +131,13 @@ def check_changes():
     assert "? topic old is not in the file" in apply(cluster, second, "--shrink")
     assert "No changes. 3 unchanged. Kept 2" in apply(cluster, second)
 
-    # A refusal is reported with the steps that were made.
+    # Without the check, a refusal is reported with the steps that were made.
     second += "\n      - { name: b }"
     assert "Cannot place 5" in apply(
         cluster, second.replace("- { name: b }", "- { name: b, replicas: 5 }"), "--prune", status=1
     )
-    assert "0 of 1 change made, and 1 in part" in apply(cluster, second, status=1)
+    refused(cluster, second, "overlaps a subject of topic old")
+    assert "0 of 1 change made, and 1 in part" in apply(cluster, second, "--no-check", status=1)
     until(lambda: "moving_to" not in cluster.api("GET", "/api/topics/a"), "the new replicas")
     report = json.loads(apply(cluster, second, "--prune", "--json"))
     expect(
@@ -150,13 +161,24 @@ def check_interest():
     for topic in ("kept", "copy"):
         pulled = HTTPClient(cluster.first.app).ok(f"POST /v1/topics/{topic}/consumers/w/pull?wait=1s").json["messages"]
         expect([len(pulled), cluster.api("GET", f"/api/topics/{topic}")["retention"]["policy"]], [5, "interest"])
+    queue = "topics: [{ name: jobs, retention: { policy: work-queue }, consumers: [{ name: v1 }] }]"
+    apply(cluster, queue)
+    for old, new, reason in (
+        ("v1", "v2, deliver_policy: new", "deliver all"),
+        ("v1", "v1, max_waiting: 7", "cannot be changed"),
+        ("topics: [", "topics: [{ name: t0, counter: true }, ", "`counter` cannot be changed"),
+        ("work-queue", "limits", "work-queue. Create"),
+        ("topics: [", "topics: [{ name: x }, { name: y, retention: { local_max_age: 1h } }, ", "has no archive"),
+    ):
+        refused(cluster, queue.replace(old, new), reason, "--prune", "--shrink")
 
 
 def check_accounts():
     users = "[{ user: ops, token: ops, role: admin }, { user: a, token: a, role: operator, account: a },"
+    users += " { user: viewer, token: viewer, role: reader, account: a },"
     users += " { user: r, token: r, role: operator, account: a,"
     users += " permissions: { publish: '$JS.API.>', subscribe: _INBOX.> } }]"
-    accounts = "accounts: [{ name: a, jetstream: { max_ack_pending: 10 } }, { name: b }, { name: c }]"
+    accounts = "accounts: [{ name: a, jetstream: { max_ack_pending: 10, max_topics: 2 } }, { name: b }, { name: c }]"
     cluster = start_cluster(
         f"{accounts}\ntopics: [{{ name: t, account: c }}]\nauthorization: {{ users: {users} }}\n", admin="ops"
     )
@@ -169,6 +191,17 @@ def check_accounts():
     expect([own.count("name: t"), apply(cluster, own, "--token", "a", "--prune")], [1, "No changes. 2 unchanged.\n"])
     apply(cluster, everything, "--token", "a", "--prune", status=1)
     cluster.run("export", "--all-accounts", "--token", "a", status=1)
+    for topics, reason, token in (
+        ("{ name: u }, { name: v }", "limit of 2 topics", "a"),
+        ("{ name: u }, { name: t, consumers: [{ name: w, max_ack_pending: 11 }] }", "limit of 10", "a"),
+        ("{ name: u, consumers: [{ name: w, metadata: { wiber.dlq: t } }] }", "Permissions Violation", "r"),
+    ):
+        refused(cluster, f"topics: [{topics}]", reason, login=("--token", token))
+    # A reader's dry run gets the node's verdict, and its real run changes nothing.
+    wanted = "topics: [{ name: u }, { name: t, consumers: [{ name: w, ack_wait: 1m }] }]"
+    assert "Dry run: 2 changes" in apply(cluster, wanted, "--dry-run", "--token", "viewer")
+    assert "0 of 2 changes made" in apply(cluster, wanted, "--token", "viewer", status=1)
+    refused(cluster, "topics: [{ name: u }, { name: v }]", "limit of 2 topics", login=("--token", "viewer"))
     # A user cannot have a topic send its messages to a subject that the user may not publish to.
     leak = {"republish": {"source": "t.>", "destination": "_INBOX.leak.>"}}
     HTTPClient(cluster.first.http, "r").ok("PATCH /api/topics/t", leak, status=403)

@@ -336,6 +336,8 @@ def check_schema():
     client.ok("POST /v1/publish/jobs", "x")
     client.ok("PUT /v1/buckets/kv/keys/k", "x")
     names = {"topic": "jobs", "consumer": "workers", "bucket": "kv", "key": "k", "subject": "jobs.a"}
+    cluster.api("POST", "/api/queues", {"name": "mail"})
+    names |= {"queue": "mail", "id": client.ok("POST /v1/publish/mail", "x", Idempotency_Key="a").json["job_id"]}
     names["receipt"] = client.ok(NEXT).headers["Wiber-Receipt"]
     known = "".join(f'"path.{name}" = "{value}"\n' for name, value in names.items()) + '"query.wait" = "0"\n'
     # A stream never ends, so only the run with unknown names asks for one.

@@ -46,7 +46,7 @@ def test_a_tenant_sees_only_its_account(cluster, browser):
     expect(page.get_by_role("link", name="orders")).to_be_visible()
     expect(page.get_by_role("button", name="Create topic")).to_be_visible()
     sections = page.get_by_role("navigation", name="Main").get_by_role("link")
-    expect(sections).to_have_text(["Topics", "Consumers", "Buckets", "Subjects", "Access"])
+    expect(sections).to_have_text(["Topics", "Consumers", "Queues", "Buckets", "Subjects", "Access"])
     for section, text in (("Consumers", "No consumers"), ("Buckets", "No object buckets")):
         sections.get_by_text(section).click()
         expect(page.get_by_text(text)).to_be_visible()

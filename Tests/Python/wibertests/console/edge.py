@@ -43,6 +43,7 @@ def test_sessions_are_listed_and_removed(hub, page):
         expect(page.get_by_role("row").filter(has_text=HOSTILE)).to_contain_text("MQTT")
 
     page.get_by_role("link", name="Topics").click()
+    page.get_by_role("button", name="Show all").click()
     page.get_by_role("link", name="$MQTT_rmsgs").click()
     expect(page.get_by_text("$MQTT.rmsgs.valves.7")).to_be_visible()
 

@@ -59,7 +59,7 @@ class Steps:
         fields = {
             "Topic": "orders", "Name": "billing", "Filters": "orders.eu orders.us",
             "Start at": "A sequence", "Start sequence": "2",
-            "Order": "Keys take turns", "Key": "subject:2",
+            "Key": "subject:2",
             "Backoff": "1m 5m", "Maximum deliveries": "5", "Dead-letter topic": "failed",
         }  # fmt: skip
         self.perform("Create consumer", fields, "Create")
@@ -73,7 +73,7 @@ class Steps:
         button(self.page, "Edit").click()
         fill(self.dialog, {"Backoff": "", "Ack wait": "soon"})
         button(self.dialog, "Save").click()
-        expect(self.dialog.get_by_role("alert")).to_contain_text("Ack wait must be a duration")
+        expect(self.dialog.get_by_role("alert")).to_contain_text("Invalid ack_wait: use a duration")
         fill(self.dialog, {"Ack wait": "2h", "Dead-letter topic": ""})
         self.submit("Save")
         del before["backoff"], before["metadata"]["wiber.dlq"]
@@ -96,7 +96,7 @@ class Steps:
     def test_a_push_consumer_is_created_on_its_topic(self):
         self.go("topics/orders/consumers")
         expect(self.page.get_by_role("navigation", name="Topic")).to_be_visible()
-        fields = {"Name": "audit", "Delivery": "Push to a subject", "Push subject": "audit.in"}
+        fields = {"Name": "audit", "Push subject": "audit.in"}
         self.perform("Create consumer", fields, "Create")
         expect(figure(self.page, "Mode")).to_have_text("Push to audit.in")
 

@@ -22,7 +22,7 @@ EVERYTHING = {
     "replicas": 5, "antiAffinity": "required", "zoneSpread": "required", "logFormat": "json",
     "tls": {"certManager": {"enabled": True, "extraDNSNames": ["nats.example.com"]}},
     "auth": {"existingSecret": "users", "adminTokenKey": "secret", "metricsTokenKey": "other", "users": USERS},
-    "ports": {"websocket": 8080, "mqtt": 8883, "leafnodes": 7422},
+    "ports": {"websocket": 8080, "mqtt": 1883, "mqttTLS": 8883, "app": 8081, "leafnodes": 7422},
     "config": {"max_payload": "4MiB", "max_connections": 1000000, "http": {"allowed_hosts": ["example.com"]},
                "websocket": {"same_origin": True}, "tls": {"websocket": {"verify": True}},
                "jetstream": {"domain": "hub"}, "topics": [{"name": "orders", "placement": {"spread": "zone"}}]},
@@ -63,6 +63,8 @@ INVALID = [
     ("config.tls.peers", {"config": {"tls": {"peers": False}}}),
     ("not a pod", {"pausedPods": ["n1"]}),
     ("mqtt", {"ports": {"mqtt": 4222}}),
+    ("same number", {"ports": {"app": 8080, "websocket": 8080}}),
+    ("needs TLS", {"ports": {"mqttTLS": 8883}}),
     ("httpService.type", {"service": {"type": "LoadBalancer", "http": True}}),
     ("httpService.type", {"service": {"type": "NodePort", "http": True}}),
     ("one destination", {"backup": {"enabled": True}}),
@@ -128,6 +130,58 @@ def check_services():
     rules = resources["NetworkPolicy", "wiber"]["spec"]["ingress"]
     sources = [x["from"] for x in rules if {"port": 8222} in x["ports"]]
     assert EVERYTHING["networkPolicy"]["httpFrom"] in sources and [{"podSelector": {}}] not in sources
+
+
+def server_keys(ending):
+    """Returns the keys of Wiber's configuration file that end with a pattern, from the sources of its parser."""
+    folder = ROOT / "Sources/Server/WiberConfig"
+    text = "".join(file.read_text() for name in ("Parser", "Sections") for file in (folder / name).glob("*.swift"))
+    # This list has parts of the keys that the archive refuses.
+    text = re.sub(r"let secretWords = .*", "", text)
+    return set(re.findall(rf'"(\w*(?:{ending}))"', text))
+
+
+def check_ports():
+    """Each port that a node can open reaches the configuration, the pods, the Service and the NetworkPolicy."""
+    schema = json.loads((CHART / "values.schema.json").read_text())["properties"]
+    assert schema["ports"]["properties"].keys() == EVERYTHING["ports"].keys()
+    assert server_keys("advertise") - schema["nodeSettings"]["additionalProperties"]["properties"].keys() == {
+        "no_advertise"
+    }
+    resources = render(EVERYTHING)
+    ports = {key: number for key, number in settings(resources)["nodes"][0].items() if key.endswith("_port")}
+    assert server_keys("_port") == {"rpc_port", "http_port", *ports}, (server_keys("_port"), ports)
+    numbers = {4222, *ports.values()}
+    [container] = resources["StatefulSet", "wiber"]["spec"]["template"]["spec"]["containers"]
+    named = {x["name"]: x["containerPort"] for x in container["ports"]}
+    assert all(re.fullmatch("[-a-z]{1,15}", name) for name in named), named
+    assert {named[x["targetPort"]] for x in resources["Service", "wiber"]["spec"]["ports"]} == numbers
+    assert numbers in [{x["port"] for x in y["ports"]} for y in resources["NetworkPolicy", "wiber"]["spec"]["ingress"]]
+
+
+def check_secrets():
+    """The chart keeps each of the server's secrets out of the ConfigMap, and the server takes it from a file."""
+    secrets = server_keys("password|passphrase|token|secret|seed")
+    assert {"password", "token", "client_secret"} <= secrets, secrets
+    for key in secrets:
+        assert f"{key}_file" in server_keys("_file"), f"{key} cannot come from a file"
+        result = helm("template", "wiber", values={"config": {"remotes": [{key: "a"}]}})
+        assert result.returncode != 0 and f"{key}_file" in result.stderr, f"{key}: {result.stderr}"
+
+
+def check_service_account():
+    """Only the nodes get a token for the Kubernetes API, and only if their configuration names it."""
+    provider = {"token_file": "/var/run/secrets/kubernetes.io/serviceaccount/token"}
+    resources = render({**EVERYTHING, "config": {"authorization": {"oidc": [provider]}}})
+    assert resources["StatefulSet", "wiber"]["spec"]["template"]["spec"]["automountServiceAccountToken"] is True
+    assert resources["Job", "wiber-upgrade"]["spec"]["template"]["spec"]["automountServiceAccountToken"] is False
+    assert template(EVERYTHING)["spec"]["automountServiceAccountToken"] is False
+
+
+def check_proxies():
+    """The chart adds to the section `http`, and must keep its other keys."""
+    http = settings(render({"config": {"http": {"trusted_proxies": ["10.1.0.0/16"]}}}))["http"]
+    assert http["trusted_proxies"] == ["10.1.0.0/16"]
 
 
 def check_volumes():
@@ -216,6 +270,10 @@ if __name__ == "__main__":
         assert result.returncode != 0 and expected in result.stderr, f"{values}: {result.stderr}"
     check_restarts()
     check_services()
+    check_ports()
+    check_secrets()
+    check_service_account()
+    check_proxies()
     check_volumes()
     check_backups()
     check_monitoring()

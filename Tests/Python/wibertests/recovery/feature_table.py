@@ -12,6 +12,7 @@ import textwrap
 
 from wibertests.mqtt.peers import Device
 from wibertests.recovery.features import FEATURES
+from wibertests.recovery.queue_features import Queues
 from wibertests.recovery.sites import ReferenceSite, Site, api, ask, messages, until
 from wibertests.recovery.snapshots import back_up, restore
 from wibertests.rig.checks import expect
@@ -72,13 +73,33 @@ async def try_backup(primary, expected):
     site = Site("restored", settings=ARCHIVE)
     await site.run("restore", "backup", "--all-accounts")
     await check("Backup", site, expected)
+    await try_renamed_queue(site)
     return site
+
+
+async def try_renamed_queue(site):
+    """Restores a queue beside itself, and then deletes the copy."""
+    await site.run("restore", "backup", "--topic", f"shop/{Queues.name}", "--as", "twin", "--no-subjects", user="shop")
+    await site.run("topic", "activate", "twin", user="shop")
+    client, twin = await site.connect("shop"), Queues()
+    twin.name = "twin"
+    await twin.use(client)
+    await site.run("queue", "edit", "twin", "--attempts", "3", user="shop")
+    config = (await api(client, "CONSUMER.INFO.twin.workers"))["config"]
+    expect((config["metadata"]["wiber.dlq"], config["max_deliver"]), ("DEAD_twin", 3))
+    await site.run("queue", "rm", "twin", "--yes", user="shop")
+    assert "error" in await ask(client, "STREAM.INFO.DEAD_twin")
 
 
 async def try_snapshots(primary, expected):
     site = Site("snapshots")
     source, target = await primary.connect("shop"), await site.connect("shop")
+    queues = {feature.name: feature for feature in expected if isinstance(feature, Queues)}
     for stream in (await api(source, "STREAM.NAMES"))["streams"]:
+        if stream in queues:
+            response = await ask(source, f"STREAM.SNAPSHOT.{stream}", {"deliver_subject": source.new_inbox()})
+            CELLS[queues[stream]]["Snapshot"] = ("Refused", response["error"]["description"])
+            continue
         response = await restore(target, *await back_up(source, stream))
         assert "error" not in response, (stream, response)
     await check("Snapshot", site, expected)

@@ -76,16 +76,23 @@ async def faults():
     await add_stream(shop, "full", max_msgs=1, discard="new", num_replicas=1)
     await publish(shop, "full.a")
     assert b"error" in (await shop.request("full.a", timeout=20)).data
-    await agree(east, "messages_given_up", "messages_expired", "topic_refusing")
-    assert "has lost 3 messages" in (await listed(east.cluster.nodes[0], "shop"))["messages_expired"]["title"]
+    await agree(east, "messages_given_up", "messages_expired", "topic_refusing", "topic_single_replica")
+
+    async def counts_all_losses():
+        title = (await listed(east.cluster.nodes[0], "shop"))["messages_expired"]["title"]
+        assert "has lost 3 messages" in title, title
+        return True
+
+    # The finding appears with the first message that retention deletes.
+    await until("the count of the lost messages", counts_all_losses)
     expect(await listed(east.cluster.nodes[0], "audit"), {})
 
     await east.run("silence", "messages_expired", "--for", "1h", user="shop", status=1)
     await east.run("silence", "messages_expired", "--topic", "events", "--account", "shop", "--for", "1h")
-    await agree(east, "messages_given_up", "topic_refusing")
+    await agree(east, "messages_given_up", "topic_refusing", "topic_single_replica")
     assert "1 silenced finding" in await east.run("doctor", status=None)
     await east.run("silence", "messages_expired", "--topic", "events", "--account", "shop", "--end")
-    await agree(east, "messages_given_up", "messages_expired", "topic_refusing")
+    await agree(east, "messages_given_up", "messages_expired", "topic_refusing", "topic_single_replica")
     for name in "jobs", "events", "full":
         await api(shop, f"STREAM.DELETE.{name}")
     await agree(east)
@@ -119,7 +126,7 @@ async def healthy():
     await add_stream(shop, "copy", subjects=[], max_msgs=300, mirror={"name": "events", "filter_subject": "events.0"})
     await add_stream(shop, "all", subjects=[], max_msgs=300, sources=[{"name": "events"}])
     bucket = await stream.create_key_value(bucket="state", replicas=3, ttl=20)
-    objects = await stream.create_object_store("files")
+    objects = await stream.create_object_store("files", replicas=3)
     watcher = await bucket.watchall()
     device = Device(site, "device", V311, keeps=True, login=("shop", "pw"))
     device.subscribe("sensors/#")

@@ -178,6 +178,7 @@ async def load():
     last_id = await asyncio.to_thread(read_events, east, None, seen)
     for epoch, old, new in (1, east, west), (2, west, east):
         assert "Nothing was lost." in await new.run("standby", "promote", "--planned")
+        assert "everything" not in await old.run("standby", "status", status=None)
         assert not await offer(clients[old], "orders.new", "straggler")
         await traffic.advance()
         status = await await_state(old, "following")
@@ -208,17 +209,22 @@ async def mistakes():
     for _ in range(2):
         await west.run("standby", "start", "east-shop", "east-audit")
     assert "--clients-stopped" in await west.run("standby", "promote", "--planned", status=1)
+    west.follow(None)
+    await await_state(west, "no contact")
+    assert "may be running" in await west.run("standby", "promote", status=1)
     west.follow(east, "switch-")
 
     # This is the way back, although nothing was promoted.
     east.follow(west, "switch-")
     output = await east.run("standby", "start", "west-shop", "west-audit", "--replace", status=1)
     expect(output.count("itself a standby"), 2)
-    assert "no standby" in await east.run("standby", "status", status=1)
+    assert "is no standby" in await east.run("standby", "status", status=1)
+    report = json.loads(await east.run("standby", "status", "--json", status=1))
+    expect([sorted(report), report["code"]], [["accounts", "code", "error"], "NOT_FOUND"])
     east.follow(None)
 
     await interrupt_switchover(east, west)
-    assert "does not follow" in await west.run("standby", "promote", "--planned")
+    assert "is now closed, and takes no writes. It does not follow" in await west.run("standby", "promote", "--planned")
     expect((await west.run("standby", "promote", "--planned")).count("already the primary, in epoch 1"), 2)
     assert "is promoted" in await west.run("standby", "promote", "--undo", status=1)
     await store(await connect(west), "orders.new", "third")

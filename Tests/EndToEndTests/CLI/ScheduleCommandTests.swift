@@ -1,0 +1,35 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("wiber schedule")
+    struct ScheduleCommandTests {
+        @Test func `schedules are listed, exported and applied, and those of NATS warn`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            try cluster.succeed("wiber queue add mail")
+            try cluster.succeed(
+                "wiber schedule add mail nightly --cron @yearly --zone Asia/Tokyo --subject mail.a"
+            )
+            #expect(try cluster.succeed("wiber schedule ls mail").contains("-12-31T15:00:00Z"))
+            let page = try HTTP.get("/api/topics/mail/delayed", port: cluster.nodes[0].httpPort)
+            #expect(page.text.contains(#""total":0"#))
+
+            func apply(_ edit: String) -> String {
+                "wiber export | sed \(edit) | wiber apply -f - --prune"
+            }
+            #expect(try cluster.succeed(apply("s/a/a/")).contains("No changes."))
+            try cluster.expectFailure(apply("s/yearly/often/"), saying: "Nothing was changed")
+            #expect(try cluster.succeed(apply("s/Tokyo/Seoul/")).contains("-> Asia/Seoul"))
+            #expect(try cluster.succeed(apply("s/nightly/annual/")).contains("Made 2 changes."))
+            try cluster.expectFailure("wiber schedule rm mail nightly", saying: "has no schedule")
+
+            try cluster.succeed("wiber topic add cron --schedules")
+            for command in [
+                "wiber pub cron.a x -H Nats-Schedule:@daily -H Nats-Schedule-Target:cron.b",
+                "wiber topic edit cron --max-age 1h",
+            ] {
+                #expect(try cluster.succeed(command).contains("`wiber schedule add`"))
+            }
+        }
+    }
+}

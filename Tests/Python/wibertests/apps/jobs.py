@@ -1,0 +1,96 @@
+"""Checks job queues as an application uses them.
+
+Usage: python -m wibertests.apps.jobs CHECK
+"""
+
+import os
+import re
+import subprocess
+import sys
+
+from wibertests.apps.support import start_cluster
+from wibertests.rig.checks import expect, run_check, until
+from wibertests.rig.nodes import spawn
+from wibertests.rig.paths import ROOT
+from wibertests.rig.web import HTTPClient
+
+JOBS = "/v1/queues/mail/jobs"
+WORKERS = "POST /v1/topics/mail/consumers/workers"
+USERS = """
+topics: [{ name: plain }]
+authorization:
+  users:
+    - { user: ops, token: ops, role: admin }
+    - { user: acme, token: acme, permissions: RULES }
+    - { user: initech, token: initech, permissions: RULES }
+""".replace(
+    "RULES", '{ publish: ["mail.{{name()}}.>", "$JS.API.JOB.*.mail.{{name()}}"], subscribe: "_INBOX_{{name()}}.>" }'
+)
+
+
+def check_routes():
+    cluster = start_cluster(USERS, admin="ops")
+    cluster.api("POST", "/api/queues", {"name": "mail", "key": "subject:2", "retry": "1h", "ack_wait": "1h"})
+    ops, acme, initech = (HTTPClient(cluster.first.app, user) for user in ("ops", "acme", "initech"))
+    publish, job = "POST /v1/publish/mail.acme.send", f"{JOBS}/a%2F1"
+
+    def status():
+        return acme.ok(f"GET {job}?key=acme").json
+
+    for is_duplicate in (False, True):
+        stored = acme.ok(publish, "x", Idempotency_Key="a/1").json
+        expect((stored["job_id"], stored["duplicate"]), ("a/1", is_duplicate))
+    first = ops.ok(f"{WORKERS}/next?wait=40s").headers
+    expect(first["Wiber-Job-Id"], "a/1")
+    acme.refused(f"POST {job}/retry?key=acme", 409, "bad_state")
+    ops.ok(f"POST /v1/receipts/{first['Wiber-Receipt']}/retry?reason=mailbox+full", status=204)
+    expect([status()[name] for name in ("state", "attempts", "last_error")], ["retrying", 1, "mailbox full"])
+
+    for line in (f"GET {job}", f"POST {job}/cancel", f"POST {job}/retry"):
+        expect(initech.ok(f"{line}?key=initech").json["state"], "unknown")
+        initech.refused(f"{line}?key=acme", 403, "forbidden")
+        initech.refused(line, 403, "forbidden")
+        initech.refused(line.replace("mail", "none"), 403, "forbidden")
+        for query in ("", "?key=", "?key=*", "?key=%3E", "?key=acme.x", "?key=acme+x", "?key=acme%0D%0A"):
+            ops.refused(line + query, 400, "bad_request")
+        for queue in ("mail.acme", "*", "plain"):
+            ops.refused(line.replace("mail", queue), 400, "bad_request")
+        ops.refused(line.replace("mail", "none"), 404, "no_topic")
+    acme.refused(f"GET {JOBS}/%FF?key=acme", 400, "bad_request")
+
+    acme.ok(f"POST {job}/retry?key=acme")
+    [second] = ops.ok(f"{WORKERS}/pull?wait=40s").json["messages"]
+    expect((second["job_id"], second["deliveries"]), ("a/1", 2))
+    expect(acme.ok(f"POST {job}/cancel?key=acme").json["state"], "canceling")
+    ops.refused(f"POST /v1/receipts/{second['receipt']}/extend", 410, "stale_receipt")
+    ops.ok(f"POST /v1/receipts/{second['receipt']}/terminate", status=204)
+    until(lambda: status()["state"] == "canceled", "the job's end")
+
+    assert not initech.ok("POST /v1/publish/mail.initech.send", "x", Idempotency_Key="a/1").json["duplicate"]
+    for fields in ({}, {"Wiber_Delay": "1h"}):
+        generated = acme.ok(publish, "x", **fields).json["job_id"]
+        expect(acme.ok(f"GET {JOBS}/{generated}?key=acme").json["subject"], "mail.acme.send")
+
+
+def check_example():
+    cluster, program = start_cluster(nodes=3), ROOT / "examples/jobs/mailer.py"
+    os.environ["WIBER_SERVER"] = ",".join(cluster.urls)
+    cluster.run(*re.search(r"wiber (queue add .*)", program.read_text())[1].split())
+    worker = spawn(sys.executable, program, "work", stdout=subprocess.PIPE, text=True)
+    subprocess.run([sys.executable, program, "submit"], check=True, timeout=90)
+    # The paused and the delayed jobs are certain to be in the queue at this point.
+    cluster.leader("mail").kill()
+    report = subprocess.check_output([sys.executable, program, "manage"], text=True, timeout=90)
+    *outcomes, schedule = report.splitlines()
+    done = ["acme welcome", "acme invoice", "initech welcome", "initech reminder"]
+    others = {"acme typo: dead", "acme reminder: canceled", "hooli spam: unknown"}
+    expect({line.split(" (")[0] for line in outcomes}, {f"{job}: done" for job in done} | others)
+    assert re.match(r"nightly runs next at .*T0[12]:00:00", schedule), schedule
+    worker.kill()
+    # A job may run twice, and the test may run at the schedule's time.
+    sent = {line for line in worker.communicate()[0].splitlines() if "@nightly" not in line}
+    expect(sent, {f"sent {job}" for job in done})
+
+
+if __name__ == "__main__":
+    run_check(globals())

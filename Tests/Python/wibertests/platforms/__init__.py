@@ -1,0 +1,1 @@
+"""The packages on real Kubernetes and under real systemd, inside namespaces."""

@@ -1,0 +1,122 @@
+"""The rows of docs/reference/feature-table.md for the state of job queues."""
+
+from wibertests.recovery.features import Feature, await_count
+from wibertests.recovery.sites import add_consumer, api, publish, pull, until
+from wibertests.rig.checks import expect
+
+
+class Queues(Feature):
+    """Job queues, with their delayed and dead jobs"""
+
+    covers, is_in_nats = "queue", False
+    name = "q_parts"
+
+    def __init__(self):
+        self.others = (self.name,)
+        self.consumers = {(self.name, "workers"): {}}
+
+    async def declare(self, client):
+        options = ["--key", "subject:2", "--ack-wait", "1h", "--retry", "1h..2h"]
+        await client.site.run("queue", "add", self.name, *options, user=client.login[0])
+        await add_consumer(client, self.name, "workers")
+
+    async def add(self, client, job, **headers):
+        await publish(client, f"{self.name}.acme.send", job, Nats_Msg_Id=job, **headers)
+
+    async def take(self, client):
+        return (await pull(client, self.name, "workers", 1))[0]
+
+    async def ask(self, client, verb, job):
+        return await api(client, f"JOB.{verb}.{self.name}.acme", {"id": job})
+
+    async def await_state(self, client, job, state):
+        async def is_reached():
+            expect((await self.ask(client, "INFO", job))["state"], state)
+            return True
+
+        await until(f"the state {state} of {job}", is_reached)
+
+    async def fill(self, client):
+        await self.add(client, "later", Wiber_Delay="24h")
+        await self.add(client, "bad")
+        await (await self.take(client)).term()
+        await await_count(client, self.name, 0)
+
+    async def use(self, client):
+        for job, state in ("later", "delayed"), ("bad", "dead"):
+            await self.await_state(client, job, state)
+            await self.ask(client, "RETRY", job)
+            expect((await self.take(client)).data.decode(), job)
+
+
+class Retries(Queues):
+    """Waiting retries, with their last errors"""
+
+    name = "q_retries"
+
+    async def fill(self, client):
+        await self.add(client, "one")
+        await client.request((await self.take(client)).reply, b'-NAK {"reason":"busy"}', timeout=20)
+        await self.await_state(client, "one", "retrying")
+
+    async def use(self, client):
+        status = await self.ask(client, "INFO", "one")
+        expect((status["state"], status["attempts"], status["last_error"]), ("retrying", 1, "busy"))
+        await self.ask(client, "RETRY", "one")
+        expect((await self.take(client)).metadata.num_delivered, 2)
+
+
+class Outcomes(Queues):
+    """Cancels, and the outcomes of finished jobs"""
+
+    name = "q_outcomes"
+    # Each job has the name of the state in which it ends.
+    jobs = ("done", "canceling", "canceled")
+
+    async def fill(self, client):
+        await self.add(client, "done")
+        await (await self.take(client)).ack_sync(timeout=20)
+        await self.add(client, "canceling")
+        await self.take(client)
+        await self.add(client, "canceled")
+        for job in self.jobs[1:]:
+            await self.ask(client, "CANCEL", job)
+        await await_count(client, self.name, 1)
+
+    async def use(self, client):
+        for job in self.jobs:
+            await self.await_state(client, job, job)
+
+
+class KeyRecords(Queues):
+    """Pauses and limits of single keys"""
+
+    name = "q_keys"
+
+    async def key(self, client, verb, **fields):
+        return await api(client, f"CONSUMER.KEY.{verb}.{self.name}.workers", {"key": "acme", **fields})
+
+    async def fill(self, client):
+        await self.key(client, "PAUSE")
+        await self.key(client, "LIMIT", in_flight="7")
+        await self.add(client, "one")
+
+    async def use(self, client):
+        status = await self.key(client, "INFO")
+        expect((status["paused"], status["in_flight"]), (True, "7"))
+        await self.key(client, "RESUME")
+        expect((await self.take(client)).data, b"one")
+
+
+class NamedSchedules(Queues):
+    """The schedules of job queues"""
+
+    name = "q_schedules"
+
+    async def fill(self, client):
+        schedule = {"cron": "@every 24h", "subject": f"{self.name}.acme.report"}
+        await api(client, f"SCHEDULE.CREATE.{self.name}.daily", schedule)
+
+    async def use(self, client):
+        [schedule] = (await api(client, f"SCHEDULE.LIST.{self.name}", {}))["schedules"]
+        expect((schedule["name"], schedule["paused"], "next_run" in schedule), ("daily", False, True))

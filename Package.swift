@@ -143,6 +143,7 @@ targets += folder(
         pure("WiberLog", ["WiberBase"]),
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
         pure("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
+        pure("WiberIndexFiles", ["WiberBase", "WiberLog", "WiberSubject"]),
         pure("WiberMeta", ["WiberBase", "WiberSubject"]),
         pure("WiberConsumer", ["WiberBase", "WiberTime"]),
         pure("WiberBackup", ["WiberBase", "WiberLog", "WiberMeta", "WiberTopic"]),
@@ -152,10 +153,14 @@ targets += folder(
             exclude: ["Traces"]
         ),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
-        tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
+        tests("WiberTopicTests", ["TestDisk", "WiberBase", "WiberSubject", "WiberTopic"]),
         tests(
             "WiberDedupTests",
             ["TestDisk", "WiberBase", "WiberDedup", "WiberLog", "WiberTopic"]
+        ),
+        tests(
+            "WiberIndexFilesTests",
+            ["TestDisk", "WiberBase", "WiberIndexFiles", "WiberLog", "WiberSubject"]
         ),
         tests("WiberMetaTests", ["TestDisk", "WiberBase", "WiberMeta"]),
         tests("WiberConsumerTests", ["TestDisk", "WiberBase", "WiberConsumer"]),
@@ -228,7 +233,8 @@ targets += folder(
         pure(
             "WiberShardContext",
             [
-                "WiberAuth", "WiberBackup", "WiberBase", "WiberDedup", "WiberJSON", "WiberLog",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberDedup", "WiberIndexFiles",
+                "WiberJSON", "WiberLog",
                 "WiberMeta", "WiberPeerProtocol", "WiberSettings", "WiberSubject", "WiberTime",
                 "WiberTopic",
             ]
@@ -247,8 +253,10 @@ targets += folder(
         pure(
             "WiberReplica",
             [
-                "WiberBase", "WiberDedup", "WiberLog", "WiberPeerProtocol", "WiberRaft",
-                "WiberShardContext", "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberBase", "WiberDedup", "WiberIndexFiles", "WiberLog", "WiberPeerProtocol",
+                "WiberRaft",
+                "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic",
+                "WiberTransport",
             ]
         ),
         pure(
@@ -292,8 +300,8 @@ targets += folder(
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberJSON", "WiberJetStream",
                 "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberSettings",
-                "WiberShardContext", "WiberSnapshot", "WiberStorage", "WiberSubject", "WiberTopic",
-                "WiberTransport",
+                "WiberShardContext", "WiberSnapshot", "WiberStorage", "WiberSubject", "WiberTime",
+                "WiberTopic", "WiberTransport",
             ]
         ),
         pure(
@@ -310,8 +318,8 @@ targets += folder(
             "WiberTextService",
             [
                 "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
-                "WiberFrontend", "WiberJSON", "WiberJetStreamService", "WiberLog", "WiberMeta",
-                "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica",
+                "WiberFrontend", "WiberJSON", "WiberJetStream", "WiberJetStreamService", "WiberLog",
+                "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica",
                 "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic",
                 "WiberTransport",
             ]
@@ -327,9 +335,10 @@ targets += folder(
         pure(
             "WiberMonitoring",
             [
-                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberCluster", "WiberFrontend",
-                "WiberJSON", "WiberJetStream", "WiberLeafService", "WiberMeta", "WiberPeerProtocol",
-                "WiberRaft", "WiberReplica", "WiberShardContext", "WiberSubject", "WiberTransport",
+                "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
+                "WiberFrontend", "WiberJSON", "WiberJetStream", "WiberJetStreamService",
+                "WiberLeafService", "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica",
+                "WiberShardContext", "WiberSubject", "WiberTopic", "WiberTransport",
             ]
         ),
         pure(
@@ -354,7 +363,8 @@ targets += folder(
             "WiberNode",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
-                "WiberCluster", "WiberConsumer", "WiberDedup", "WiberDelivery", "WiberFrontend",
+                "WiberCluster", "WiberConsumer", "WiberDedup", "WiberIndexFiles", "WiberDelivery",
+                "WiberFrontend",
                 "WiberJSON", "WiberJetStream", "WiberJetStreamService", "WiberLeafService",
                 "WiberLog",
                 "WiberAppService",
@@ -364,7 +374,10 @@ targets += folder(
             ]
         ),
         tests("WiberShardContextTests", ["WiberBase", "WiberJSON", "WiberShardContext"]),
-        tests("WiberReplicaTests", ["WiberBase", "WiberReplica", "WiberShardContext"]),
+        tests(
+            "WiberReplicaTests",
+            ["WiberBase", "WiberIndexFiles", "WiberReplica", "WiberShardContext"]
+        ),
         tests("WiberRepairTests", ["WiberBase", "WiberRepair"]),
         tests("WiberMonitoringTests", ["WiberBase", "WiberMonitoring"]),
         tests(
@@ -372,11 +385,12 @@ targets += folder(
             [
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
                 "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberDedup",
-                "WiberDelivery", "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMQTT",
-                "WiberMQTTService", "WiberMeta", "WiberMonitoring", "WiberNode",
-                "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica", "WiberSettings",
-                "WiberShardContext", "WiberSim", "WiberStorage", "WiberSubject", "WiberTextService",
-                "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberIndexFiles",
+                "WiberDelivery", "WiberFrontend", "WiberJSON", "WiberJetStream",
+                "WiberJetStreamService", "WiberLog", "WiberMQTT", "WiberMQTTService", "WiberMeta",
+                "WiberMonitoring", "WiberNode", "WiberPeerProtocol", "WiberRaft", "WiberRepair",
+                "WiberReplica", "WiberSettings", "WiberShardContext", "WiberSim", "WiberStorage",
+                "WiberSubject", "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
     ]
@@ -401,7 +415,7 @@ targets += folder(
     "Server",
     [
         library("WiberProcess", ["CWiber"]),
-        library("WiberTerminal", ["ArgumentParser"]),
+        library("WiberTerminal", ["WiberBase", "ArgumentParser"]),
         library(
             "WiberIdentity",
             [
@@ -422,6 +436,7 @@ targets += folder(
             "WiberNIO",
             [
                 "CWiber", "WiberAuth", "WiberBackup", "WiberBase", "WiberCredentials", "WiberDedup",
+                "WiberIndexFiles",
                 "WiberFrontend", "WiberJSON", "WiberLog", "WiberMeta", "WiberMonitoring",
                 "WiberNode",
                 "WiberPeerProtocol", "WiberShardContext", "WiberSubject", "WiberTopic", "Crypto",
@@ -440,36 +455,74 @@ targets += folder(
         library(
             "WiberArchiveStore",
             [
-                "WiberBackup", "WiberBase", "WiberConfig", "AsyncHTTPClient", "Crypto", "NIOCore",
-                "NIOHTTP1", "NIOPosix", "NIOSSL",
+                "WiberBackup", "WiberBase", "WiberConfig", "WiberJSON", "AsyncHTTPClient", "Crypto",
+                "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+            ]
+        ),
+        library(
+            "WiberManagementAPI",
+            [
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberJSON", "WiberJetStream",
+                "WiberSettings",
+            ]
+        ),
+        library(
+            "WiberNodeClient",
+            [
+                "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberJSON",
+                "WiberManagementAPI", "WiberSubject", "AsyncHTTPClient", "Logging", "NIOCore",
+                "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
+            ]
+        ),
+        library(
+            "WiberOperations",
+            [
+                "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer", "WiberJSON",
+                "WiberJetStream", "WiberManagementAPI", "WiberNodeClient",
             ]
         ),
         library(
             "WiberAdminClient",
             [
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
-                "WiberJSON", "WiberJetStream", "WiberSettings", "WiberSubject", "WiberTopic",
-                "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
+                "WiberJSON", "WiberJetStream", "WiberManagementAPI", "WiberNodeClient",
+                "WiberSettings", "WiberTopic",
             ]
         ),
         library("WiberSeries", ["WiberBase", "WiberJSON", "WiberNIO", "WiberNode"]),
         library(
             "WiberHTTP",
             [
-                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials", "WiberIdentity",
-                "WiberMeta", "WiberMonitoring", "WiberJSON", "WiberJetStream", "WiberNIO",
-                "WiberNode", "WiberSettings", "WiberShardContext", "WiberClientProtocols",
-                "WiberLog", "WiberPeerProtocol", "WiberRemote", "WiberSeries", "WiberTime",
-                "WiberSubject", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging",
-                "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
+                "CWiber", "WiberAuth", "WiberBackup", "WiberBase", "WiberClient",
+                "WiberClientProtocols", "WiberConfig", "WiberConsumer", "WiberCredentials",
+                "WiberIdentity", "WiberJSON", "WiberJetStream", "WiberJetStreamService", "WiberLog",
+                "WiberManagementAPI", "WiberMeta", "WiberMonitoring", "WiberNIO", "WiberNode",
+                "WiberNodeClient", "WiberOperations", "WiberPeerProtocol", "WiberRemote",
+                "WiberSeries", "WiberSettings", "WiberShardContext", "WiberSubject", "WiberTime",
+                "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging", "NIOCore",
+                "NIOPosix", "NIOSSL", "NIOTLS",
             ]
         ),
         library(
             "WiberRemote",
             [
-                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberClient", "WiberConfig",
-                "WiberJetStream", "WiberPeerProtocol", "WiberShardContext", "Logging",
+                "WiberAuth", "WiberBase", "WiberClient", "WiberConfig", "WiberJetStream",
+                "WiberPeerProtocol", "WiberShardContext", "Logging",
+            ]
+        ),
+        library(
+            "WiberMigration",
+            [
+                "WiberAdminClient", "WiberBackup", "WiberBase", "WiberClient", "WiberConfig",
+                "WiberConsumer", "WiberJSON", "WiberJetStream", "WiberNodeClient", "WiberRemote",
+                "WiberSnapshot", "WiberSubject", "WiberTopic",
+            ]
+        ),
+        library(
+            "WiberStandby",
+            [
+                "WiberAdminClient", "WiberBase", "WiberJetStream", "WiberManagementAPI",
+                "WiberNodeClient", "WiberPeerProtocol", "WiberTerminal",
             ]
         ),
         library(
@@ -477,7 +530,8 @@ targets += folder(
             [
                 "CWiber", "WiberAdminClient", "WiberArchiveStore", "WiberAuth", "WiberBackup",
                 "WiberBase",
-                "WiberConfig", "WiberCredentials", "WiberDedup", "WiberMonitoring", "WiberHTTP",
+                "WiberConfig", "WiberCredentials", "WiberDedup", "WiberIndexFiles",
+                "WiberMonitoring", "WiberHTTP",
                 "WiberIdentity", "WiberJSON",
                 "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberSeries",
                 "WiberShardContext",
@@ -504,6 +558,7 @@ targets += folder(
             "WiberNIOTests",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberCredentials", "WiberDedup",
+                "WiberIndexFiles",
                 "WiberLog", "WiberNIO",
                 "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "NIOCore",
                 "NIOPosix",
@@ -528,25 +583,28 @@ targets += folder(
             "WiberAdminClientTests",
             [
                 "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench", "WiberClient",
+                "WiberConfig", "WiberManagementAPI", "WiberNodeClient", "WiberOperations",
                 "WiberTopic",
             ]
         ),
         tests(
             "WiberHTTPTests",
             [
-                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberMonitoring", "WiberHTTP",
-                "WiberClientProtocols", "WiberMeta", "WiberPeerProtocol", "WiberTime",
-                "WiberJetStream", "WiberNode", "WiberShardContext", "Hummingbird", "NIOCore",
-                "NIOEmbedded",
+                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberHTTP", "WiberJSON",
+                "WiberJetStream", "WiberManagementAPI", "WiberMeta", "WiberMonitoring", "WiberNode",
+                "WiberNodeClient", "WiberOperations", "WiberPeerProtocol", "WiberShardContext",
+                "WiberTime", "Hummingbird", "NIOCore", "NIOEmbedded",
             ]
         ),
+        tests("WiberManagementAPITests", ["WiberBase", "WiberJSON", "WiberManagementAPI"]),
         tests("WiberTerminalTests", ["WiberTerminal"]),
         tests("WiberSeriesTests", ["WiberBase", "WiberSeries"]),
         tests(
             "WiberServerTests",
             [
-                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberCredentials", "WiberHTTP",
-                "WiberNIO", "WiberNode", "WiberServer", "WiberShardContext",
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberCredentials", "WiberHTTP",
+                "WiberNIO",
+                "WiberNode", "WiberNodeClient", "WiberServer", "WiberShardContext", "Logging",
             ]
         ),
         tests(
@@ -571,9 +629,10 @@ targets += folder(
             "WiberSim",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer",
-                "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
-                "WiberPeerProtocol", "WiberRaft", "WiberRaftReference", "WiberReplica",
-                "WiberSettings", "WiberShardContext", "WiberTime", "WiberTopic",
+                "WiberDedup", "WiberIndexFiles", "WiberJSON", "WiberJetStream", "WiberLog",
+                "WiberMeta", "WiberNode", "WiberPeerProtocol", "WiberRaft", "WiberRaftReference",
+                "WiberReplica", "WiberSettings", "WiberShardContext", "WiberSubject", "WiberTime",
+                "WiberTopic",
             ]
         ),
         pure(
@@ -589,7 +648,8 @@ targets += folder(
             "WiberFuzz",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConfig",
-                "WiberConsumer", "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog",
+                "WiberConsumer", "WiberDedup", "WiberIndexFiles", "WiberJSON", "WiberJetStream",
+                "WiberLog",
                 "WiberAppProtocol", "WiberMQTT", "WiberSettings",
                 "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol", "WiberReplica",
                 "WiberShardContext", "WiberSim", "WiberSnapshot",
@@ -605,7 +665,7 @@ targets += folder(
         executable("mutants", ["WiberBase", "WiberModelCheck", "WiberProcess", "WiberSim"]),
         tests(
             "WiberSimTests",
-            ["WiberBase", "WiberConsumer", "WiberLog", "WiberSim"],
+            ["WiberBase", "WiberConsumer", "WiberJetStream", "WiberLog", "WiberSim"],
             exclude: ["World/golden-traces.txt"]
         ),
         tests("WiberGuidesTests", ["WiberGuides"]),
@@ -638,29 +698,36 @@ if Context.environment["WIBER_FUZZ"] != nil {
 targets += folder(
     "Command",
     [
+        .target(name: "CSignals", cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])]),
         .target(name: "CConsole", cSettings: [.unsafeFlags(["-std=c23", "-Wall", "-Werror"])]),
         library(
             "WiberConsole",
             [
-                "CConsole", "WiberConfig", "WiberGuides", "WiberJSON", "WiberProcess", "WiberSim",
-                "HTTPTypes", "Hummingbird", "NIOCore",
+                "CConsole", "WiberBase", "WiberConfig", "WiberGuides", "WiberHTTP", "WiberJSON",
+                "WiberManagementAPI", "WiberProcess", "WiberSim", "HTTPTypes", "Hummingbird",
+                "NIOCore",
             ]
         ),
         library(
             "WiberBench",
-            ["WiberAdminClient", "WiberBase", "WiberClient", "WiberNATSProtocol", "Histogram"]
+            [
+                "WiberAdminClient", "WiberBase", "WiberClient", "WiberJetStream",
+                "WiberManagementAPI", "WiberNATSProtocol", "WiberNodeClient", "Histogram",
+            ]
         ),
         library(
             "WiberCLI",
             [
+                "CSignals",
                 "CWiber", "WiberAdminClient", "WiberArchiveStore", "WiberAuth", "WiberBackup",
                 "WiberBase", "WiberBench", "WiberClient", "WiberClientProtocols", "WiberConfig",
                 "WiberConsole", "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON",
-                "WiberJetStream", "WiberLog", "WiberMeta", "WiberNIO", "WiberNode",
-                "WiberPeerProtocol", "WiberProcess", "WiberRemote", "WiberServer", "WiberSettings",
-                "WiberShardContext", "WiberSimCommand", "WiberSnapshot", "WiberSubject",
-                "WiberTerminal", "WiberTime", "WiberTopic", "ArgumentParser", "HTTPTypes",
-                "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
+                "WiberIndexFiles",
+                "WiberJetStream", "WiberLog", "WiberManagementAPI", "WiberMeta", "WiberMigration",
+                "WiberNIO", "WiberNode", "WiberNodeClient", "WiberOperations", "WiberPeerProtocol",
+                "WiberProcess", "WiberServer", "WiberSettings", "WiberShardContext",
+                "WiberSimCommand", "WiberStandby", "WiberTerminal", "WiberTime", "ArgumentParser",
+                "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),
         executable(
@@ -673,9 +740,9 @@ targets += folder(
             "WiberCLITests",
             [
                 "WiberAdminClient", "WiberBase", "WiberCLI", "WiberClientProtocols", "WiberConfig",
-                "WiberJSON", "WiberJetStream", "WiberMeta", "WiberNode", "WiberPeerProtocol",
-                "WiberProcess", "WiberSettings", "WiberShardContext", "WiberTerminal",
-                "ArgumentParser",
+                "WiberConsumer", "WiberJSON", "WiberJetStream", "WiberManagementAPI", "WiberMeta",
+                "WiberNode", "WiberNodeClient", "WiberPeerProtocol", "WiberProcess",
+                "WiberSettings", "WiberShardContext", "ArgumentParser",
             ]
         ),
     ]

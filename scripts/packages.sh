@@ -34,6 +34,8 @@ needed_to_package='/usr/bin/strip|binutils
 /usr/bin/skopeo|skopeo
 /usr/share/doc/busybox|busybox
 /usr/share/doc/python3-venv|python3-venv'
+needed_by_kubernetes='/usr/sbin/iptables|iptables
+/usr/share/doc/libseccomp2|libseccomp2'
 needed_by_mosquitto='/usr/share/doc/libdlt2|libdlt2
 /usr/share/doc/libwrap0|libwrap0'
 needed_by_tests=$needed_to_package'
@@ -48,6 +50,8 @@ needed_by_tests=$needed_to_package'
 /usr/share/doc/libhoel1.4|libhoel1.4
 /usr/share/doc/libiddawc1.1|libiddawc1.1
 /usr/share/doc/liboath0|liboath0
+/usr/share/doc/liblua5.3-0|liblua5.3-0
+/usr/share/doc/libopentracing-c-wrapper0|libopentracing-c-wrapper0
 /usr/bin/shellcheck|shellcheck
 /usr/bin/mosquitto_pub|mosquitto-clients
 /usr/include/openssl/ssl.h|libssl-dev
@@ -143,7 +147,7 @@ as_root() {
 }
 
 # Installs what the end-to-end tests run: NATS and MQTT clients, Playwright, promtool, moto, Helm,
-# Compose, actionlint, the identity provider Glewlwyd, and the nats-server that Wiber is compared with.
+# Compose, actionlint, nginx, HAProxy, the identity provider Glewlwyd, and the nats-server that Wiber is compared with.
 clients() {
     local sources=Tests/Clients built=.build/clients program
     local wanted="Tests/Python/requirements.txt Tests/Python/server.txt"
@@ -175,6 +179,9 @@ clients() {
             "$sources/client_rate.c" -lnats
     fi
     if [ ! -x "$built/promtool" ]; then unpack prometheus usr/bin/promtool "$built"; fi
+    for program in nginx haproxy; do
+        if [ ! -x "$built/$program" ]; then unpack "$program" "usr/sbin/$program" "$built"; fi
+    done
     if [ ! -d "$built/glewlwyd" ]; then unpack glewlwyd . "$built/glewlwyd"; fi
     if ! cmp -s "Tests/Python/programs.txt" "$built/programs/programs.txt"; then
         .venv/bin/python scripts/install-programs "Tests/Python/programs.txt" "$built/programs"
@@ -190,6 +197,42 @@ helm_program() {
     "$installer/bin/python" -m pip --quiet --disable-pip-version-check install \
         "$(grep ^py-rattler "Tests/Python/requirements.txt")"
     "$installer/bin/python" scripts/install-programs <(grep helm "Tests/Python/programs.txt") "$folder"
+}
+
+# Installs Kubernetes and a container runtime in a directory, so that nothing starts on the host.
+kubernetes_programs() {
+    local folder=.build/platforms/kubernetes wanted=Tests/Python/kubernetes.txt name
+    install_missing "$needed_by_kubernetes"
+    mkdir -p "$folder"
+    for name in containerd containernetworking-plugins crun libyajl2; do
+        if [ ! -d "$folder/$name" ]; then unpack "$name" . "$folder/$name"; fi
+    done
+    if ! cmp -s "$wanted" "$folder/programs/kubernetes.txt"; then
+        .venv/bin/python scripts/install-programs "$wanted" "$folder/programs"
+        cp "$wanted" "$folder/programs"
+    fi
+}
+
+# Unpacks a minimal Debian with systemd into a directory. No script of a package runs.
+systemd_root() {
+    local folder=$PWD/.build/platforms/systemd name
+    if [ -d "$folder/root" ]; then return; fi
+    rm -rf "$folder"
+    mkdir -p "$folder/packages/partial"
+    # With an empty list of installed packages, apt fetches all dependencies.
+    local fetch=(apt-get install -qq --download-only --no-install-recommends -o Dir::State::status=/dev/null
+        -o "Dir::Cache=$folder" -o "Dir::Cache::archives=$folder/packages"
+        '?essential' adduser dbus libstdc++6 procps systemd usr-is-merged)
+    "${fetch[@]}" || { apt-get update && "${fetch[@]}"; }
+    for name in bin lib lib64 sbin; do
+        mkdir -p "$folder/new/usr/$name"
+        ln -s "usr/$name" "$folder/new"
+    done
+    for name in "$folder"/packages/*.deb; do
+        dpkg-deb --fsys-tarfile "$name" | tar -x --keep-directory-symlink -C "$folder/new"
+    done
+    rm -r "$folder/packages"
+    mv "$folder/new" "$folder/root"
 }
 
 mosquitto_broker() {

@@ -479,4 +479,12 @@ package enum Mutant: String, CaseIterable, Sendable {
     case scheduleRunRepeated
     /// A schedule drops a late run without counting it as missed.
     case scheduleRunSkipped
+    /// A restarted node admits stored users before it has caught up with the metadata.
+    case usersAdmittedBeforeCatchUp
+    /// The removal of a user counts as confirmed by a node that did not reply.
+    case silentNodeConfirmsRemoval
+    /// The connections of a removed user stay open.
+    case removedUserStaysConnected
+    /// A checkpoint of the metadata leaves out the stored users.
+    case checkpointWithoutUsers
 }

@@ -113,6 +113,8 @@ export type Path =
   | ["topics", string | number]
   | ["topics"]
   | ["usage"]
+  | ["user-batches"]
+  | ["users", string | number]
   | ["users"];
 
 export interface APIFailure {
@@ -1674,6 +1676,48 @@ export interface UsageReportSetup {
 
 export type UsageReportUnit = "bytes" | "count";
 
+export interface UserBatch {
+  users: UserCreation[];
+}
+
+export interface UserChangeResult {
+  account: string;
+  users: UserChangeResultEntry[];
+  changed: boolean;
+  unconfirmed: string[];
+  warnings: string[];
+}
+
+export interface UserChangeResultEntry {
+  name: string;
+  password?: string;
+}
+
+export interface UserCreation {
+  name: string;
+  password?: string;
+  password_hash?: string;
+  nkey?: string;
+  role?: RoleName;
+  presets?: string[];
+  permissions?: UserPermissions;
+}
+
+export interface UserEdit {
+  revision?: number;
+  password?: string;
+  password_hash?: string;
+  generate_password?: boolean;
+  nkey?: string;
+  keep_old_password?: boolean;
+  drop_old_password?: boolean;
+  role?: UserEditRole;
+  presets?: string[];
+  permissions?: UserPermissions;
+}
+
+export type UserEditRole = "reader" | "operator" | "admin" | "none";
+
 export interface UserEntry {
   name: string;
   label?: string;
@@ -1682,6 +1726,9 @@ export interface UserEntry {
   role?: RoleName;
   permissions?: UserEntryGrants;
   connections: number;
+  source?: UserEntrySource;
+  revision?: number;
+  rotating?: boolean;
 }
 
 export type UserEntryCredential = "password" | "token" | "nkey" | "certificate" | "jwt" | "callout" | "oidc" | "none";
@@ -1697,6 +1744,8 @@ export interface UserEntryRules {
   deny: string[];
 }
 
+export type UserEntrySource = "file" | "stored" | "shadowed";
+
 export interface UserListing {
   authentication: UserListingAuthentication;
   callout: boolean;
@@ -1705,3 +1754,14 @@ export interface UserListing {
 }
 
 export type UserListingAuthentication = "none" | "users" | "operator";
+
+export interface UserPermissions {
+  publish?: UserPermissionsRules;
+  subscribe?: UserPermissionsRules;
+  responses?: boolean;
+}
+
+export interface UserPermissionsRules {
+  allow?: string[];
+  deny?: string[];
+}

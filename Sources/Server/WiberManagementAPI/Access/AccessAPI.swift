@@ -63,7 +63,38 @@ package struct AccessAPI: Sendable {
         "/api/users",
         "Lists the users, with their roles, permissions and connections.",
         access: .inspectAccount,
+        query: [RouteParameter("search", .text, "Lists only the names that contain this text.")],
         options: [.paged, .allAccounts]
+    )
+    package let user = Route<NoBody, UserEntry>(
+        .get,
+        "/api/users/{name}",
+        "Describes a stored user, or else a user of the configuration file.",
+        access: .inspectAccount
+    )
+    package let addUser = Route<UserCreation, UserChangeResult>(
+        .post,
+        "/api/users",
+        "Stores a new user in the cluster.",
+        access: .manageUsers
+    )
+    package let addUsers = Route<UserBatch, UserChangeResult>(
+        .post,
+        "/api/user-batches",
+        "Stores several new users, or none if one is refused.",
+        access: .manageUsers
+    )
+    package let editUser = Route<UserEdit, UserChangeResult>(
+        .patch,
+        "/api/users/{name}",
+        "Changes the credential, the role or the permissions of a stored user.",
+        access: .manageUsers
+    )
+    package let removeUser = Route<NoBody, UserChangeResult>(
+        .delete,
+        "/api/users/{name}",
+        "Removes a stored user, and closes its connections.",
+        access: .manageUsers
     )
     package let connected = Route<NoBody, [UserEntry]>(
         .get,
@@ -86,6 +117,8 @@ package struct AccessAPI: Sendable {
 extension RouteAccess {
     /// Passes the user's login on to a browser.
     fileprivate static let passOnLogin = Self(role: .reader, scope: .shared, isAudited: true)
+    /// Changes the stored users of one account.
+    static let manageUsers = Self(role: .admin, scope: .account, isAudited: true)
     /// Shows the users of one account, and their permissions.
     fileprivate static let inspectAccount = Self(role: .operator, scope: .account, isAudited: false)
     /// Shows the users of all accounts, and their permissions.

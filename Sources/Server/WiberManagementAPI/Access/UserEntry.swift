@@ -8,6 +8,9 @@ package struct UserEntry: Document {
         case password, token, nkey, certificate, jwt, callout, oidc, none
     }
 
+    /// The place that defines a user. A `shadowed` user is stored, but the file overrides it.
+    package enum Source: String, NamedCases { case file, stored, shadowed }
+
     /// The subjects that a user may publish or subscribe to.
     package struct Rules: Document {
         /// `nil` permits all subjects.
@@ -38,6 +41,12 @@ package struct UserEntry: Document {
     /// `nil` if everything is permitted.
     package let permissions: Grants?
     package var connections: Int
+    /// `nil` for a user that is known only from its connections, such as one with a JWT.
+    package var source: OneOf<Source>?
+    /// The revision of a stored user, which each change raises.
+    package var revision: UInt64?
+    /// Whether a stored user has two valid passwords.
+    package var rotating: Bool?
 
     package var key: [String] { [account, name] }
 

@@ -1,0 +1,112 @@
+/// The permissions that a request gives a user, in the form of the configuration file.
+package struct UserPermissions: Document {
+    /// The rules for publishing or for subscribing, which may have placeholders.
+    package struct Rules: Document {
+        /// `nil` permits all subjects, or adds none to those of the presets.
+        package var allow: [String]?
+        package var deny: [String]?
+
+        package init(allow: [String]? = nil, deny: [String]? = nil) {
+            self.allow = allow
+            self.deny = deny
+        }
+    }
+
+    package var publish: Rules?
+    package var subscribe: Rules?
+    /// Whether the user may also answer the requests that it receives.
+    package var responses: Bool?
+
+    package init(publish: Rules? = nil, subscribe: Rules? = nil, responses: Bool? = nil) {
+        self.publish = publish
+        self.subscribe = subscribe
+        self.responses = responses
+    }
+}
+
+/// A new stored user, for which the node generates a password unless it has another credential.
+package struct UserCreation: RequestDocument {
+    package static let example = #"{"name":"shop","presets":["publisher:orders.>"]}"#
+
+    package var name: String
+    package var password: String?
+    package var passwordHash: String?
+    /// A public NKey.
+    package var nkey: String?
+    package var role: RoleName?
+    /// Each has the form `KIND:TARGET`. ``permissions`` adds to their rules.
+    package var presets: [String]?
+    package var permissions: UserPermissions?
+
+    package init(name: String) { self.name = name }
+}
+
+/// New stored users, of which either all or none are added.
+package struct UserBatch: RequestDocument {
+    package static let example = #"{"users":[{"name":"sensor-1"},{"name":"sensor-2"}]}"#
+    /// The most users in one request.
+    package static let usersMax = 250
+    /// The most users in one request with a `password`, which takes long to hash.
+    package static let passwordsMax = 16
+
+    package var users: [UserCreation]
+
+    package init(users: [UserCreation]) { self.users = users }
+}
+
+/// A change to a stored user, which keeps everything that the request does not mention.
+package struct UserEdit: RequestDocument {
+    /// A role, or its removal.
+    package enum Role: String, NamedCases {
+        case reader, `operator`, admin
+        case removed = "none"
+    }
+
+    package static let example = #"{"generate_password":true,"keep_old_password":true}"#
+
+    /// Refuses the change unless the user still has this revision.
+    package var revision: UInt64?
+    package var password: String?
+    package var passwordHash: String?
+    package var generatePassword: Bool?
+    package var nkey: String?
+    /// Starts a rotation, in which the current password stays valid beside the new one.
+    package var keepOldPassword: Bool?
+    /// Ends a rotation.
+    package var dropOldPassword: Bool?
+    package var role: Role?
+    /// If this or ``permissions`` is given, the two replace all of the user's rules.
+    package var presets: [String]?
+    package var permissions: UserPermissions?
+
+    package init() {}
+}
+
+/// The reply to a change of stored users.
+package struct UserChangeResult: Document {
+    /// A user that the request named.
+    package struct Entry: Document {
+        package let name: String
+        /// The password that the node has generated, which no other reply repeats.
+        package let password: String?
+
+        package init(name: String, password: String? = nil) {
+            self.name = name
+            self.password = password
+        }
+    }
+
+    package var account: String
+    package var users: [Entry]
+    /// Whether the request changed anything, which a repeated removal does not.
+    package var changed = true
+    /// The nodes that have not confirmed the change, and may still apply the earlier rules.
+    package var unconfirmed: [String] = []
+    /// Sentences that the caller should show, such as that a user of the file has the same name.
+    package var warnings: [String] = []
+
+    package init(account: String, users: [Entry]) {
+        self.account = account
+        self.users = users
+    }
+}

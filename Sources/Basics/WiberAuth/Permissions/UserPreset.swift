@@ -50,6 +50,24 @@ public struct UserPreset: Equatable, Sendable {
         self.consumer = consumer
     }
 
+    /// Parses `KIND`, `KIND:TOPIC` or `KIND:TOPIC/CONSUMER`.
+    public init(parsing text: String) throws(Refusal) {
+        let word = text.utf8.prefix { $0 != UInt8(ascii: ":") }
+        let rest = Array(text.utf8.dropFirst(word.count))
+        let parts = rest.dropFirst()
+            .split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
+        let names: [ByteString] = rest.isEmpty ? [] : parts.map { ByteString(bytes: $0) }
+        guard let kind = Kind(rawValue: String(decoding: word, as: UTF8.self)),
+            names.allSatisfy({ TopicConfiguration.isValidName($0.utf8) })
+        else {
+            throw Refusal(
+                "Invalid preset '\(text.prefix(256))': use publisher:TOPIC, worker:QUEUE,"
+                    + " worker:TOPIC/CONSUMER, tenant:QUEUE, device or device:TOPIC."
+            )
+        }
+        self.init(kind, topic: names.first, consumer: names.dropFirst().first)
+    }
+
     /// Returns the rules, which are the same for every user.
     ///
     /// `settings` are those of ``topic`` in the user's account, or `nil` if it does not exist.

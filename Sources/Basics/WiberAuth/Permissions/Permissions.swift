@@ -99,7 +99,13 @@ public struct Permissions: Equatable, Sendable {
             allow.contains(where: { $0.isPrefix && $0.matches(subject) }),
             !deniesPublish(to: subject), !denies(subject, queue: nil)
         else { return false }
-        return !allow.contains {
+        return !hasStandardInbox
+    }
+
+    /// Whether the `allow` rules for subscribing reach the standard inboxes.
+    var hasStandardInbox: Bool {
+        guard let allow = subscribe.allow else { return true }
+        return allow.contains {
             $0.subject.starts(with: Self.standardInbox) || $0.subject.elementsEqual(">".utf8)
         }
     }

@@ -97,6 +97,19 @@ public struct SubjectRules: Equatable, Sendable {
         }
     }
 
+    /// Fills the rules so that they permit all that any client ID could give the user.
+    mutating func widen(user: [UInt8]) {
+        // With the kinds swapped, an allow rule holds for every value and a deny rule for none.
+        let allowed = allowTemplates.compactMap {
+            $0.filled(user: user, clientID: nil, isDeny: true)
+        }
+        let denied = denyTemplates.compactMap {
+            $0.filled(user: user, clientID: nil, isDeny: false)
+        }
+        if let old = allow { allow = old.filter { !$0.isFilled } + allowed }
+        deny = deny.filter { !$0.isFilled } + denied
+    }
+
     /// Whether the rules permit some of the subjects that match `pattern`.
     public func permitsPart(of pattern: [UInt8]) -> Bool {
         let parts = allow?.compactMap { Subject.intersection($0.subject, pattern) } ?? [pattern]

@@ -27,12 +27,17 @@ public struct CalloutSettings: Equatable, Sendable {
         self.account = account
     }
 
-    /// Whether a user of the configuration file logs in without the service.
+    /// Whether a configured or stored user logs in without the service.
     public func exempts(_ user: User) -> Bool {
+        guard user.storedSince == nil else { return exempts(account: user.account) }
         if exemptUsers.contains(user.name) { return true }
         if case .nkey(let key) = user.proof, exemptUsers.contains(ByteString(key)) { return true }
-        return !user.account.isGlobal && !allowedAccounts.isEmpty
-            && !allowedAccounts.contains(ByteString(user.account))
+        return exempts(account: user.account)
+    }
+
+    func exempts(account: AccountName) -> Bool {
+        !account.isGlobal && !allowedAccounts.isEmpty
+            && !allowedAccounts.contains(ByteString(account))
     }
 }
 

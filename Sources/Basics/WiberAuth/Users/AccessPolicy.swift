@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The users and accounts of a node, which a reload replaces as a whole.
+/// The users and accounts of a node, which a reload replaces, except for the stored users.
 public struct AccessPolicy: Equatable, Sendable {
     /// The bytes that a connection may send before it has authenticated.
     public static let unauthenticatedBytesMax = 4 << 10
@@ -25,7 +25,15 @@ public struct AccessPolicy: Equatable, Sendable {
     public private(set) var anonymousUser: User?
     /// The time that a connection has to send its credentials (`auth_timeout`).
     public var timeout = Instant.Span.seconds(2)
+    /// The users of the cluster's metadata, as far as this node has applied it.
+    public var stored = StoredUsers()
+    /// Whether ``stored`` may be older than the start of this node, so that its users must wait.
+    public var isCatchingUp = false
+    /// Whether stored users may log in, which they may not on a port that lists its own users.
+    public var admitsStoredUsers = true
     private let lookup: UserIndex
+    /// The users of the other ports, in a policy that ``on(_:)`` has returned with stored users.
+    private var otherLookups: [UserIndex] = []
     /// The ports that have a policy of their own.
     private var ports: [PortPolicy] = []
 
@@ -44,7 +52,7 @@ public struct AccessPolicy: Equatable, Sendable {
     }
 
     /// Whether a user has an NKey, so that INFO must carry a nonce.
-    public var needsNonce: Bool { !lookup.nkeys.isEmpty }
+    public var needsNonce: Bool { !lookup.nkeys.isEmpty || isEnabled && stored.hasNKeys }
 
     /// Whether a user logs in with a token.
     public var hasTokenUsers: Bool {
@@ -63,7 +71,17 @@ public struct AccessPolicy: Equatable, Sendable {
 
     /// The policy for the clients of a port.
     public func on(_ port: ClientPort) -> AccessPolicy {
-        ports.first { $0.port == port }?.policy ?? self
+        guard var policy = ports.first(where: { $0.port == port })?.policy else { return self }
+        policy.takeStoredUsers(from: self)
+        guard !stored.isEmpty else { return policy }
+        policy.otherLookups = [lookup] + ports.map { $0.policy.lookup }
+        if !protectsData { policy.admitsStoredUsers = false }
+        return policy
+    }
+
+    /// Keeps the stored users of the policy that this one replaces.
+    public mutating func takeStoredUsers(from other: AccessPolicy) {
+        (stored, isCatchingUp) = (other.stored, other.isCatchingUp)
     }
 
     /// Gives a port a policy of its own.
@@ -90,16 +108,33 @@ public struct AccessPolicy: Equatable, Sendable {
 
     /// Whether a user's role covers the nodes and all accounts, and not only the user's own account.
     public func overseesCluster(_ user: User) -> Bool {
-        !accounts.hasTenants || user.account == accounts.system
+        // The removal of the last tenant must not promote that tenant's users.
+        if user.storedSince != nil, accounts[user.account] == nil { return false }
+        return !accounts.hasTenants || user.account == accounts.system
             || user.account.isGlobal && user.role == .admin
     }
 
-    /// The user with this name.
+    /// The user of the configuration file with this name.
     public subscript(name: ByteString) -> User? { lookup.names[name].map { users[$0] } }
 
-    /// The user with this public NKey.
+    /// Whether a user of the configuration file has this name or NKey, on any port.
+    func isConfigured(_ name: ByteString) -> Bool {
+        func has(_ index: UserIndex) -> Bool {
+            index.names[name] != nil || index.nkeys[name] != nil
+        }
+        return has(lookup) || otherLookups.contains(where: has)
+            || ports.contains { has($0.policy.lookup) }
+    }
+
+    /// The configured or stored user with this name.
+    public func user(named name: ByteString) -> User? {
+        self[name] ?? storedUser(named: name)?.user
+    }
+
+    /// The configured or stored user with this public NKey.
     public func user(withNKey key: String) -> User? {
-        lookup.nkeys[ByteString(key)].map { users[$0] }
+        if let position = lookup.nkeys[ByteString(key)] { return users[position] }
+        return stored.user(withNKey: key).flatMap { storedUser(named: $0.name)?.user }
     }
 
     /// The user whom this name in a certificate selects.
@@ -126,6 +161,15 @@ public struct AccessPolicy: Equatable, Sendable {
     /// The current form of a user that logged in earlier; `nil` if it is gone or its proof changed.
     public func current(_ user: User) -> User? {
         if let token = user.token { return try? self.user(for: token) }
-        return self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
+        guard let since = user.storedSince else {
+            return self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
+        }
+        guard let found = storedUser(named: user.name), found.firstRevision == since,
+            found.account == user.account, found.proofs.contains(user.proof)
+        else { return nil }
+        // A connection ends with the password that it used, and not with the other one.
+        var current = found.user
+        current.proof = user.proof
+        return current
     }
 }

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// A user from the configuration file, or from a JWT.
+/// A user from the configuration file, from the cluster's metadata, or from a JWT.
 public struct User: Equatable, Sendable {
     /// How a client proves that it is this user.
     public enum Proof: Equatable, Sendable {
@@ -26,8 +26,10 @@ public struct User: Equatable, Sendable {
     public var role: Role?
     /// The subjects that the user may use on every port, with its name but no client ID filled in.
     public var permissions: Permissions
-    /// The JWT from which the user was made; `nil` for a user of the configuration file.
+    /// The JWT from which the user was made; `nil` for a configured or stored user.
     public var token: UserToken?
+    /// The ``StoredUser/firstRevision`` of a stored user; `nil` for all others.
+    public var storedSince: UInt64?
     /// Whether a certificate's subject may have the parts of ``proof`` in another order.
     ///
     /// Only the users in a file of nats-server have this rule.

@@ -25,6 +25,20 @@ package enum PasswordHash {
         return hash(password, setting: text(setting))
     }
 
+    /// Returns a random password of 190 bits, and its hash.
+    ///
+    /// Such a password cannot be guessed, so one round of SHA-512 protects it. A fleet that
+    /// reconnects then does not wait for a slow hash of each device's password.
+    package static func generate() -> (password: Secret, hash: Secret) {
+        let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789".utf8)
+        let password: [UInt8] = (0..<32).map { _ in letters[Int.random(in: letters.indices)] }
+        let salt: [UInt8] = (0..<12).map { _ in UInt8.random(in: .min ... .max) }
+        let input: [UInt8] = password + salt
+        let digest = Data(SHA512.hash(data: input)).base64EncodedString()
+        let text = "$6$\(Data(salt).base64EncodedString())$\(digest)"
+        return (Secret(ByteString(bytes: password)), Secret(text))
+    }
+
     /// Compares a password with a hash or a plain text, in a time that does not reveal either.
     static func matches(_ password: Secret, _ expected: Secret) -> Bool {
         let given = password.revealed.utf8

@@ -1,0 +1,51 @@
+public import WiberBase
+
+extension AccessPolicy {
+    /// The reason why this node can have no stored users at all, as sentences.
+    public var storedUsersRefusal: String? {
+        if tokens.operatorMode != nil {
+            return "In operator mode, all users come from JWTs. Create the user with `nsc`."
+        }
+        guard isEnabled, protectsData else {
+            return "Stored users need authentication. Add `authorization` with an admin to the"
+                + " configuration file of every node."
+        }
+        return nil
+    }
+
+    /// The reason why this node's configuration keeps a stored user out, as sentences.
+    public func conflict(with user: StoredUser) -> String? {
+        if let refusal = storedUsersRefusal { return refusal }
+        guard accounts[user.account] != nil else {
+            return "The account \(user.account) does not exist. Add it to the configuration file."
+        }
+        if reserves(user.name) {
+            return "The configuration file reserves the name '\(user.name)'. Choose another name."
+        }
+        if let key = user.nkey, reserves(ByteString(key)) {
+            return "The configuration file already has this NKey. Create another key."
+        }
+        // The management API never asks the callout, so a user with a role can still log in there.
+        if user.role == nil, tokens.callout?.exempts(account: user.account) == false {
+            return "The auth callout decides about the clients of the account \(user.account). Add"
+                + " the user to that service, or use an account outside its `allowed_accounts`."
+        }
+        return nil
+    }
+
+    /// Whether the configuration file gives a meaning to a name or an NKey, on any port.
+    public func reserves(_ name: ByteString) -> Bool {
+        isConfigured(name) || tokens.callout?.exemptUsers.contains(name) == true
+            || tokens.providers.contains {
+                !$0.namePrefix.isEmpty && name.starts(with: $0.namePrefix)
+            }
+    }
+
+    /// The stored user with this name, if the configuration admits it to this port.
+    public func storedUser(named name: ByteString) -> StoredUser? {
+        guard admitsStoredUsers, let user = stored[name], conflict(with: user) == nil else {
+            return nil
+        }
+        return user
+    }
+}

@@ -1711,6 +1711,7 @@ export interface UserEdit {
   nkey?: string;
   keep_old_password?: boolean;
   drop_old_password?: boolean;
+  drop_new_password?: boolean;
   role?: UserEditRole;
   presets?: string[];
   permissions?: UserPermissions;
@@ -1751,6 +1752,7 @@ export interface UserListing {
   callout: boolean;
   users: UserEntry[];
   unreachable: string[];
+  stale?: boolean;
 }
 
 export type UserListingAuthentication = "none" | "users" | "operator";

@@ -79,6 +79,15 @@ public struct StoredUsers: Equatable, Sendable {
         return found
     }
 
+    /// Visits the names of an account's users in order, until `body` returns `false`.
+    public func visitNames(of account: AccountName, _ body: (ByteString) -> Bool) {
+        let start = Self.key(account, "")
+        namesByAccount.visit(after: start) { key, name in
+            guard key.starts(with: start) else { return false }
+            return body(name)
+        }
+    }
+
     /// Adds or edits a user, with a revision that is higher than any that its name has had.
     ///
     /// The caller has checked that no other user has its NKey.

@@ -120,6 +120,7 @@ package struct NodeRoutes: Sendable {
         ObjectRoutes(host: host).add(to: router)
         PayloadRoutes(host: host).add(to: router)
         SubjectRoutes(host: host, logins: logins).add(to: router)
+        UserEditRoutes(host: host, logins: logins).add(to: router)
         UserRoutes(host: host, remote: remote, node: node.name).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)

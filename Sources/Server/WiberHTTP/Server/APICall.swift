@@ -83,8 +83,16 @@ extension RequestDocument {
             throw Self.invalid("The request body has too many values.")
         }
         guard let object = JSONObject(bytes) else { throw Self.invalid("Invalid request body.") }
+        try Self.check(object, Schema(Self.self))
+        guard let value = try? Self(json: bytes) else {
+            throw Self.invalid("Invalid request body.")
+        }
+        self = value
+    }
+
+    private static func check(_ object: JSONObject, _ schema: Schema) throws(APIFailure) {
         // A misspelled or null field must not count as omitted, or a purge would delete everything.
-        if let known = Schema(Self.self).fields?.map(\.name),
+        if let known = schema.fields?.map(\.name),
             let field = object.names.first(where: { !known.contains($0) })
         {
             throw Self.invalid("Unknown field \"\(field)\".")
@@ -95,10 +103,14 @@ extension RequestDocument {
                 "Field \"\(field.name)\" cannot be null. Omit it or give it a value."
             )
         }
-        guard let value = try? Self(json: bytes) else {
-            throw Self.invalid("Invalid request body.")
+        guard checksNestedFields else { return }
+        for field in schema.fields ?? [] {
+            if case .list(let element) = field.schema, element.fields != nil {
+                for inner in object.objects(field.name) { try check(inner, element) }
+            } else if let inner = object.object(field.name) {
+                try check(inner, field.schema)
+            }
         }
-        self = value
     }
 
     private static func invalid(_ text: String) -> APIFailure {

@@ -101,7 +101,12 @@ package struct AccessAPI: Sendable {
         "/api/connected",
         "Lists the users that are connected to this node.",
         access: .inspectCluster,
-        query: [.onlyAccount],
+        query: [
+            .onlyAccount,
+            RouteParameter("first", .text, "The first stored user to list, as `ACCOUNT NAME`."),
+            RouteParameter("last", .text, "The last one. The others count as the user `*`."),
+            RouteParameter("search", .text, "A text that the names in that range must contain."),
+        ],
         options: [.betweenNodes, .unpublished]
     )
     package let nodeConnected = Route<NoBody, [UserEntry]>(

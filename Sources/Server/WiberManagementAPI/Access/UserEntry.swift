@@ -8,7 +8,7 @@ package struct UserEntry: Document {
         case password, token, nkey, certificate, jwt, callout, oidc, none
     }
 
-    /// The place that defines a user. A `shadowed` user is stored, but the file overrides it.
+    /// The place that defines a user. A `shadowed` user is stored, but the file keeps it out.
     package enum Source: String, NamedCases { case file, stored, shadowed }
 
     /// The subjects that a user may publish or subscribe to.
@@ -20,6 +20,11 @@ package struct UserEntry: Document {
         init(_ rules: SubjectRules) {
             allow = rules.allow?.map(\.description)
             deny = rules.deny.map(\.description)
+        }
+
+        init(lists: UserRules.Lists) {
+            allow = lists.allow
+            deny = lists.deny
         }
     }
 
@@ -39,7 +44,7 @@ package struct UserEntry: Document {
     @OneOf<Credential> package var credential: String
     package let role: OneOf<RoleName>?
     /// `nil` if everything is permitted.
-    package let permissions: Grants?
+    package private(set) var permissions: Grants?
     package var connections: Int
     /// `nil` for a user that is known only from its connections, such as one with a JWT.
     package var source: OneOf<Source>?
@@ -47,8 +52,6 @@ package struct UserEntry: Document {
     package var revision: UInt64?
     /// Whether a stored user has two valid passwords.
     package var rotating: Bool?
-
-    package var key: [String] { [account, name] }
 
     package init(_ user: User?, in account: AccountName, connections: Int = 0) {
         name = user?.name.text ?? ""
@@ -66,6 +69,33 @@ package struct UserEntry: Document {
                 )
         }
         self.connections = connections
+        if user?.storedSince != nil { source = OneOf(wrappedValue: Source.stored.rawValue) }
+    }
+
+    /// Describes a user of the configuration file.
+    package init(configured user: User) {
+        self.init(user, in: user.account)
+        source = OneOf(wrappedValue: Source.file.rawValue)
+    }
+
+    /// Describes a stored user, whose rules keep their placeholders.
+    package init(stored user: StoredUser, under policy: AccessPolicy) {
+        var plain = user
+        plain.rules = nil  // Parsing them would take most of a listing's time.
+        self.init(plain.user, in: user.account)
+        if policy.conflict(with: user) != nil {
+            source = OneOf(wrappedValue: Source.shadowed.rawValue)
+        }
+        revision = user.revision
+        rotating = user.passwords.count > 1
+        guard var rules = user.rules else { return }
+        if rules.responses != nil, rules.publish.allow == nil { rules.publish.allow = [] }
+        let grants = Grants(
+            publish: Rules(lists: rules.publish),
+            subscribe: Rules(lists: rules.subscribe),
+            responses: rules.responses != nil
+        )
+        permissions = rules == UserRules() ? nil : grants
     }
 
     private static func credential(of user: User) -> String {
@@ -92,6 +122,8 @@ package struct UserListing: Document {
     package var users: [UserEntry] = []
     /// The nodes whose connections are missing.
     package var unreachable: [String] = []
+    /// `true` if the node cannot confirm that it has the latest changes to stored users.
+    package var stale: Bool?
 
     package init() {}
 }

@@ -26,7 +26,8 @@ package struct UserPermissions: Document {
 
 /// A new stored user, for which the node generates a password unless it has another credential.
 package struct UserCreation: RequestDocument {
-    package static let example = #"{"name":"shop","presets":["publisher:orders.>"]}"#
+    package static let example = #"{"name":"shop","presets":["publisher:orders"]}"#
+    package static let checksNestedFields = true
 
     package var name: String
     package var password: String?
@@ -44,6 +45,7 @@ package struct UserCreation: RequestDocument {
 /// New stored users, of which either all or none are added.
 package struct UserBatch: RequestDocument {
     package static let example = #"{"users":[{"name":"sensor-1"},{"name":"sensor-2"}]}"#
+    package static let checksNestedFields = true
     /// The most users in one request.
     package static let usersMax = 250
     /// The most users in one request with a `password`, which takes long to hash.
@@ -63,6 +65,7 @@ package struct UserEdit: RequestDocument {
     }
 
     package static let example = #"{"generate_password":true,"keep_old_password":true}"#
+    package static let checksNestedFields = true
 
     /// Refuses the change unless the user still has this revision.
     package var revision: UInt64?
@@ -74,6 +77,8 @@ package struct UserEdit: RequestDocument {
     package var keepOldPassword: Bool?
     /// Ends a rotation.
     package var dropOldPassword: Bool?
+    /// Cancels a rotation, for example because the new password is lost.
+    package var dropNewPassword: Bool?
     package var role: Role?
     /// If this or ``permissions`` is given, the two replace all of the user's rules.
     package var presets: [String]?

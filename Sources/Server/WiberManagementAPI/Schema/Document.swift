@@ -47,10 +47,13 @@ package protocol RequestDocument: Document {
     static var example: String { get }
     /// Whether `null` is a valid value of a field; by default it is not.
     static var allowsNull: Bool { get }
+    /// Whether unknown and null fields are also errors in nested objects; by default they are not.
+    static var checksNestedFields: Bool { get }
 }
 
 extension RequestDocument {
     package static var allowsNull: Bool { false }
+    package static var checksNestedFields: Bool { false }
 }
 
 /// The body `{}`.

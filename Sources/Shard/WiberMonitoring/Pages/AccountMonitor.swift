@@ -1,4 +1,4 @@
-import WiberAuth
+package import WiberAuth
 package import WiberBase
 import WiberFrontend
 import WiberJSON
@@ -73,12 +73,20 @@ package final class AccountMonitor {
     }
 
     /// The users who are connected in one account, or in all; it takes O(clients) time.
-    package func connectedUsers(in wanted: AccountName?) -> Scan<[ConnectedUser]> {
+    ///
+    /// The stored users that `isListed` refuses count as one user `*`, so a fleet is one entry.
+    package func connectedUsers(
+        in wanted: AccountName?,
+        isListed: @escaping (User) -> Bool
+    ) -> Scan<[ConnectedUser]> {
+        var rest = User(name: "*", proof: .none)
+        rest.storedSince = 0
         shard.work.charge(steps: 4 * sessions.count)
         var positions: [AccountName: [ByteString: Int]] = [:]
         let found = sessions.scan(into: [ConnectedUser]()) { [self] found, session in
             guard let account = account(of: session), wanted ?? account == account else { return }
-            let user = session.identity?.user
+            var user = session.identity?.user
+            if let known = user, known.storedSince != nil, !isListed(known) { user = rest }
             let position = positions[account]?[user?.name ?? ""] ?? found.count
             if position == found.count {
                 positions[account, default: [:]][user?.name ?? ""] = position

@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 import WiberClientProtocols
 public import WiberMonitoring
@@ -74,7 +75,12 @@ public struct NodeScans {
     }
 
     /// The users who are connected to this node, in one account or in all.
-    public func connectedUsers(in account: AccountName?) -> Scan<[ConnectedUser]> {
-        core.monitoring.pages.accounts.connectedUsers(in: account)
+    ///
+    /// The stored users that `isListed` refuses count as one user `*`.
+    public func connectedUsers(
+        in account: AccountName?,
+        isListed: @escaping (User) -> Bool
+    ) -> Scan<[ConnectedUser]> {
+        core.monitoring.pages.accounts.connectedUsers(in: account, isListed: isListed)
     }
 }

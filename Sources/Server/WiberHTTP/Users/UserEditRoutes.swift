@@ -1,0 +1,200 @@
+import Hummingbird
+import Synchronization
+import WiberAuth
+import WiberBase
+import WiberManagementAPI
+import WiberMeta
+import WiberNIO
+import WiberNode
+import WiberShardContext
+
+/// The routes that add, edit and remove stored users.
+struct UserEditRoutes: Sendable {
+    private static let batchBytesMax = 1 << 20
+    private static let presetsMax = 1_000
+
+    private let host: ShardHost
+    private let logins: Logins
+    // The limits are separate, so that no flood of other changes can hold up a removal.
+    private let hashingCalls = CallLimit(8)
+    private let plainCalls = CallLimit(64)
+    private let removals = CallLimit(64)
+
+    init(host: ShardHost, logins: Logins) {
+        self.host = host
+        self.logins = logins
+    }
+
+    func add(to router: APIRouter) {
+        router.respond(to: API.access.addUser) { call in
+            let request = try await call.body()
+            if StoredUser.problem(withName: ByteString(request.name)) == nil {
+                Caller.current.created.withLock { $0 = request.name }
+            }
+            let limit = request.password == nil ? plainCalls : hashingCalls
+            return try await limit.respond { .json(try await create([request]).json) }
+        }
+        router.respond(to: API.access.addUsers) { call in
+            let users = try await call.body(upTo: Self.batchBytesMax).users
+            let passwords = users.count { $0.password != nil }
+            guard users.count <= UserBatch.usersMax, passwords <= UserBatch.passwordsMax else {
+                throw APIFailure(
+                    .tooLong,
+                    "A request can add \(UserBatch.usersMax) users, of which"
+                        + " \(UserBatch.passwordsMax) can have a `password`. Send several requests."
+                )
+            }
+            let limit = passwords == 0 ? plainCalls : hashingCalls
+            return try await limit.respond { .json(try await create(users).json) }
+        }
+        router.respond(to: API.access.editUser) { call in
+            let request = try await call.body()
+            let limit = request.password == nil ? plainCalls : hashingCalls
+            return try await limit.respond {
+                .json(try await edit(ByteString(call.name), request).json)
+            }
+        }
+        router.respond(to: API.access.removeUser) { call in
+            try await removals.respond { .json(try await remove(ByteString(call.name)).json) }
+        }
+    }
+
+    private func create(_ requests: [UserCreation]) async throws -> UserChangeResult {
+        var credentials: [NewCredential] = []
+        for (position, request) in requests.enumerated() {
+            do {
+                credentials.append(try await NewCredential.of(request))
+            } catch let failure as APIFailure {
+                throw Self.placed(failure, at: position, among: requests)
+            }
+        }
+        let editor = try await currentEditor(presets: requests.flatMap { $0.presets ?? [] })
+        var users: [StoredUser] = []
+        for (request, credential) in zip(requests, credentials) {
+            do {
+                users.append(try editor.creating(request, credential))
+            } catch let failure as APIFailure {
+                throw Self.placed(failure, at: users.count, among: requests)
+            }
+            await Task.yield()
+        }
+        return try await submit(
+            users.map { UserChange.add($0) },
+            zip(requests, credentials).map { Self.entry($0.0.name, $0.1) },
+            action: "add user",
+            targets: users.map { $0.auditText(since: nil) }
+        )
+    }
+
+    private func edit(_ name: ByteString, _ request: UserEdit) async throws -> UserChangeResult {
+        let credential = try await NewCredential.of(request)
+        let editor = try await currentEditor(presets: request.presets ?? [])
+        guard let old = try editor.existing(name) else { throw APIFailure.noUser(name) }
+        let user = try editor.editing(old, request, credential)
+        return try await submit(
+            user == old ? [] : [UserChange.replace(user)],
+            [Self.entry(name.text, credential)],
+            action: "edit user",
+            targets: user == old ? [] : [user.auditText(since: old)]
+        )
+    }
+
+    private func remove(_ name: ByteString) async throws -> UserChangeResult {
+        let editor = try await currentEditor(presets: [])
+        let old = try editor.existing(name)
+        // The name of another account's user gets the same reply as a free one.
+        let isForeign = old == nil && editor.policy.stored[name] != nil
+        var result = try await submit(
+            isForeign ? [] : [UserChange.remove(name, revision: old?.revision ?? 0)],
+            [Self.entry(name.text, nil)],
+            action: "remove user",
+            targets: old == nil ? [] : [name.text]
+        )
+        if editor.isInFile(name) || editor.isInFile(ByteString(old?.nkey ?? name.text)) {
+            result.warnings.append(
+                "The configuration file has a user with the same name or NKey, which can still"
+                    + " log in."
+            )
+        }
+        return result
+    }
+
+    /// Catches up with the meta leader. Slow work comes before this, so that the result is fresh.
+    private func currentEditor(presets: [String]) async throws -> UserEditor {
+        guard presets.count <= Self.presetsMax else {
+            throw APIFailure(.tooLong, "A request can have at most \(Self.presetsMax) presets.")
+        }
+        let account = Caller.current.account
+        try await host.confirmUsers()
+        let policy = try await host.appliedUsers().policy
+        var editor = try UserEditor(for: Caller.current.user, in: account, under: policy)
+        let names: [ByteString] = presets.compactMap { (try? UserPreset(parsing: $0))?.topic }
+        for name in Set(names) {
+            let topic = TopicName(name.text, in: account)
+            editor.topics[name] = try await host.inspect { $0.settings(of: topic) }
+        }
+        return editor
+    }
+
+    /// `targets` describes each user that changes, for the audit log.
+    ///
+    /// A committed change is never an error, because only its reply has the generated passwords.
+    private func submit(
+        _ changes: [UserChange],
+        _ entries: [UserChangeResult.Entry],
+        action: String,
+        targets: [String]
+    ) async throws -> UserChangeResult {
+        let caller = Caller.current
+        func record(_ outcome: String) {
+            for target in targets {
+                logins.record(action, target: target, in: caller.account, caller.user, outcome)
+            }
+        }
+        var result = UserChangeResult(account: caller.account.description, users: entries)
+        result.changed = !targets.isEmpty
+        let outcome = try await host.administer(.changeUsers(changes), in: caller.account)
+        if case .unconfirmed(let nodes) = outcome {
+            result.unconfirmed = nodes
+            record("unconfirmed by " + Wording.list(nodes))
+            return result
+        }
+        if case .failed(.unknown, let text) = outcome {
+            record("unknown")
+            let isLost = entries.contains { $0.password != nil }
+            let advice = isLost ? " If the change has taken effect, generate a new password." : ""
+            throw APIFailure(.unknown, text + advice)
+        }
+        try outcome.reply()
+        record(AuditRecord.ok)
+        return result
+    }
+
+    private static func entry(_ name: String, _ given: NewCredential?) -> UserChangeResult.Entry {
+        UserChangeResult.Entry(name: name, password: given?.generated?.revealed.text)
+    }
+
+    /// Says which user of a batch is refused.
+    private static func placed(
+        _ failure: APIFailure,
+        at position: Int,
+        among requests: [UserCreation]
+    ) -> APIFailure {
+        guard requests.count > 1 else { return failure }
+        let name = requests[position].name.prefix(StoredUser.nameLengthMax)
+        return APIFailure(failure.code, "Cannot add '\(name)': \(failure.error)")
+    }
+}
+
+extension StoredUser {
+    /// The user's name and what has changed, without any secret.
+    func auditText(since old: StoredUser?) -> String {
+        var parts: [String] = []
+        if credentials != old?.credentials {
+            parts.append(nkey == nil ? Wording.count(passwords.count, "password") : "NKey")
+        }
+        if role != old?.role { parts.append("role \(role?.name ?? "none")") }
+        if rules != old?.rules { parts.append(rules == nil ? "no permissions" : "permissions") }
+        return "\(name) (\(parts.joined(separator: ", ")))"
+    }
+}

@@ -45,7 +45,6 @@ struct StartedNode: Sendable {
             http = ports.http?.address
             var runner = try Self.runner(cluster, in: directory, address, http)
             tls = runner.configuration.tls
-            runner.isVerbose = options.logger.logLevel <= .debug
             if temporary != nil {
                 // Test suites start many nodes, and WAL files are filled with zeros when created.
                 runner.storage.firstWALFileSize = 512 << 10

@@ -23,6 +23,8 @@ package final class ShardContext {
     @exclusivity(unchecked) package private(set) var limits: NodeLimits
     /// The remotes that are in force.
     package var remotes: [RemoteRoute]
+    /// The disk limits that are in force, which `DiskHealth` replaces.
+    package var diskLimits: DiskLimits
     /// The accounts that are in force.
     package private(set) var accounts: AccountTable { didSet { accountsChanged() } }
     /// This node's number, which changes only when a new node joins a cluster.
@@ -63,6 +65,7 @@ package final class ShardContext {
         self.limits = limits
         accounts = configuration.access.accounts
         remotes = configuration.jetStream.remotes
+        diskLimits = DiskLimits(configuration)
         self.digester = digester
         self.time = time
         now = time.now

@@ -68,7 +68,7 @@ package final class DiskHealth {
 
     /// The error text for publishers; empty while the disk is healthy.
     package var refusalText: String {
-        fullDisk?.refusal(shard.configuration, reserve: diskReserve) ?? ""
+        fullDisk?.refusal(shard, reserve: diskReserve) ?? ""
     }
 
     /// Records that a job or a limit blocks writes to `path`.
@@ -131,7 +131,7 @@ package final class DiskHealth {
     ///
     /// Publishes resume only a quarter of the margin below the threshold, to avoid flapping.
     package func checkQuota() {
-        guard let quota = shard.configuration.diskQuota,
+        guard let quota = shard.diskLimits.quota,
             usage.measuredAt + Self.usageIntervalMin <= shard.now
         else { return }
         let margin = Self.quotaMargin(quota)
@@ -157,12 +157,21 @@ package final class DiskHealth {
         }
     }
 
+    /// Replaces the limits, and blocks or unblocks publishes by them.
+    package func reload(_ limits: DiskLimits) {
+        shard.diskLimits = limits
+        usage = Usage()
+        if limits.quota == nil { jobSucceeded(.quota) } else { checkQuota() }
+        guard let diskSpace else { return }
+        updateDiskSpace(free: diskSpace.free, size: diskSpace.size, emergency: emergency)
+    }
+
     /// The quota, or else the size of the file system once that is known, in bytes.
-    package var size: UInt64? { shard.configuration.diskQuota ?? diskSpace?.size }
+    package var size: UInt64? { shard.diskLimits.quota ?? diskSpace?.size }
 
     /// The free space below which publishes are refused, in bytes.
     private var diskReserve: UInt64 {
-        shard.configuration.diskReserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)
+        shard.diskLimits.reserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)
     }
 
     /// The part of a quota that is reserved for writes in progress, in bytes.
@@ -176,7 +185,7 @@ package final class DiskHealth {
             if budget == .diskSpace || budget == .diskResponse { use.file = fullDisk?.path }
             return use
         }
-        let threshold = shard.configuration.diskQuota.map { $0 - Self.quotaMargin($0) }
+        let threshold = shard.diskLimits.quota.map { $0 - Self.quotaMargin($0) }
         let size = diskSpace?.size
         let used = diskSpace.map { $0.size - min($0.size, $0.free) } ?? 0
         return [

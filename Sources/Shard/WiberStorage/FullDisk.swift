@@ -36,15 +36,15 @@ package struct FullDisk {
     /// The reason that a publisher gets.
     ///
     /// `reserve` is in bytes.
-    func refusal(_ configuration: NodeConfiguration, reserve: UInt64) -> String {
-        let node = configuration.nodeName
+    func refusal(_ shard: ShardContext, reserve: UInt64) -> String {
+        let node = shard.configuration.nodeName
         var cause = "The disk of node \(node) is full"
         var remedy = "free disk space on that node"
         if isHung {
             cause = "The disk of node \(node) is not responding"
             remedy = "check the disk of that node"
         } else if isQuota {
-            let quota = configuration.diskQuota ?? 0
+            let quota = shard.diskLimits.quota ?? 0
             cause = "Node \(node) has nearly reached its disk_quota of \(quota) bytes"
             remedy = "delete or purge topics on that node, or raise the quota"
         } else if !isExhausted {

@@ -225,7 +225,6 @@ struct DropInServer {
             configuration: node,
             directory: folder + "/" + node.nodeName,
             logFormat: .nats,
-            isVerbose: options.process.isVerbose,
             configurationPath: arguments.file,
             warnings: warnings + cluster.warnings + cluster.exposureWarnings,
             http: cluster.http

@@ -9,6 +9,7 @@ extension NodeRunner {
     /// Adds the web console, and the settings of `cluster` that the shard does not get.
     mutating func complete(from cluster: ClusterConfiguration) throws {
         archive = cluster.archive?.location
+        isVerbose = cluster.isVerbose
         limits = cluster.limits
         memory = NodeMemory(
             cluster.memory,

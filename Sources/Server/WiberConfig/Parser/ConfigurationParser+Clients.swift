@@ -8,7 +8,7 @@ extension ConfigurationParser {
     static let reloadedKeys =
         accessKeys + [
             "client_memory", "max_payload", "max_connections", "max_pending", "ping_interval",
-            "max_topics", "mappings", "remotes",
+            "max_topics", "mappings", "remotes", "disk_reserve", "disk_quota", "log_level",
         ]
 
     /// Reads the limits; `topicCount` is the number of topics that the file lists.

@@ -4,7 +4,20 @@ import Yams
 
 /// Tags, the disk quota and memory limits.
 extension ConfigurationParser {
-    mutating func parseDiskQuota(_ node: Node?) -> UInt64? {
+    /// Reads the disk limits and the log level.
+    mutating func parseLocalSettings(
+        _ fields: [String: Node],
+        into configuration: inout ClusterConfiguration
+    ) {
+        let isReserveOff = fields["disk_reserve"]?.scalar?.string == "0"
+        configuration.diskReserve =
+            isReserveOff ? 0 : reader.bytes(fields["disk_reserve"], "disk_reserve")
+        configuration.diskQuota = parseDiskQuota(fields["disk_quota"])
+        configuration.isVerbose =
+            reader.choice(fields["log_level"], "log_level", among: ["info", "debug"]) == "debug"
+    }
+
+    private mutating func parseDiskQuota(_ node: Node?) -> UInt64? {
         guard let quota = reader.bytes(node, "disk_quota") else { return nil }
         if quota < ClusterConfiguration.diskQuotaMin {
             reader.error(

@@ -25,7 +25,7 @@ struct ConfigurationParser {
         let known = [
             "cluster", "nodes", "no_advertise",
             "data_dir", "durability", "sync_interval", "auto_create_topics",
-            "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
+            "clock", "lame_duck", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
             "topics", "tls", "insecure_peers", "websocket", "mqtt", "leafnodes", "backup_max_age",
             "io_threads", "app", "memory",
@@ -34,9 +34,9 @@ struct ConfigurationParser {
             isEmbedded
             ? [
                 "nodes", "data_dir", "archive", "websocket", "mqtt", "leafnodes", "io_threads",
-                "app",
+                "app", "log_level",
             ] : []
-        let keys = known.filter { !excluded.contains($0) } + Self.reloadedKeys
+        let keys = (known + Self.reloadedKeys).filter { !excluded.contains($0) }
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration
         }
@@ -47,10 +47,7 @@ struct ConfigurationParser {
         if let isOn = reader.flag(fields["auto_create_topics"], "auto_create_topics") {
             configuration.autoCreateTopics = isOn
         }
-        let isReserveOff = fields["disk_reserve"]?.scalar?.string == "0"
-        configuration.diskReserve =
-            isReserveOff ? 0 : reader.bytes(fields["disk_reserve"], "disk_reserve")
-        configuration.diskQuota = parseDiskQuota(fields["disk_quota"])
+        parseLocalSettings(fields, into: &configuration)
         configuration.ioThreads = parseIOThreads(fields["io_threads"])
         configuration.levelMax = parseLevel(fields["feature_level_max"])
         configuration.archive = ArchiveParser.parse(fields["archive"], &reader)

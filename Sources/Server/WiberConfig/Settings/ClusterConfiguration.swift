@@ -25,6 +25,8 @@ package struct ClusterConfiguration: Sendable {
     package var diskReserve: UInt64?
     /// The maximum size of each node's directory, in bytes; `nil` means unlimited.
     package var diskQuota: UInt64?
+    /// Whether debug messages are logged (`log_level: debug`).
+    package var isVerbose = false
     /// The number of threads for the sockets of each node's clients; `nil` chooses it by the cores.
     package var ioThreads: Int?
     /// The sizes of memory that the file states for each node.

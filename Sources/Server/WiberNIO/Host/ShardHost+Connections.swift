@@ -107,7 +107,7 @@ extension ShardHost: SocketOwner {
     }
 
     func trace(_ message: StaticString, _ connection: ConnectionID, _ address: String?) {
-        guard callbacks.tracesConnections else { return }
+        guard callbacks.tracesConnections() else { return }
         let metadata = [("connection", "\(connection)")] + (address.map { [("address", $0)] } ?? [])
         callbacks.trace(TraceEvent(level: .debug, message: message, metadata: metadata))
     }

@@ -22,7 +22,7 @@ public final class ShardHost: @unchecked Sendable {
         /// Receives an event to log, on any thread.
         public var trace: @Sendable (TraceEvent) -> Void
         /// Whether to log each connection that opens or closes.
-        public var tracesConnections: Bool
+        public var tracesConnections: @Sendable () -> Bool
         /// Receives the reason why the shard has halted for good, on any thread.
         ///
         /// The receiver must end the process or call ``ShardHost/close(drainTime:)``.
@@ -40,7 +40,7 @@ public final class ShardHost: @unchecked Sendable {
         /// Creates the handlers, which must not block.
         public init(
             trace: @escaping @Sendable (TraceEvent) -> Void,
-            tracesConnections: Bool = false,
+            tracesConnections: @escaping @Sendable () -> Bool = { false },
             fatal: @escaping @Sendable (String) -> Void,
             stopped: @escaping @Sendable () -> Void
         ) {
@@ -265,6 +265,11 @@ public final class ShardHost: @unchecked Sendable {
         var capped = limits
         capped.connections = min(limits.connections, clientsMax)
         loop.execute { [capped] in self.handle(.limitsReloaded(capped)) }
+    }
+
+    /// Replaces the disk quota and the reserve.
+    public func reload(_ limits: DiskLimits) {
+        loop.execute { self.handle(.diskLimitsReloaded(limits)) }
     }
 
     /// Replaces the subject mappings.

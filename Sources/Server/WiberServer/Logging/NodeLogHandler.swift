@@ -9,13 +9,20 @@ struct NodeLogHandler: LogHandler {
     let format: LogFormat
     let showsTime: Bool
     var metadata: Logger.Metadata = [:]
-    var logLevel: Logger.Level
+    /// Shared by all copies of the logger, so that a reload reaches them.
+    private let settings: LocalSettings
+    private var ownLevel: Logger.Level?
 
-    init(sink: LogSink, format: LogFormat, level: Logger.Level = .info, showsTime: Bool = true) {
+    init(sink: LogSink, format: LogFormat, settings: LocalSettings, showsTime: Bool = true) {
         self.sink = sink
         self.format = format
         self.showsTime = showsTime
-        logLevel = level
+        self.settings = settings
+    }
+
+    var logLevel: Logger.Level {
+        get { ownLevel ?? settings.logLevel }
+        set { ownLevel = newValue }
     }
 
     subscript(metadataKey key: String) -> Logger.Metadata.Value? {

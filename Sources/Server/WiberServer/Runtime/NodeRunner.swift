@@ -28,8 +28,8 @@ package struct NodeRunner: Sendable {
     package var archive: ArchiveLocation?
     /// The format of log lines.
     package var logFormat: LogFormat
-    /// Whether each connection is logged.
-    package var isVerbose: Bool
+    /// Whether debug messages are logged, until a reload changes that.
+    package var isVerbose = false
     /// The configuration file, which the first log line names; `nil` if there is none.
     package var configurationPath: String?
     /// Warnings about the configuration file, which are logged after the first line.
@@ -86,7 +86,6 @@ package struct NodeRunner: Sendable {
         directory: String,
 
         logFormat: LogFormat = .text,
-        isVerbose: Bool = false,
         configurationPath: String? = nil,
         warnings: [String] = [],
         clockOffset: ClockOffset? = nil,
@@ -95,7 +94,6 @@ package struct NodeRunner: Sendable {
         self.configuration = configuration
         self.directory = directory
         self.logFormat = logFormat
-        self.isVerbose = isVerbose
         self.configurationPath = configurationPath
         self.warnings = warnings
         self.clockOffset = clockOffset
@@ -157,9 +155,9 @@ package struct NodeRunner: Sendable {
         )
         defer { sink.flush() }
         let format = logFormat
-        let level: Logger.Level = isVerbose ? .debug : .info
+        let local = LocalSettings(isVerbose: isVerbose, disk: DiskLimits(configuration))
         var logger = Logger(label: "wiber") { _ in
-            NodeLogHandler(sink: sink, format: format, level: level, showsTime: logsTime)
+            NodeLogHandler(sink: sink, format: format, settings: local, showsTime: logsTime)
         }
         // JSON logs are often aggregated from many nodes.
         if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
@@ -178,7 +176,8 @@ package struct NodeRunner: Sendable {
                 remotes: node.remotes,
                 sink: sink,
                 audit: audit,
-                logger: logger
+                logger: logger,
+                local: local
             )
             // A reload makes the shard run, which must not happen before its threads have started.
             let started = AsyncStream<Void>.makeStream()
@@ -350,7 +349,7 @@ package struct NodeRunner: Sendable {
                 logger.log(event)
                 advice.log(after: event, logger)
             },
-            tracesConnections: isVerbose,
+            tracesConnections: { logger.logLevel <= .debug },
             fatal: { [advice] reason in
                 advice.log(after: reason, logger)
                 surroundings.fatal(reason)

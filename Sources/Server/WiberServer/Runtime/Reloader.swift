@@ -32,6 +32,7 @@ struct Reloader: Sendable {
     let sink: LogSink
     let audit: AuditLog
     let logger: Logger
+    let local: LocalSettings
     /// The requests of signals and of the system account, in the order of their arrival.
     let queue = AsyncStream<MaintenanceRequest>.makeStream()
 
@@ -124,6 +125,7 @@ struct Reloader: Sendable {
         let news = remotes.reload(file.remotes)
         host.reload(news)
         if !news.isEmpty { changes.append("remotes") }
+        changes += local.reload(file) { host.reload($0) }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
         record(path, AuditRecord.ok)
         logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])

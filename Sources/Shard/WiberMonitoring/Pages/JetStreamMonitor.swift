@@ -43,7 +43,7 @@ package final class JetStreamMonitor {
             serverID: shard.serverID,
             now: shard.time.wall,
             settings: shard.configuration.jetStream,
-            storageMax: shard.configuration.diskQuota,
+            storageMax: shard.diskLimits.quota,
             storeDirectory: shard.configuration.storeDirectory,
             requests: jetStream.requestCounts
         )

@@ -169,6 +169,7 @@ public final class ShardCore {
         case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
         case .outputInTransit(let bytes): frontend.sessions.clientMemory.chargeTransit(bytes)
         case .limitsReloaded(let limits): frontend.reload(limits)
+        case .diskLimitsReloaded(let limits): storage.disk.reload(limits)
         case .mappingsReloaded(let mappings): frontend.reload(mappings)
         case .certificatesLoaded(let first): transport.detector.announce(first)
         case .tick: break

@@ -50,7 +50,7 @@ package final class SubjectStore: TopicComponent {
     deinit { for topic in topics.values { topic.group.topic.useStoredRows(nil, before: .zero) } }
 
     var tuning: IndexTuning {
-        IndexTuning(budget: groups.subjectBudget.limit, diskQuota: shard.configuration.diskQuota)
+        IndexTuning(budget: groups.subjectBudget.limit, diskQuota: shard.diskLimits.quota)
     }
 
     /// Takes the host's result for a `.runIndex` effect.

@@ -53,6 +53,8 @@ public enum ShardEvent: Sendable {
     case outputInTransit(bytes: Int)
     /// The configuration file was reloaded.
     indirect case limitsReloaded(ClientLimits)
+    /// A reload has changed the disk quota or the reserve.
+    indirect case diskLimitsReloaded(DiskLimits)
     /// The subject mappings were reloaded.
     indirect case mappingsReloaded([SubjectMapping])
     /// The host has loaded its certificates, of which this one expires first.

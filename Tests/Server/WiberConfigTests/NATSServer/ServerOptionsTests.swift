@@ -15,6 +15,14 @@ struct ServerOptionsTests {
         try NATSServerOptions(text: file, path: "n.conf")
     }
 
+    @Test func `the storage limits and the log level need no restart`() throws {
+        let old = try options(file: "jetstream { max_file_store: 1G }").configuration()
+        let text = "debug: true\njetstream { max_file_store: 2G, max_memory_store: 1G }"
+        let new = try options(file: text).configuration()
+        #expect(new.startupSettings == old.startupSettings)
+        #expect(new.diskQuota == 2_000_000_000 && new.isVerbose && !old.isVerbose)
+    }
+
     @Test func `the defaults are those of nats-server`() throws {
         let options = try options(flags: "-p 0 -m 0")
         #expect(options.host == "0.0.0.0" && options.port == 4_222 && options.httpPort == nil)

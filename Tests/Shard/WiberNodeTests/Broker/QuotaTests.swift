@@ -144,6 +144,22 @@ struct QuotaTests {
         #expect(harness.machines[0].core?.readiness() == nil)
     }
 
+    @Test func `a reload raises, lowers and removes the quota of a full node`() {
+        let harness = harness(nodes: 1, quota: 1 << 20)
+        #expect(fillUp(harness, at: 0).hasPrefix("ERR DISK_FULL"))
+        let larger: [UInt64?] = [8_000_000, nil]
+        for quota in larger {
+            harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: quota)))
+            #expect(harness.run { harness.machines[0].core?.fullDisk == nil })
+            #expect(harness.publish(node: 0, "news", "again") != nil)
+            harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 100_000)))
+            #expect(harness.run { harness.machines[0].core?.fullDisk != nil })
+            let reply = harness.ask(node: 0, "PUB news more").first ?? ""
+            #expect(reply.contains("disk_quota of 100000 bytes"), "\(reply)")
+        }
+        #expect(harness.firstSequence("news", 0) == 1)
+    }
+
     @Test func `deletions inside a topic free space under the quota`() {
         let harness = harness(nodes: 1, quota: 1 << 20)
         #expect(harness.publish(node: 0, "news.kept", "text") == 1)

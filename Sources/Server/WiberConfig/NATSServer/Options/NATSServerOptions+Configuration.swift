@@ -18,6 +18,7 @@ extension NATSServerOptions {
         }
         cluster.jetStream.defaultSpread = uniqueTag
         cluster.diskQuota = diskQuota
+        cluster.isVerbose = process.isVerbose
         cluster.limits = limits
         cluster.mappings = mappings
         cluster.lameDuck = lameDuck

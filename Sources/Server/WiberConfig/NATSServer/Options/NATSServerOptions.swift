@@ -179,8 +179,8 @@ package struct NATSServerOptions: Equatable, Sendable {
             "feature_level_max": "\(levelMax?.rawValue ?? 0)",
             "server_name": serverName ?? "", "server_tags": "\(tags)",
             "client_advertise": advertised ?? "",
-            "jetstream": "\(hasJetStream) \(domain) \(uniqueTag ?? "") \(diskQuota ?? 0)",
-            "store_dir": storeDirectory ?? "", "log and process files": "\(process)",
+            "jetstream": "\(hasJetStream) \(domain) \(uniqueTag ?? "")",
+            "store_dir": storeDirectory ?? "", "log and process files": process.startupText,
             "lame_duck_duration": "\(lameDuck.duration.nanoseconds)",
             "lame_duck_grace_period": "\(lameDuck.grace.nanoseconds)", "tls": "\(tls)",
         ].mapValues { (text: String) in text.hashValue }

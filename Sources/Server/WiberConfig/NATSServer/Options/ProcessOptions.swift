@@ -14,6 +14,13 @@ package struct ProcessOptions: Equatable, Sendable {
     /// Whether debug messages are logged.
     package var isVerbose: Bool { isDebug || isTrace }
 
+    /// The settings that a reload cannot change.
+    var startupText: String {
+        var fixed = self
+        (fixed.isDebug, fixed.isTrace) = (false, false)
+        return "\(fixed)"
+    }
+
     /// Applies one top-level key, and returns `false` if it is none of these settings.
     mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
         switch key {

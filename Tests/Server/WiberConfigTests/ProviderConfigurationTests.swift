@@ -59,6 +59,31 @@ struct ProviderConfigurationTests {
         #expect(try user(["groups": ["staff"]], isForConsole: true) == .failure(.audience))
     }
 
+    @Test func `client_id admits no token of another application or for another API`() throws {
+        let entry =
+            "issuer: '\(Self.issuer)', audience: [shop, wiber], audience_claim: client_id,"
+            + " console: { client_id: console }, rules: [{ role: reader }]"
+        let policy = try parse(Self.node + "authorization: { oidc: [{ \(entry) }] }").access
+        func login(_ values: [ByteString: [ByteString]], isForConsole: Bool = false) -> User? {
+            var claims = ProviderClaims(values)
+            claims.values["sub"] = ["a"]
+            claims.isForConsole = isForConsole
+            return try? policy.user(with: claims, from: Self.issuer, until: 9)
+        }
+        let token = try #require(login(["client_id": ["shop"]])?.token)
+        let kept = try #require(policy.essentials(of: token).claims)
+        #expect(login(kept.values) != nil)
+        #expect(login(["client_id": ["shop"], "aud": ["wiber"]]) != nil)
+        #expect(login(["aud": ["console"]], isForConsole: true) != nil)
+        #expect(login(["client_id": ["console"]], isForConsole: true) == nil)
+        let refused: [[ByteString: [ByteString]]] = [
+            [:], ["client_id": ["other"]], ["client_id": ["shop"], "aud": ["billing"]],
+            ["client_id": ["other"], "aud": ["wiber"]], ["aud": ["shop"]],
+        ]
+        for values in refused { #expect(login(values) == nil) }
+        #expect(try user(["aud": [], "client_id": ["wiber"]]) == .failure(.audience))
+    }
+
     @Test func `a reload ends a login whose rule now names another account`() throws {
         let staff = try user(["groups": ["staff"]]).get()
         #expect(try parse(Self.node + Self.file).access.current(staff) == staff)

@@ -56,8 +56,10 @@ public struct IdentityProvider: Equatable, Sendable {
 
     /// The exact value of the claim `iss`.
     public var issuer: String
-    /// The values of which the claim `aud` must have one.
+    /// The values of which ``audienceClaim`` must have one.
     public var audiences: [ByteString] = []
+    /// The claim that names an access token's audience; `client_id` for Amazon Cognito.
+    public var audienceClaim: ByteString = "aud"
     /// The claim with the user's name.
     public var nameClaim: ByteString = "sub"
     /// The text that precedes each name, and keeps it apart from those of other providers.
@@ -90,7 +92,12 @@ public struct IdentityProvider: Equatable, Sendable {
     /// Whether a token with these claims was issued for Wiber.
     func isAudience(of claims: ProviderClaims) -> Bool {
         let accepted = claims.isForConsole ? console.map { [ByteString($0.clientID)] } : audiences
-        return claims["aud"].contains { accepted?.contains($0) == true }
+        func isAccepted(_ name: ByteString) -> Bool {
+            claims[name].contains { accepted?.contains($0) == true }
+        }
+        // The right application may also hold tokens for other APIs (RFC 7519 §4.1.3).
+        guard claims["aud"].isEmpty || isAccepted("aud") else { return false }
+        return isAccepted(claims.isForConsole ? "aud" : audienceClaim)
     }
 
     /// The name of the user with these claims.
@@ -129,7 +136,9 @@ extension AccessPolicy {
         var token = token
         // Only the objects that met the conditions remain, so none need to be told apart.
         var kept = ProviderClaims(claims.values(meeting: rule.conditions) ?? [:])
-        for name in ["aud", provider.nameClaim] { kept.values[name] = claims.values[name] }
+        for name in ["aud", provider.audienceClaim, provider.nameClaim] {
+            kept.values[name] = claims.values[name]
+        }
         kept.isForConsole = claims.isForConsole
         token.claims = kept
         return token

@@ -6,7 +6,7 @@ import Yams
 struct ProviderParser {
     private static let keys = [
         "issuer", "audience", "name_claim", "name_prefix", "rules", "jwks_url", "jwks_file",
-        "ca_file", "token_file", "console",
+        "ca_file", "token_file", "console", "audience_claim",
     ]
     private static let consoleKeys = [
         "client_id", "client_secret", "client_secret_file", "scopes", "label", "url",
@@ -70,11 +70,16 @@ struct ProviderParser {
             ? reader.text(fields["issuer"], "issuer", limit: 1_024) : url(fields, "issuer")
         var provider = IdentityProvider(issuer: issuer ?? "")
         provider.audiences = texts(fields["audience"], "audience")
+        let claims = ["aud", "client_id"]
+        if let claim = reader.choice(fields["audience_claim"], "audience_claim", among: claims) {
+            provider.audienceClaim = ByteString(claim)
+        }
         provider.console = fields["console"].flatMap { parseConsole($0) }
         if provider.audiences.isEmpty, fields["console"] == nil {
             let text =
                 "The identity provider has no `audience`, without which the tokens for other services"
                 + " would log in. Add the value that the claim `aud` has in Wiber's tokens."
+                + " If they have none, add their client ID, and set `audience_claim: client_id`."
             reader.error(node, text)
         }
         if let claim = reader.text(fields["name_claim"], "name_claim") {

@@ -35,9 +35,11 @@ extension LoginDecision {
             } catch {
                 let subject = token.claims["sub"].first?.text.prefix(100) ?? ""
                 let audiences = token.claims["aud"].prefix(4).map { String($0.text.prefix(100)) }
-                self = .refused(
-                    "\(error.rawValue) (sub \(subject.debugDescription), aud \(audiences))"
-                )
+                var facts = "sub \(subject.debugDescription), aud \(audiences)"
+                if let client = token.claims["client_id"].first {
+                    facts += ", client_id \(client.text.prefix(100).debugDescription)"
+                }
+                self = .refused("\(error.rawValue) (\(facts))")
             }
         }
     }

@@ -89,7 +89,7 @@ extension EndToEnd {
     struct BrowserTests {
         @Test(arguments: [
             "accounts", "console", "data", "doctor", "edge", "faults",
-            "guides", "history", "login", "queues", "search", "settings", "unacked",
+            "guides", "history", "login", "queues", "search", "settings", "unacked", "users",
         ])
         func `a user's path works in Chromium`(script: String) throws {
             let command = try Command.run(

@@ -1,14 +1,21 @@
-import { useMemo, useState } from "react";
-import { endpoint, get } from "../api/client";
+import { ComponentType, useEffect, useState } from "react";
+import { getUsers } from "../api/client";
 import { UserEntry, UserEntryRules, UserListing } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { Column, DataTable } from "../components/DataTable";
+import { Column, DataTable, TablePage, useOffset } from "../components/DataTable";
 import { formatCount, missing, plural } from "../components/format";
-import { TextInput } from "../components/Inputs";
-import { Panel } from "../components/Layout";
+import { DialogButton } from "../components/FormDialog";
+import { Segmented, TextInput, useDebounced } from "../components/Inputs";
+import { lastPageOffset, Pager, Panel } from "../components/Layout";
 import { Empty, Loaded, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
 import { Unreachable } from "./Unreachable";
+import { AddUser, EditUser, EndRotation, RemoveUser, RotateCredential, UserDialogProps } from "./UserDialogs";
+import { useOutcomes } from "./UserOutcome";
+
+const limit = 50;
+
+const sources = { file: "Configuration file", stored: "Stored", shadowed: "Stored, but the file overrides it" };
 
 const credentials: Record<UserEntry["credential"], string> = {
   password: "Password",
@@ -34,7 +41,7 @@ function permissionLines({ permissions }: UserEntry): string[] {
 
 const title = (user: UserEntry) => user.label ?? (user.name || "Anonymous clients");
 
-const rowKey = (user: UserEntry) => `${user.account} ${user.name}`;
+const rowKey = (user: UserEntry) => `${user.account} ${user.name} ${user.source}`;
 
 const columns: Column<UserEntry>[] = [
   {
@@ -44,6 +51,7 @@ const columns: Column<UserEntry>[] = [
       <>
         <span className="clipped strong" title={title(user)}>{title(user)}</span>
         {user.label && <small className="clipped" title={user.name}>{user.name}</small>}
+        {user.source && <div><small>{sources[user.source]}</small></div>}
         <div className="phone-only"><small>{plural(user.connections, "connection")}</small></div>
       </>
     ),
@@ -58,7 +66,7 @@ const columns: Column<UserEntry>[] = [
     title: "Credential",
     isSecondary: true,
     sortKey: (user) => user.credential,
-    cell: (user) => credentials[user.credential],
+    cell: (user) => user.rotating ? "Two passwords" : credentials[user.credential],
   },
   { title: "Role", sortKey: (user) => user.role, cell: (user) => user.role ?? missing },
   {
@@ -77,6 +85,8 @@ const columns: Column<UserEntry>[] = [
   },
 ];
 
+const unsorted = (column: Column<UserEntry>) => ({ ...column, sortKey: undefined });
+
 function explanation({ authentication, callout }: UserListing): string | undefined {
   if (authentication === "none") return "Authentication is off, so every client may use every subject.";
   if (authentication === "operator") {
@@ -86,36 +96,81 @@ function explanation({ authentication, callout }: UserListing): string | undefin
 }
 
 export function Users() {
-  const { overseesCluster } = useSession();
-  const url = overseesCluster ? "api/users?account=*" : endpoint(["users"]);
-  const polled = usePoll(url, (signal) => get<UserListing>(url, signal), { intervalMs: 3000 });
+  const { overseesCluster, canChange, login } = useSession();
   const [text, setText] = useState("");
-  const filter = text.trim().toLowerCase();
-  const rows = useMemo(
-    () => polled.data?.users.filter((user) => `${title(user)} ${user.account}`.toLowerCase().includes(filter)) ?? [],
-    [polled.data, filter],
-  );
-  const box = (
-    <TextInput type="search" aria-label="Search users" placeholder="User or account" value={text} onChange={setText} />
+  const [scope, setScope] = useState("all");
+  const search = useDebounced(text.trim());
+  const [offset, setOffset] = useOffset(`${scope} ${search}`);
+  const query = { search, offset, limit, account: overseesCluster && scope === "all" ? "*" : undefined };
+  const polled = usePoll(JSON.stringify(query), (signal) => getUsers(query, signal), {
+    intervalMs: 3000, keepPrevious: true,
+  });
+  const total = polled.isOutdated ? undefined : polled.data?.total;
+  useEffect(() => {
+    if (total !== undefined && offset > 0 && offset >= total) setOffset(lastPageOffset(total, limit));
+  }, [total, offset]);
+
+  // The dialogs are outside the table, because their row can move to another page or disappear.
+  const [open, setOpen] = useState<{ Dialog: ComponentType<UserDialogProps>; user: UserEntry }>();
+  const { report, dialog } = useOutcomes();
+  const canManage = canChange && login?.role === "admin" && polled.data?.authentication === "users";
+  function buttons(user: UserEntry) {
+    const button = (label: string, Dialog: ComponentType<UserDialogProps>, className = "") => (
+      <button className={`button small ${className}`} onClick={() => setOpen({ Dialog, user })}>{label}</button>
+    );
+    return user.source && user.source !== "file" && (
+      <div className="actions row-actions">
+        {button("Edit", EditUser)}
+        {button("Rotate", RotateCredential)}
+        {user.rotating && button("End rotation", EndRotation)}
+        {button("Remove", RemoveUser, "danger")}
+      </div>
+    );
+  }
+  const shown = canManage ? [...columns, { title: "Actions", isUntitled: true, cell: buttons }] : columns;
+  const actions = (
+    <>
+      {overseesCluster && (
+        <Segmented
+          aria-label="Scope" choices={[["all", "All accounts"], ["one", "This account"]]}
+          value={scope} onChange={setScope}
+        />
+      )}
+      <TextInput type="search" aria-label="Search users" placeholder="Name" value={text} onChange={setText} />
+      {canManage && (
+        <DialogButton label="Add user" className="primary">
+          {(close) => <AddUser report={report} onClose={close} />}
+        </DialogButton>
+      )}
+    </>
   );
   return (
-    <Panel title="Users" actions={box}>
-      <Loaded polled={polled} noun="the users">
-        {(listing) => (
-          <>
-            {explanation(listing) && <Notice tone="accent">{explanation(listing)}</Notice>}
-            <Unreachable nodes={listing.unreachable} />
-            {rows.length > 0
-              ? <DataTable columns={columns} rows={rows} rowKey={rowKey} resetKey={filter} />
-              : filter ? <Empty title="No matching users">Try another name.</Empty>
-              : (
-                <Empty title="No users">
-                  {listing.authentication === "none" && "Add them under “authorization” in the configuration."}
-                </Empty>
-              )}
-          </>
-        )}
-      </Loaded>
-    </Panel>
+    <>
+      <Panel title="Users" actions={actions}>
+        <Loaded polled={polled} noun="the users">
+          {(listing) => (
+            <>
+              {explanation(listing) && <Notice tone="accent">{explanation(listing)}</Notice>}
+              <Unreachable nodes={listing.unreachable} />
+              {/* Sorting one page of a longer list would mislead, so such a list keeps the server's order. */}
+              {listing.total > limit ? <TablePage columns={shown.map(unsorted)} rows={listing.users} rowKey={rowKey} />
+                : listing.total > 0
+                ? <DataTable columns={shown} rows={listing.users} rowKey={rowKey} pageSize={limit} />
+                : search ? <Empty title="No matching users">Try another name.</Empty>
+                : (
+                  <Empty title="No users">
+                    {listing.authentication === "none" && (
+                      "Add the first admin under “authorization” in the configuration."
+                    )}
+                  </Empty>
+                )}
+              <Pager offset={offset} limit={limit} total={listing.total} onChange={setOffset} />
+            </>
+          )}
+        </Loaded>
+      </Panel>
+      {open && <open.Dialog user={open.user} report={report} onClose={() => setOpen(undefined)} />}
+      {dialog}
+    </>
   );
 }

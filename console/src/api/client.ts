@@ -1,5 +1,5 @@
 import { chosenAccount } from "./account";
-import { Path, TopicReport } from "./generated";
+import { Path, TopicReport, UserListing } from "./generated";
 import { refreshAll } from "./poll";
 
 const readTimeoutMs = 12_000;
@@ -28,7 +28,7 @@ export type Query = Record<string, string | number | undefined>;
 /** Builds an API address, such as `api/topics/orders?limit=5`. Empty parameters are left out. */
 export function endpoint(segments: Path, query: Query = {}): string {
   const account = inAccount.includes(segments[0]) ? chosenAccount : undefined;
-  const parameters = Object.entries({ ...query, account })
+  const parameters = Object.entries({ ...query, account: query.account ?? account })
     .filter(([, value]) => value !== undefined && value !== "")
     .map(([key, value]) => `${key}=${encodeURIComponent(String(value))}`);
   return ["api", ...segments].map(encodeURIComponent).join("/") + (parameters.length ? "?" + parameters.join("&") : "");
@@ -64,6 +64,11 @@ export async function get<T>(url: string, signal?: AbortSignal): Promise<T> {
 export async function getTopics(query: Query, signal: AbortSignal) {
   const { document, headers } = await send<TopicReport[]>("GET", endpoint(["topics"], query), undefined, signal);
   return { topics: document, total: Number(headers.get("X-Total-Count") ?? document.length) };
+}
+
+export async function getUsers(query: Query, signal: AbortSignal) {
+  const { document, headers } = await send<UserListing>("GET", endpoint(["users"], query), undefined, signal);
+  return { ...document, total: Number(headers.get("X-Total-Count") ?? document.users.length) };
 }
 
 /** Sends a change, then reloads the page's data. A failed change also reloads, because it may have taken effect. */

@@ -144,7 +144,7 @@ targets += folder(
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
         pure("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
         pure("WiberIndexFiles", ["WiberBase", "WiberLog", "WiberSubject"]),
-        pure("WiberMeta", ["WiberBase", "WiberSubject"]),
+        pure("WiberMeta", ["WiberAuth", "WiberBase", "WiberSubject"]),
         pure("WiberConsumer", ["WiberBase", "WiberTime"]),
         pure("WiberBackup", ["WiberBase", "WiberLog", "WiberMeta", "WiberTopic"]),
         tests(
@@ -162,7 +162,7 @@ targets += folder(
             "WiberIndexFilesTests",
             ["TestDisk", "WiberBase", "WiberIndexFiles", "WiberLog", "WiberSubject"]
         ),
-        tests("WiberMetaTests", ["TestDisk", "WiberBase", "WiberMeta"]),
+        tests("WiberMetaTests", ["TestDisk", "WiberAuth", "WiberBase", "WiberMeta"]),
         tests("WiberConsumerTests", ["TestDisk", "WiberBase", "WiberConsumer"]),
         tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberTopic"]),
     ]

@@ -26,7 +26,7 @@ struct PureTargetTests {
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
         PureTarget("WiberIndexFiles", ["WiberBase", "WiberLog", "WiberSubject"]),
-        PureTarget("WiberMeta", ["WiberBase", "WiberSubject"]),
+        PureTarget("WiberMeta", ["WiberAuth", "WiberBase", "WiberSubject"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberLog", "WiberTopic", "WiberMeta"]),
         PureTarget("WiberJSON", ["WiberBase"]),
         PureTarget("WiberPeerProtocol", ["WiberAuth", "WiberBase", "WiberTime"]),

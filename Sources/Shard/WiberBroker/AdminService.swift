@@ -21,6 +21,7 @@ package final class AdminService {
     private let readiness: Readiness
     private let lookups: TopicLookups
     private let commands: CommandRouter
+    private let users: UserCommands
     private let backups: Backups
     private let messages: MessageReader
 
@@ -34,6 +35,7 @@ package final class AdminService {
         readiness = lower.cluster.readiness
         lookups = lower.cluster.lookups
         commands = lower.cluster.commands
+        users = lower.cluster.users
         self.backups = backups
         self.messages = messages
     }
@@ -166,6 +168,7 @@ package final class AdminService {
             commands.begin(token, .restored(topic))
         case .readMessage(let name, let query): messages.begin(token, name, in: account, query)
         case .note(let note): commands.begin(token, .note(note))
+        case .changeUsers(let changes): users.change(token, changes, in: account)
         case .confirmState: shard.finishCommand(token, .done)
         case .jetStream, .mqtt, .restricted: invariant(false, "CommandGuard takes this command")
         case .drain(let node, let isDrained):

@@ -27,6 +27,7 @@ package final class Cluster {
     package let quotas: AccountQuotas
     package let barrier: ApplyBarrier
     package let commands: CommandRouter
+    package let users: UserCommands
     package let reassigner: Reassigner
     package let controller: Controller
     package let checkpoints: MetaCheckpoints
@@ -85,6 +86,7 @@ package final class Cluster {
             barrier,
             levels
         )
+        users = UserCommands(shard, meta, lookups, barrier, commands)
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
         controller = Controller(
             lower,
@@ -116,11 +118,13 @@ package final class Cluster {
         guard slot == .meta else { return reports.sendFirst(slot) }
         barrier.answerRequests()
         topicSync.requestConfirmation()
+        let wasIdle = meta.mayDecide
         // The leader's own decisions go first, so that a stream of commands cannot starve them.
         checkpoints.write()
         controller.decide()
         if commands.hasQueued { reassigner.sweepMembers() }
         commands.proposeQueued()
+        if wasIdle { checkpoints.writeUsers() }
     }
 
     /// The sizes and limits of the bounded queues of all components.
@@ -132,7 +136,7 @@ package final class Cluster {
     package var metrics: [Metric] {
         [
             levels.metrics, lookups.metrics, placement.metrics, commands.metrics,
-            controller.metrics, checkpoints.metrics,
+            controller.metrics, checkpoints.metrics, users.metrics,
         ].flatMap { $0 }
     }
 }

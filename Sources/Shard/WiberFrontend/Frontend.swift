@@ -351,7 +351,7 @@ package final class Frontend {
 
     /// Applies reloaded users and accounts, also to the clients that are already connected.
     package func reload(_ policy: AccessPolicy) {
-        shard.reload(policy.accounts)
+        shard.reload(policy)
         bridge.reload()
         callouts.reload(policy)
         resolver.reload(policy)

@@ -27,6 +27,8 @@ package final class ShardContext {
     package var diskLimits: DiskLimits
     /// The accounts that are in force.
     package private(set) var accounts: AccountTable { didSet { accountsChanged() } }
+    /// The policy of the last reload, which decides whether a user can be stored.
+    package private(set) var filePolicy: AccessPolicy
     /// This node's number, which changes only when a new node joins a cluster.
     @exclusivity(unchecked) package private(set) var selfID: NodeID
     /// The seeded random source, whose draws must keep their order for a simulation to replay.
@@ -64,6 +66,7 @@ package final class ShardContext {
         self.configuration = configuration
         self.limits = limits
         accounts = configuration.access.accounts
+        filePolicy = configuration.access
         remotes = configuration.jetStream.remotes
         diskLimits = DiskLimits(configuration)
         self.digester = digester
@@ -97,8 +100,11 @@ package final class ShardContext {
         limits.reloadedAt = now
     }
 
-    /// Replaces the accounts.
-    package func reload(_ new: AccountTable) { accounts = new }
+    /// Replaces the accounts and the users of the file.
+    package func reload(_ policy: AccessPolicy) {
+        filePolicy = policy
+        accounts = policy.accounts
+    }
 
     private func accountsChanged() {
         let global = accounts[.global]

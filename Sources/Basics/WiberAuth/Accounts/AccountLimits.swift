@@ -10,6 +10,15 @@ public struct AccountLimits: Equatable, Sendable {
     public var messagesPerSecond: Int?
     /// The bytes that the clients of each node may publish in a second.
     public var bytesPerSecond: Int?
+    /// The number of stored users; `nil` for the default of ``usersMax``.
+    public var users: Int?
+    /// The total size of the stored users, in bytes; `nil` for the default of ``userBytesMax``.
+    public var userBytes: Int?
+
+    /// The limit on stored users, which always exists because every node keeps them in memory.
+    public var usersMax: Int { users ?? 250_000 }
+    /// The limit on their total size, in bytes.
+    public var userBytesMax: Int { userBytes ?? 128 << 20 }
 
     /// Creates the value without limits.
     public init() {}

@@ -12,6 +12,12 @@ extension AdminOutcome {
         case .done: return Done().json
         case .message(let json): return json
         case .failed(let code, let text): throw APIFailure(code, text)
+        case .unconfirmed(let nodes):
+            throw APIFailure(
+                .unknown,
+                "The change is stored, but these nodes have not confirmed it:"
+                    + " \(nodes.joined(separator: ", ")). Check `wiber cluster status`."
+            )
         case .block: throw APIFailure(.badReply, "Internal error: unexpected backup block.")
         case .elsewhere(let host, let port):
             throw APIFailure(

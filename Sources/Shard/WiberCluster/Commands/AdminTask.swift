@@ -39,6 +39,8 @@ struct AdminTask {
     var deadline: Instant
     /// Whether the command ends only after all live nodes have applied it.
     var awaitsAllNodes = false
+    /// Whether the outcome also names the nodes that have not applied it.
+    var needsConfirmation = false
     /// Whether the command deletes messages, so that it waits for as long as its leader works.
     var isDeletion = false
     /// The way on which a deletion was last sent.

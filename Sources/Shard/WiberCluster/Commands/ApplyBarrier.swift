@@ -18,6 +18,8 @@ package final class ApplyBarrier {
 
     /// The time after which a wait ends at the next sweep, so that it takes at most a second.
     private static let patience = Instant.Span.milliseconds(850)
+    /// The time that a live node has to confirm an entry.
+    private static let confirmationTime = Instant.Span.seconds(3)
     /// The maximum number of requests from other nodes that wait on this node.
     private static let requestsMax = 4_096
 
@@ -26,6 +28,16 @@ package final class ApplyBarrier {
         var nodes: [NodeID]
         let deadline: Instant
         let completion: () -> Void
+    }
+
+    /// A wait in which a silent node does not count as having applied the entry.
+    private struct Confirmation {
+        let index: LogIndex
+        let deadline: Instant
+        /// When to ask again, because a request can be lost or expire.
+        var nextRequest: Instant
+        var replied: Set<NodeID> = []
+        let completion: (AdminOutcome) -> Void
     }
 
     private struct Request {
@@ -37,6 +49,7 @@ package final class ApplyBarrier {
 
     /// This node's waits, by request ID; each belongs to an admin command.
     private var waits: [UInt64: Wait] = [:]
+    private var confirmations: [UInt64: Confirmation] = [:]
     /// The requests of other nodes for entries that this node has not applied yet.
     private var requests: [Request] = []
 
@@ -63,8 +76,47 @@ package final class ApplyBarrier {
         waits[id] = Wait(nodes: asked, deadline: shard.now + Self.patience, completion: completion)
     }
 
+    /// Ends as `.done` once every member has applied `index`, and otherwise names the others.
+    func confirm(_ index: LogIndex, completion: @escaping (AdminOutcome) -> Void) {
+        let id = shard.token()
+        confirmations[id] = Confirmation(
+            index: index,
+            deadline: shard.now + Self.confirmationTime,
+            nextRequest: shard.now,
+            completion: completion
+        )
+        // The entry may still be in the middle of being applied, so continue at the end of the turn.
+        groups.markDirty(GroupSlot.meta)
+    }
+
+    private func advanceConfirmation(_ id: UInt64) {
+        guard let wait = confirmations[id] else { return }
+        // The members are read each time, because they are complete only once the entry is applied.
+        let isApplied = groups.meta.visible >= wait.index
+        var missing = meta.state.nodes.filter {
+            $0.id == shard.selfID ? !isApplied : !wait.replied.contains($0.id)
+        }
+        let live = missing.compactMap { livePeer($0.id) }
+        if shard.now < wait.deadline, !isApplied || !live.isEmpty {
+            guard wait.nextRequest <= shard.now else { return }
+            confirmations[id]?.nextRequest = shard.now + Self.patience
+            for peer in live {
+                links.send(.appliedRequest(request: id, index: wait.index), to: peer)
+            }
+            return
+        }
+        if Mutant.silentNodeConfirmsRemoval.isOn { missing = [] }
+        confirmations[id] = nil
+        wait.completion(missing.isEmpty ? .done : .unconfirmed(nodes: missing.map(\.name)))
+    }
+
     /// Handles a node's reply, and returns `false` if it does not belong to a wait.
     package func receive(_ reply: CommandReply, from node: NodeID) -> Bool {
+        if confirmations[reply.request] != nil {
+            confirmations[reply.request]?.replied.insert(node)
+            advanceConfirmation(reply.request)
+            return true
+        }
         guard waits[reply.request] != nil else { return false }
         waits[reply.request]?.nodes.removeAll { $0 == node }
         if waits[reply.request]?.nodes.isEmpty == true { finish(reply.request) }
@@ -74,6 +126,7 @@ package final class ApplyBarrier {
     /// Ends the waits that are overdue or await only failed nodes, and forgets overdue requests.
     package func sweep() {
         requests.removeAll { $0.deadline <= shard.now }
+        for id in confirmations.keys.sorted() { advanceConfirmation(id) }
         for id in waits.keys.sorted() {
             guard let wait = waits[id] else { continue }
             let isAwaited = wait.nodes.contains { livePeer($0) != nil }
@@ -104,6 +157,7 @@ package final class ApplyBarrier {
         let applied = groups.meta.visible
         for request in requests where request.index <= applied { reply(to: request) }
         requests.removeAll { $0.index <= applied }
+        for id in confirmations.keys.sorted() { advanceConfirmation(id) }
     }
 
     private func reply(to request: Request) {

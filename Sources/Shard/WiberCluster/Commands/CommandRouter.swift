@@ -89,7 +89,13 @@ package final class CommandRouter {
         self.quotas = quotas
         self.barrier = barrier
         self.levels = levels
-        rules = MetaRules(meta, placement, quotas, levels)
+        rules = MetaRules(
+            meta,
+            placement,
+            quotas,
+            levels,
+            UserChecks(shard: lower.shard, meta: meta)
+        )
     }
 
     // MARK: Submitting commands
@@ -107,6 +113,7 @@ package final class CommandRouter {
             awaitsAllNodes: command.changesOnlyTopic,
             nextAttempt: shard.now
         )
+        if case .changeUsers = command { adminTasks[token]?.needsConfirmation = true }
         advance(token)
     }
 
@@ -263,6 +270,9 @@ package final class CommandRouter {
     private func handleReply(_ token: UInt64, _ reply: CommandReply) {
         let index = reply.index
         switch reply.status {
+        case .done where adminTasks[token]?.needsConfirmation == true:
+            adminTasks[token]?.stage = .spreading
+            barrier.confirm(index) { [unowned self] in finish(token, $0) }
         case .done where adminTasks[token]?.awaitsAllNodes == true:
             adminTasks[token]?.stage = .spreading
             barrier.wait(for: index) { [unowned self] in decide(token, .done, at: index) }

@@ -12,6 +12,7 @@ package final class MetaRules {
     private let placement: TopicPlacement
     private let quotas: AccountQuotas
     private let levels: FeatureLevels
+    private let users: UserChecks
     /// Returns why the settings of a restore or a standby are refused, by the rules of a higher layer.
     package var refusalOfImport: (MetaCommand) -> String? = { _ in nil }
 
@@ -19,12 +20,14 @@ package final class MetaRules {
         _ meta: MetaStore,
         _ placement: TopicPlacement,
         _ quotas: AccountQuotas,
-        _ levels: FeatureLevels
+        _ levels: FeatureLevels,
+        _ users: UserChecks
     ) {
         self.meta = meta
         self.placement = placement
         self.quotas = quotas
         self.levels = levels
+        self.users = users
     }
 
     /// Returns a command as the leader would propose it, after all checks on its way there.
@@ -40,7 +43,10 @@ package final class MetaRules {
 
     /// The reason why the node that has received a command does not send it to the leader.
     func refusal(bySender command: MetaCommand) -> CommandRefusal? {
-        CommandRefusal.invalid(refusalOfImport(command))
+        if case .changeUsers(let change) = command {
+            return change.problem ?? users.refusal(byConfiguration: change)
+        }
+        return CommandRefusal.invalid(refusalOfImport(command))
             ?? .badState(placement.refusal(ofTiering: command))
     }
 
@@ -60,6 +66,9 @@ package final class MetaRules {
         noting note: (Tenancy.Limit, AccountName) -> Void
     ) -> CommandRefusal? {
         if let cause = meta.state.refusal(of: command) ?? refusal(ofNew: command) { return cause }
+        if case .changeUsers(let change) = command, let cause = users.refusal(byLeader: change) {
+            return cause
+        }
         if let (account, cause) = quotas.refusal(of: command) {
             note(cause.limit, account)
             return CommandRefusal(.quota, cause.text)
@@ -102,7 +111,7 @@ package final class MetaRules {
             return target.count == nodes.count ? .resize(group, to: target) : command
         case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
             .restored, .abandonRestore, .promote, .tagNode, .claimTopic, .expireTopic,
-            .storeAccount, .note, .failover:
+            .storeAccount, .note, .failover, .changeUsers:
             return command
         }
     }

@@ -21,6 +21,8 @@ package final class MetaCheckpoints {
 
     /// The number of unapplied entries at which the leader waits before it appends another piece.
     private static let unappliedMax: UInt64 = 16
+    /// The number of pieces with users between two commands.
+    private static let userPiecesMax = 4
     /// The interval between two searches for reusable slots.
     private static let releaseInterval = Instant.Span.seconds(1)
 
@@ -56,13 +58,24 @@ package final class MetaCheckpoints {
             let names = topicSync.deletedByCommand.sorted()
             writing = (term, CheckpointEncoder(meta.state, deletedNames: names))
         }
+        while mayAppend, writing?.encoder.hasOnlyUsersLeft == false { appendPiece() }
+    }
+
+    /// Appends a few pieces with users, in a turn in which the leader could also propose a command.
+    ///
+    /// A command waits until the whole log is applied, so a steady stream of pieces would block it.
+    func writeUsers() {
+        guard writing?.encoder.hasOnlyUsersLeft == true else { return }
+        for _ in 0..<Self.userPiecesMax where mayAppend { appendPiece() }
+    }
+
+    private func appendPiece() {
         let size = shard.configuration.cleanup.pieceBytes
-        while mayAppend, let piece = writing?.encoder.nextPiece(size: size) {
-            meta.append(.checkpoint, piece)
-            guard writing?.encoder.isFinished == true else { continue }
-            writing = nil
-            writtenCount += 1
-        }
+        guard let piece = writing?.encoder.nextPiece(size: size) else { return }
+        meta.append(.checkpoint, piece)
+        guard writing?.encoder.isFinished == true else { return }
+        writing = nil
+        writtenCount += 1
     }
 
     /// Deletes the entries before the last checkpoint, and releases slots.

@@ -1,11 +1,11 @@
 import WiberMeta
 
 extension MetaCommand {
-    /// Whether the command changes a topic, an account or a note, and leaves the nodes alone.
+    /// Whether the command changes a topic, an account, users or a note, but no node.
     var changesOnlyTopic: Bool {
         switch self {
         case .createTopic, .updateTopic, .deleteTopic, .restored, .abandonRestore, .promote,
-            .storeAccount, .note, .failover:
+            .storeAccount, .note, .failover, .changeUsers:
             true
         case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel,
             .recovered, .lostTopic, .resize, .move, .settled, .drain, .addNode, .removeNode,

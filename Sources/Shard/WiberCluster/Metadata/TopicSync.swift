@@ -21,6 +21,8 @@ package final class TopicSync {
     private let readIndex: ReadIndex
     private let meta: MetaStore
     unowned var delegate: (any ClusterDelegate)?
+    /// Is called once, when ``areTopicsKnown`` has become true.
+    package var onCaughtUp: () -> Void = {}
 
     /// The interval between read index requests, which may be lost.
     private static let retryInterval = Instant.Span.milliseconds(300)
@@ -113,6 +115,7 @@ package final class TopicSync {
         windowsAtStart = [:]
         groups.resumeLimits()
         warnOfIgnoredSettings()
+        onCaughtUp()
     }
 
     // MARK: Deduplication windows

@@ -128,7 +128,7 @@ extension TopicAccess {
         case .mqtt(.removeSession): try require(.messageDelete, TopicKind.mqtt.topic("sessions"))
         case .restricted(_, let inner): try check(inner)
         case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
-            .endBackup, .confirmState, .note, .mqtt(.listSessions):
+            .endBackup, .confirmState, .note, .changeUsers, .mqtt(.listSessions):
             break  // The user's role decides.
         }
     }

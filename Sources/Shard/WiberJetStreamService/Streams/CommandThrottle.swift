@@ -101,7 +101,8 @@ final class CommandThrottle {
         case .failed(.overloaded, _): command.completion(.failed(.tooManyRequests))
         case .failed(_, let text) where !outcome.isLate: command.completion(.refused(text))
         case .failed(.unknown, _): command.completion(.failed(.outcomeUnknown))
-        case .failed, .block, .elsewhere, .message: command.completion(.failed(.unavailable))
+        case .failed, .block, .elsewhere, .message, .unconfirmed:
+            command.completion(.failed(.unavailable))
         }
         startWaiting()
     }

@@ -29,7 +29,7 @@ package struct PlacementAudit {
                 if case .expireTopic = command { expired = record }
             case .storeBound, .topicUpdated, .topicClaimed, .drained, .nodeAdded,
                 .nodeLeaving, .nodeForgotten, .nodeMoved, .nodeTagged, .nodeAnnounced, .levelRaised,
-                .checkpointLoaded, .accountStored:
+                .checkpointLoaded, .accountStored, .usersChanged:
                 continue
             }
         }
@@ -49,7 +49,7 @@ package struct PlacementAudit {
         case .form, .bindStore, .deleteTopic, .updateTopic, .settled, .drain, .addNode,
             .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic, .expireTopic,
             .announce, .raise, .markTestLevel, .recovered, .lostTopic, .abandonRestore,
-            .storeAccount, .promote, .note, .failover:
+            .storeAccount, .promote, .note, .failover, .changeUsers:
             false
         }
     }

@@ -65,6 +65,11 @@ public enum AdminCommand: Equatable, Sendable {
     case confirmState
     /// Stores a silence, or the time of a backup.
     case note(DoctorNote)
+    /// Makes all of these changes to the account's stored users, or none.
+    ///
+    /// The caller has checked that its user may make them. The outcome is `.done` only if every node
+    /// has confirmed them. Without changes, the nodes confirm all earlier ones.
+    case changeUsers([UserChange])
     /// Sends a request to the JetStream API, such as `CONSUMER.INFO.orders.billing`.
     ///
     /// The outcome is the JSON response, which may describe an error.
@@ -84,7 +89,8 @@ public enum AdminCommand: Equatable, Sendable {
             .finishRestore(let name), .readMessage(let name, _):
             name
         case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
-            .readBackup, .endBackup, .confirmState, .note, .jetStream, .mqtt, .restricted:
+            .readBackup, .endBackup, .confirmState, .note, .changeUsers, .jetStream, .mqtt,
+            .restricted:
             nil
         }
     }

@@ -6,6 +6,8 @@ public enum AdminOutcome: Equatable, Sendable {
     ///
     /// After a transfer, the node leads. A move or a drain has only started.
     case done
+    /// A change of users is committed, but these nodes may not have applied it.
+    case unconfirmed(nodes: [String])
     /// The command failed, and the text gives the reason and the remedy.
     ///
     /// After the code `UNKNOWN`, it may still take effect.

@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 
 /// One entry of a checkpoint, which restates the metadata as it was before its first piece.
@@ -11,7 +12,9 @@ public import WiberBase
 ///     deletedNames  a 32-bit count, and the strings
 ///     accounts      a 32-bit count, and the records; absent if nothing is left
 ///     notes         a 32-bit count, and the notes; absent if nothing is left
-///     roles         a 32-bit count, and each account with its role; absent if there are none
+///     roles         a 32-bit count, and each account with its role; absent if nothing is left
+///     users         their revision in 64 bits, a 32-bit count, and the users; absent if none are
+///                   left, or if the cluster never had any
 public struct CheckpointPiece: Sendable {
     /// A piece's place in its checkpoint.
     struct Position: Sendable {
@@ -32,6 +35,9 @@ public struct CheckpointPiece: Sendable {
     var notes: [DoctorNote] = []
     /// Some of the roles.
     public internal(set) var roles: [(key: AccountName, value: AccountRole)] = []
+    /// Some of the stored users.
+    public internal(set) var users: [StoredUser] = []
+    var usersRevision: UInt64?
 }
 
 extension CheckpointPiece {
@@ -80,6 +86,11 @@ extension CheckpointPiece {
         for _ in 0..<(reader.remaining == 0 ? 0 : try reader.integer(UInt32.self)) {
             piece.roles.append((try reader.accountName(), try AccountRole(&reader)))
         }
+        guard reader.remaining > 0 else { return piece }
+        piece.usersRevision = try reader.integer(UInt64.self)
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            piece.users.append(try StoredUser.decode(&reader))
+        }
         return piece
     }
 }
@@ -92,6 +103,11 @@ public struct CheckpointEncoder: Sendable {
     private var accounts: ArraySlice<AccountRecord>
     private var notes: ArraySlice<DoctorNote>
     private var roles: ArraySlice<(key: AccountName, value: AccountRole)>
+    private var users: StoredUsers
+    private let usersRevision: UInt64
+    /// The name of the last user that was encoded.
+    private var lastUser: ByteString?
+    private var owesUsers: Bool
     private var number: UInt32 = 0
 
     /// Starts a checkpoint, which later changes of `state` do not affect.
@@ -102,10 +118,17 @@ public struct CheckpointEncoder: Sendable {
         accounts = state.accounts.all[...]
         notes = state.notes.all[...]
         roles = state.roles.sorted { $0.key < $1.key }[...]
+        users = state.users
+        usersRevision = state.usersRevision
+        owesUsers = state.usersRevision > 0
+        if Mutant.checkpointWithoutUsers.isOn { users = StoredUsers() }
     }
 
     /// Whether the last piece has been taken.
-    public var isFinished: Bool {
+    public var isFinished: Bool { hasOnlyUsersLeft && !owesUsers }
+
+    /// Whether any remaining pieces contain nothing but users.
+    public var hasOnlyUsersLeft: Bool {
         number > 0 && topics.isEmpty && deletedNames.isEmpty && accounts.isEmpty && notes.isEmpty
             && roles.isEmpty
     }
@@ -115,23 +138,34 @@ public struct CheckpointEncoder: Sendable {
         var body = number == 0 ? cluster : []
         Self.take(&topics, into: &body, size) { $0.encode(into: &$1) }
         Self.take(&deletedNames, into: &body, size) { $1.appendString($0) }
-        if !accounts.isEmpty || !notes.isEmpty || !roles.isEmpty {
+        if !accounts.isEmpty || !notes.isEmpty || !roles.isEmpty || owesUsers {
             Self.take(&accounts, into: &body, size) { $0.encode(into: &$1) }
         }
-        if !notes.isEmpty || !roles.isEmpty {
+        if !notes.isEmpty || !roles.isEmpty || owesUsers {
             Self.take(&notes, into: &body, size) { $0.encode(into: &$1) }
         }
-        if !roles.isEmpty {
+        if !roles.isEmpty || owesUsers {
             Self.take(&roles, into: &body, size) { entry, bytes in
                 bytes.appendString(entry.key)
                 entry.value.encode(into: &bytes)
             }
         }
+        if owesUsers { takeUsers(into: &body, size) }
         var bytes = [MetaCommand.version]
         bytes.appendInteger(number)
         number += 1
         bytes.append(isFinished ? 1 : 0)
         return bytes + body
+    }
+
+    /// Reads the users page by page, so that a piece takes the same time for any number of them.
+    private mutating func takeUsers(into bytes: inout [UInt8], _ size: Int) {
+        bytes.appendInteger(usersRevision)
+        let page = users.page(after: lastUser, limit: 512)
+        var rest = page[...]
+        Self.take(&rest, into: &bytes, size) { $0.encode(into: &$1) }
+        lastUser = page.dropLast(rest.count).last?.name
+        owesUsers = !users.page(after: lastUser, limit: 1).isEmpty
     }
 
     /// Appends a count and at least one element, if there is one.

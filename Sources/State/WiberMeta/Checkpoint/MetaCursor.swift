@@ -1,3 +1,4 @@
+import WiberAuth
 public import WiberBase
 
 /// Applies the entries of the meta log to a ``MetaState``, and bridges a gap with a checkpoint.
@@ -15,6 +16,8 @@ public struct MetaCursor: Sendable {
         public fileprivate(set) var followsManyDeletions = false
         fileprivate var pieceCount: UInt32 = 0
         fileprivate var bytes = 0
+        /// The part of ``bytes`` that stored users take.
+        fileprivate var userBytes = 0
         fileprivate var groups: Set<GroupID> = []
 
         /// Whether the topic had been created and deleted before this checkpoint.
@@ -38,6 +41,8 @@ public struct MetaCursor: Sendable {
     public private(set) var index = LogIndex.zero
     /// The last complete checkpoint.
     public private(set) var checkpoint: Checkpoint?
+    /// The latest removals of users.
+    public private(set) var removals = RecentRemovals(after: .zero)
     private var unfinished: Checkpoint?
     private var load: Load?
     /// The size of the entries after ``checkpoint``, in bytes.
@@ -57,9 +62,10 @@ public struct MetaCursor: Sendable {
         guard growth >= minimum || deletions >= Self.deletionsMin else { return false }
         guard let checkpoint else { return true }
         let (count, accountBytes) = (checkpoint.groups.count, state.accounts.byteCount)
-        let topicBytes = max(0, checkpoint.bytes - accountBytes) / max(1, count)
+        let topicBytes =
+            max(0, checkpoint.bytes - accountBytes - checkpoint.userBytes) / max(1, count)
         let estimate = topicBytes * min(count, state.topicCount) + accountBytes
-        return checkpoint.bytes + growth >= 2 * estimate
+        return checkpoint.bytes + growth >= 2 * (estimate + state.users.total.bytes)
     }
 
     /// Applies a committed entry of any kind, unless it has been applied before.
@@ -77,6 +83,7 @@ public struct MetaCursor: Sendable {
         guard awaitsCheckpoint else {
             let changes = state.apply(command, at: header.index, time: header.baseTime)
             for case .topicDeleted in changes { deletions += 1 }
+            if case .changeUsers(let change) = command { removals.note(change, at: header.index) }
             return changes
         }
         if unfinished != nil { load?.commands.append((command, header)) }
@@ -87,6 +94,7 @@ public struct MetaCursor: Sendable {
         guard let position = CheckpointPiece.position(of: chunk) else { return nil }
         if position.number == 0 {
             unfinished = Checkpoint(first: index, last: index, groups: state.groups)
+            unfinished?.userBytes = state.users.total.bytes
         }
         guard position.number == unfinished?.pieceCount else {
             unfinished = nil
@@ -103,6 +111,8 @@ public struct MetaCursor: Sendable {
             for account in piece.accounts { _ = load?.state.accounts.store(account) }
             for note in piece.notes { load?.state.notes.store(note) }
             for (account, role) in piece.roles { load?.state.roles[account] = role }
+            for user in piece.users { load?.state.users.insert(user) }
+            if let revision = piece.usersRevision { load?.state.usersRevision = revision }
         }
         guard position.isLast else { return [] }
         unfinished?.followsManyDeletions = deletions >= Self.deletionsMin
@@ -114,11 +124,17 @@ public struct MetaCursor: Sendable {
         guard let load else { return [] }
         self.load = nil
         checkpoint?.groups = load.state.groups
+        checkpoint?.userBytes = load.state.users.total.bytes
+        removals = RecentRemovals(after: index)
         let old = state
         state = load.state
+        var deletedNames = load.deletedNames
         for (command, header) in load.commands {
-            _ = state.apply(command, at: header.index, time: header.baseTime)
+            let changes = state.apply(command, at: header.index, time: header.baseTime)
+            for case .topicDeleted(let topic) in changes {
+                deletedNames.append(topic.configuration.qualifiedName)
+            }
         }
-        return state.changes(since: old, deletedNames: load.deletedNames)
+        return state.changes(since: old, deletedNames: deletedNames)
     }
 }

@@ -14,6 +14,7 @@ extension MetaState {
         changes += old.allTopics.filter { topic($0.group) == nil }.map { .topicDeleted($0) }
         changes += allTopics.flatMap { $0.changes(since: old.topic($0.group)) }
         changes += accounts.all.filter { old.accounts[$0.name] != $0 }.map { .accountStored($0) }
+        if usersRevision != old.usersRevision { changes.append(.usersChanged(nil)) }
         changes.append(.checkpointLoaded(deletedNames: deletedNames))
         for node in nodes where old.isFormed && node.storeID != old.node(node.id)?.storeID ?? .zero
         {

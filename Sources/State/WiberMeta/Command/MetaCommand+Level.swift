@@ -15,7 +15,7 @@ extension MetaCommand {
         case .createTopic(let topic, _), .updateTopic(_, _, let topic), .lostTopic(let topic):
             topic.level
         case .promote, .note: .second
-        case .failover: .third
+        case .failover, .changeUsers: .third
         case .markTestLevel: .test
         }
     }

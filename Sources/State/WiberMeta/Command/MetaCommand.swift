@@ -62,6 +62,8 @@ public enum MetaCommand: Equatable, Sendable {
     case note(DoctorNote)
     /// Changes an account's role, or one of its inert topics.
     case failover(FailoverCommand)
+    /// Adds, edits or removes stored users.
+    case changeUsers(UserCommand)
     /// The only command of ``FeatureLevel/test``, which the meta leader writes once at that level.
     case markTestLevel
 
@@ -96,6 +98,7 @@ public enum MetaCommand: Equatable, Sendable {
         case storeAccount = 50
         case note = 51
         case failover = 52
+        case changeUsers = 53
         case markTestLevel = 255
     }
 
@@ -122,8 +125,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .move(let group, let nodes): Self.encode(.move, group, nodes, into: &bytes)
         case .resize(let group, let nodes): Self.encode(.resize, group, nodes, into: &bytes)
         case .settled(let group, let move, let members):
-            bytes.append(Tag.settled.rawValue)
-            bytes.appendInteger(group.rawValue)
+            Self.encode(.settled, id: group.rawValue, into: &bytes)
             bytes.appendInteger(move.rawValue)
             Self.encode(members, into: &bytes)
         case .drain(let node, let isDrained):
@@ -165,6 +167,7 @@ public enum MetaCommand: Equatable, Sendable {
             record.encode(after: Tag.storeAccount.rawValue, into: &bytes)
         case .note(let note): note.encode(after: Tag.note.rawValue, into: &bytes)
         case .failover(let command): bytes += [Tag.failover.rawValue] + command.encoded
+        case .changeUsers(let command): bytes += [Tag.changeUsers.rawValue] + command.encoded
         case .markTestLevel: bytes.append(Tag.markTestLevel.rawValue)
         }
     }
@@ -229,6 +232,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .storeAccount: return .storeAccount(try AccountRecord.decode(&reader))
         case .note: return .note(try DoctorNote.decode(&reader))
         case .failover: return .failover(try FailoverCommand(&reader))
+        case .changeUsers: return .changeUsers(try UserCommand.decode(&reader))
         case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
         case .abandonRestore: return .abandonRestore(try reader.identifier())

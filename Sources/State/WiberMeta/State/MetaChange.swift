@@ -34,6 +34,8 @@ public enum MetaChange: Equatable, Sendable {
     case levelRaised(FeatureLevel)
     /// An account's JWT was stored or deleted.
     case accountStored(AccountRecord)
+    /// Stored users with these names were added, edited or removed; `nil` if any may have been.
+    case usersChanged([ByteString]?)
     /// The state was replaced by a checkpoint; the value is its list of deleted topics' names.
     case checkpointLoaded(deletedNames: [TopicName])
 }

@@ -11,6 +11,7 @@ extension MetaState {
         case .storeAccount(let record): .badState(accounts.refusal(of: record))
         case .note(let note): .badState(notes.refusal(of: note))
         case .failover(let command): .badState(refusal(of: command))
+        case .changeUsers(let command): command.problem
         case .createTopic(let topic, _):
             CommandRefusal.badState(refusal(byRoleOf: topic)) ?? refusal(ofNew: topic)
         case .deleteTopic(let group):

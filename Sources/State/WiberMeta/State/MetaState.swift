@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 
 /// The cluster's nodes and topics, which every node derives from the meta group's log.
@@ -30,6 +31,10 @@ public struct MetaState: Equatable, Sendable {
     public internal(set) var notes = DoctorNotes()
     /// The roles of the accounts that have been a standby, or have been closed by one.
     public internal(set) var roles: [AccountName: AccountRole] = [:]
+    /// The users that the cluster stores.
+    public internal(set) var users = StoredUsers()
+    /// The index of the last entry that changed ``users``; 0 if there never was one.
+    public internal(set) var usersRevision: UInt64 = 0
     private var topics: [GroupID: TopicRecord] = [:]
     private var groupOfName: [TopicName: GroupID] = [:]
     private var subjects: [AccountName: SubjectIndex] = [:]
@@ -138,6 +143,7 @@ public struct MetaState: Equatable, Sendable {
         case .storeAccount(let record): accounts.store(record) ? [.accountStored(record)] : []
         case .note(let note): store(note)
         case .failover(let command): apply(command)
+        case .changeUsers(let command): changeUsers(command, at: index)
         }
     }
 

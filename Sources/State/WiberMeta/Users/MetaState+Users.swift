@@ -1,0 +1,84 @@
+public import WiberAuth
+public import WiberBase
+
+extension MetaState {
+    /// Explains why a command's conditions do not hold, or why its result would exceed `limits`.
+    ///
+    /// Only growth is refused, so that an account can get back below a limit that was lowered.
+    public func refusal(of command: UserCommand, limits: AccountLimits) -> CommandRefusal? {
+        var changed = users
+        if let refusal = changed.perform(command, revision: .max) { return refusal }
+        let (old, new) = (users.usage(of: command.account), changed.usage(of: command.account))
+        if new.count > max(old.count, limits.usersMax) {
+            return CommandRefusal(
+                .quota,
+                "The account can have at most \(limits.usersMax) stored users. Remove some, or"
+                    + " raise `max_users` in its limits."
+            )
+        }
+        guard new.bytes > max(old.bytes, limits.userBytesMax) else { return nil }
+        return CommandRefusal(
+            .quota,
+            "The account's stored users can take at most \(limits.userBytesMax) bytes. Remove"
+                + " some, or raise `max_user_bytes` in its limits."
+        )
+    }
+
+    /// Applies a command without regard to limits, which can differ between nodes.
+    mutating func changeUsers(_ command: UserCommand, at index: LogIndex) -> [MetaChange] {
+        var changed = users
+        guard changed.perform(command, revision: index.rawValue) == nil else { return [] }
+        let names = command.changes.map(\.name).filter {
+            changed[$0]?.revision != users[$0]?.revision
+        }
+        guard !names.isEmpty else { return [] }
+        users = changed
+        usersRevision = index.rawValue
+        return [.usersChanged(names)]
+    }
+}
+
+extension StoredUsers {
+    /// Makes the changes up to the first one whose condition fails.
+    fileprivate mutating func perform(_ command: UserCommand, revision: UInt64) -> CommandRefusal? {
+        for change in command.changes {
+            let holder = self[change.name]
+            let own = holder?.account == command.account ? holder : nil
+            switch change {
+            case .add(let new):
+                guard holder == nil else {
+                    return CommandRefusal(
+                        .exists,
+                        "The user name \(new.name) is taken. Choose another name."
+                    )
+                }
+            case .replace(let new):
+                guard own?.revision == new.revision else { return .userChanged(new.name) }
+            case .remove(let name, let expected):
+                guard let own else { continue }
+                guard own.revision == expected else { return .userChanged(name) }
+                remove(name)
+            }
+            guard var new = change.user else { continue }
+            if let key = new.nkey, let other = user(withNKey: key), other.name != new.name {
+                return CommandRefusal(
+                    .exists,
+                    "Another user has the NKey of user \(new.name). Create a new key."
+                )
+            }
+            new.account = command.account
+            put(new, revision: revision)
+        }
+        return nil
+    }
+}
+
+extension CommandRefusal {
+    static func userChanged(_ name: ByteString) -> CommandRefusal {
+        CommandRefusal(
+            .conflict,
+            "Another request has changed or removed user \(name). Check the user, and run the"
+                + " command again if necessary."
+        )
+    }
+}

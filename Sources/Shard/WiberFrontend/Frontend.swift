@@ -22,6 +22,7 @@ package final class Frontend {
     package let quotas: ClientQuotas
     package let routing: SubjectRouting
     package let inspector: RouterInspector
+    package let storedUsers: StoredUserRelay
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
@@ -52,6 +53,7 @@ package final class Frontend {
         (callouts, resolver) = (CalloutRelay(lower, router), ResolverRelay(lower, router))
         gate = Gatekeeper(lower, sessions, quotas, callouts)
         review = AccessReview(lower, router, gate)
+        storedUsers = StoredUserRelay(lower, sessions, review)
         connectComponents()
     }
 
@@ -291,6 +293,7 @@ package final class Frontend {
     package func endTurn() {
         router.system?.resume()
         resolver.reportFreshness()
+        storedUsers.flush()
         sessions.adapters.leaf?.endTurn()
         nats.flush()
         shedClients()

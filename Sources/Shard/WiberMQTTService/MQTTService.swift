@@ -75,7 +75,8 @@ package final class MQTTService: RoutedAdapter {
         if policy.tokens.operatorMode != nil, secret?.revealed.starts(with: "eyJ") == true {
             login.jwt = secret
         } else if policy.hasTokenUsers, secret != nil, user.flatMap({ policy[$0] }) == nil {
-            login.token = secret
+            // Both are tried, so that a stored name cannot lock out a client that has a token.
+            (login.token, login.tokenUser) = (secret, user)
         } else {
             (login.user, login.password) = (user, secret)
         }

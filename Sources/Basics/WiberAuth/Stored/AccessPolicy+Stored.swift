@@ -10,6 +10,9 @@ extension AccessPolicy {
             return "Stored users need authentication. Add `authorization` with an admin to the"
                 + " configuration file of every node."
         }
+        guard admitsStoredUsers else {
+            return "With `verify_and_map`, only a certificate selects a user. Use `verify` instead."
+        }
         return nil
     }
 
@@ -25,6 +28,10 @@ extension AccessPolicy {
         if let key = user.nkey, reserves(ByteString(key)) {
             return "The configuration file already has this NKey. Create another key."
         }
+        // A public key is no secret, so a tenant could draw the callout's clients into its account.
+        if user.nkey != nil, tokens.callout != nil {
+            return "With an auth callout, a stored user cannot have an NKey. Use a password."
+        }
         // The management API never asks the callout, so a user with a role can still log in there.
         if user.role == nil, tokens.callout?.exempts(account: user.account) == false {
             return "The auth callout decides about the clients of the account \(user.account). Add"
@@ -39,6 +46,14 @@ extension AccessPolicy {
             || tokens.providers.contains {
                 !$0.namePrefix.isEmpty && name.starts(with: $0.namePrefix)
             }
+    }
+
+    /// Whether only the stored users can tell that a login is wrong.
+    public func mayBeStored(_ login: Login) -> Bool {
+        guard let claimed = login.nkey.map({ ByteString($0) }) ?? login.passwordUser else {
+            return false
+        }
+        return storedUsersRefusal == nil && !reserves(claimed)
     }
 
     /// The stored user with this name, if the configuration admits it to this port.

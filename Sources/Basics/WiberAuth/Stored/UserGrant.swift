@@ -13,6 +13,9 @@ public struct UserGrant: Equatable, Sendable {
     /// Whether the caller manages the users of all accounts.
     public let isClusterAdmin: Bool
 
+    /// The requests that a wildcard does not permit, so that a wildcard cannot grant them either.
+    private static let exactSubjects = ["$JS.API.STANDBY.CLOSE", "$JS.API.STANDBY.USERS"]
+
     private let caller: User
 
     /// Creates the rule for a caller, which must be in its own account and not in a visited one.
@@ -44,6 +47,7 @@ public struct UserGrant: Equatable, Sendable {
             Self.excess(of: given.publish, over: own.publish, verb: "publish"),
             Self.excess(of: given.subscribe, over: own.subscribe, verb: "subscribe"),
             replyExcess(of: given, hasStandardInbox: hasStandardInbox),
+            exactExcess(of: given.publish.allow ?? []),
         ]
         guard let excess = found.compactMap({ $0 }).first else { return nil }
         return "The user '\(user.name)' has more rights than you: \(excess). Narrow its"
@@ -72,6 +76,21 @@ public struct UserGrant: Equatable, Sendable {
             }
             guard keepsQueues, usable.contains(where: { includes($0, rule) }) else {
                 return "it may \(verb) to '\(rule)'"
+            }
+        }
+        return nil
+    }
+
+    private func exactExcess(of rules: [SubjectRule]) -> String? {
+        let own = caller.permissions.publish.allow ?? []
+        for exact in Self.exactSubjects.compactMap({ SubjectRule($0) }) {
+            // A client ID can complete a rule, but cannot supply its `$`.
+            let isGiven = rules.contains { rule in
+                guard rule.isFilled else { return rule.subject == exact.subject }
+                return rule.subject.first == exact.subject.first && Self.includes(rule, exact)
+            }
+            if isGiven, !own.contains(where: { $0.subject == exact.subject }) {
+                return "it has a rule for exactly '\(exact)'"
             }
         }
         return nil

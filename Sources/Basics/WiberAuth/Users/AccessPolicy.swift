@@ -91,6 +91,13 @@ public struct AccessPolicy: Equatable, Sendable {
         (stored, isCatchingUp) = (other.stored, other.isCatchingUp)
     }
 
+    /// The part of the policy that comes from the configuration file.
+    public var withoutStoredUsers: AccessPolicy {
+        var policy = self
+        (policy.stored, policy.isCatchingUp, policy.otherLookups) = (StoredUsers(), false, [])
+        return policy
+    }
+
     /// Gives a port a policy of its own.
     public mutating func setPolicy(_ policy: AccessPolicy, on port: ClientPort) {
         ports.removeAll { $0.port == port }
@@ -172,7 +179,7 @@ public struct AccessPolicy: Equatable, Sendable {
             return self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
         }
         guard let found = storedUser(named: user.name), found.firstRevision == since,
-            found.account == user.account, found.proofs.contains(user.proof)
+            found.proofs.contains(user.proof)
         else { return nil }
         // A connection ends with the password that it used, and not with the other one.
         var current = found.user

@@ -8,6 +8,8 @@ public struct Login: Equatable, Sendable {
     public var password: Secret?
     /// The token.
     public var token: Secret?
+    /// The name that an MQTT client sent with ``token``, which may be a stored user's password.
+    public var tokenUser: ByteString?
     /// The public NKey, which goes with ``signature``.
     public var nkey: String?
     /// The user's JWT, which goes with ``signature`` unless it is a bearer token.
@@ -34,6 +36,9 @@ public struct Login: Equatable, Sendable {
     /// Whether the client sent no credentials, apart from a certificate or a JWT.
     public var isAnonymous: Bool { user == nil && password == nil && token == nil && nkey == nil }
 
+    /// The name of the user whose password the client may have sent.
+    public var passwordUser: ByteString? { nkey != nil ? nil : token == nil ? user : tokenUser }
+
     /// Adds the credentials from a WebSocket's cookies, unless the client has sent others.
     public mutating func complete(with cookies: Login) {
         jwt = jwt ?? cookies.jwt
@@ -49,6 +54,6 @@ public enum Verdict: Equatable, Sendable {
     case accepted(User)
     /// The credentials are missing or wrong.
     case rejected
-    /// The credentials were not checked, because too many checks are waiting.
+    /// The credentials were not checked, because too many checks wait or the node is not ready.
     case busy
 }

@@ -168,7 +168,7 @@ struct EdgeParser {
             return user
         }
         for port in [ClientPort.leaf, .leafWebSocket] {
-            configuration.access.setPolicy(access.admittingOnly(listed ?? access.users), on: port)
+            configuration.access.setPolicy(access.admittingOnly(listed), on: port)
         }
     }
 }

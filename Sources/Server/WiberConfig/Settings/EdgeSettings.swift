@@ -70,8 +70,11 @@ package struct EdgeSettings: Sendable {
 
 extension AccessPolicy {
     /// The same accounts, timeout and JWTs with other users, and without a `no_auth_user`.
-    func admittingOnly(_ users: [User]) -> AccessPolicy {
-        var policy = AccessPolicy(users: users)
+    ///
+    /// With `nil`, it keeps all users, including the stored ones.
+    func admittingOnly(_ listed: [User]?) -> AccessPolicy {
+        var policy = AccessPolicy(users: listed ?? users)
+        policy.admitsStoredUsers = admitsStoredUsers && listed == nil
         (policy.timeout, policy.accounts, policy.tokens) = (timeout, accounts, tokens)
         return policy
     }

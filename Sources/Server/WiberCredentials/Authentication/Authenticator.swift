@@ -44,10 +44,20 @@ public final class Authenticator: Sendable {
     /// The policy in force.
     public var policy: AccessPolicy { state.withLock { $0.policy } }
 
-    /// Replaces the users, also for the logins that are waiting.
+    /// Replaces the stored users, also for the logins that are waiting.
+    public func replace(_ users: StoredUsers, isCatchingUp: Bool) {
+        state.withLock { state in
+            state.policy.stored = users
+            state.policy.isCatchingUp = isCatchingUp
+        }
+    }
+
+    /// Replaces the users of the configuration, also for the logins that are waiting.
     public func reload(_ policy: AccessPolicy) {
         state.withLock { state in
+            let old = state.policy
             state.policy = policy
+            state.policy.takeStoredUsers(from: old)
             state.accepted.trim(to: policy)
         }
         providers.reload(policy.tokens.providers)
@@ -66,7 +76,8 @@ public final class Authenticator: Sendable {
 
     /// Checks a login from the IP address `source`, and calls `completion` on any thread.
     ///
-    /// The `no_auth_user` is not considered, because it applies only to the client port.
+    /// The `no_auth_user` is not considered, because it applies only to the client port. The login
+    /// of a stored user ends as busy until the node has caught up.
     public func verify(
         _ login: Login,
         from source: String,
@@ -80,6 +91,8 @@ public final class Authenticator: Sendable {
                 self.providers.note(refusal: reason)
                 completion(.rejected)
             case .callOut, nil:
+                let policy = self.policy
+                if policy.isCatchingUp, policy.mayBeStored(login) { return completion(.busy) }
                 self.checkCredentials(
                     login,
                     from: source,
@@ -172,7 +185,7 @@ public final class Authenticator: Sendable {
         let claimed = login.nkey.map { ByteString($0) } ?? login.user
         let isExempt = claimed.map(callout.exemptUsers.contains) == true
         if login.nkey == nil, login.token == nil, let name = login.user,
-            policy[name].map(callout.exempts) != true
+            policy.user(named: name).map({ callout.exempts($0) }) != true
         {
             return checkToken(login, from: source, completion: completion)
         }
@@ -215,7 +228,7 @@ public final class Authenticator: Sendable {
         quickQueue.submit(request) { request in
             let check = LoginCheck(login: request.login, policy: self.policy)
             guard check.needsHash else { return self.finish(request) }
-            if let user = self.remembered(self.digest(check)) {
+            if let user = self.remembered(self.digest(check), check) ?? check.quickUser {
                 return request.completion(.accepted(user))
             }
             self.hashQueue.submit(request) { self.finish($0) }
@@ -259,19 +272,32 @@ public final class Authenticator: Sendable {
         let check = LoginCheck(login: request.login, policy: policy)
         let code: RememberedLogins.Digest? = check.needsHash ? digest(check) : nil
         // Another connection may have had the same password accepted during the wait.
-        if let code, let user = remembered(code) { return request.completion(.accepted(user)) }
+        if let code, let user = remembered(code, check) {
+            return request.completion(.accepted(user))
+        }
         guard let user = check.user else { return request.completion(.rejected) }
         let current: User? = state.withLock { state in
             // A reload may have changed the user during the check.
             guard let user = state.policy.on(port).current(user) else { return nil }
-            if let code { state.accepted.remember(code, for: user, on: port) }
+            if let code, user.storedSince != nil {
+                let count = state.policy.stored.count
+                state.accepted.remember(code, forStored: user, userCount: count)
+            } else if let code {
+                state.accepted.remember(code, for: user, on: port)
+            }
             return user
         }
         request.completion(current.map { .accepted($0) } ?? .rejected)
     }
 
-    private func remembered(_ digest: RememberedLogins.Digest) -> User? {
-        state.withLock { $0.accepted.user(for: digest, in: $0.policy) }
+    private func remembered(_ digest: RememberedLogins.Digest, _ check: LoginCheck) -> User? {
+        let configured: User? = state.withLock { $0.accepted.user(for: digest, in: $0.policy) }
+        guard configured == nil, let stored = check.stored else { return configured }
+        let proof: User.Proof? = state.withLock { $0.accepted.proof(for: digest, of: stored) }
+        guard let proof else { return nil }
+        var user = stored.user
+        user.proof = proof
+        return user
     }
 
     private func digest(_ check: LoginCheck) -> RememberedLogins.Digest {

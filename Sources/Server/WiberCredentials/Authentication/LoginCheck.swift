@@ -7,17 +7,26 @@ struct LoginCheck: Sendable {
     let login: Login
     /// The users of the client's port.
     let policy: AccessPolicy
+    /// The stored user whose password the client may have sent.
+    let stored: StoredUser?
 
     init(login: Login, policy: AccessPolicy) {
         self.login = login
-        self.policy = policy.on(login.port)
+        let own = policy.on(login.port)
+        self.policy = own
+        // A client of an auth callout may send no password, which a tenant could guess.
+        let hasSecret = (login.token ?? login.password)?.revealed.isEmpty == false
+        stored = hasSecret ? login.passwordUser.flatMap { own.storedUser(named: $0) } : nil
     }
 
     /// Whether ``user`` computes the hash of a password or token.
     var needsHash: Bool {
-        guard let first = candidates.first else { return decoy != nil }
+        guard let first = candidates.first else { return stored != nil || decoy != nil }
         return Self.expectedSecret(of: first)?.isHash == true
     }
+
+    /// The stored user, if the client has sent a password whose hash takes no time.
+    var quickUser: User? { storedUser(among: (stored?.passwords ?? []).filter(Self.isQuick)) }
 
     /// The user, or `nil` if the credentials are wrong.
     ///
@@ -33,10 +42,14 @@ struct LoginCheck: Sendable {
             return nil
         }
         let possible = candidates
-        if possible.isEmpty, let hash = decoy { _ = PasswordHash.matches(secret, hash) }
         for candidate in possible {
             guard let expected = Self.expectedSecret(of: candidate) else { continue }
             if PasswordHash.matches(secret, expected) { return candidate }
+        }
+        let hashes = stored?.passwords ?? []
+        if let found = storedUser(among: hashes) { return found }
+        if possible.isEmpty, hashes.allSatisfy(Self.isQuick), let hash = decoy {
+            _ = PasswordHash.matches(secret, hash)
         }
         return nil
     }
@@ -50,7 +63,7 @@ struct LoginCheck: Sendable {
 
     private var secret: Secret { login.token ?? login.password ?? Secret("") }
 
-    /// The users with whose password or token the client's must be compared.
+    /// The configured users with whose password or token the client's must be compared.
     private var candidates: [User] {
         guard login.nkey == nil, !login.isAnonymous else { return [] }
         if let token = login.token { return policy.candidates(forToken: token) }
@@ -61,7 +74,24 @@ struct LoginCheck: Sendable {
     /// An unknown name costs a hash too, so that timing does not reveal which names exist.
     private var decoy: Secret? {
         guard login.nkey == nil, login.token == nil, !login.isAnonymous else { return nil }
-        return policy.typicalHash
+        if let hash = policy.typicalHash { return hash }
+        // Neighboring names usually have the same kind of hash.
+        let next = policy.stored.page(after: login.user, limit: 1).first
+        return (next ?? policy.stored.page(limit: 1).first)?.passwords.last
+    }
+
+    /// Tries the newest hash first, so that a password that was added again survives a rotation.
+    private func storedUser(among hashes: [Secret]) -> User? {
+        guard let hash = hashes.last(where: { PasswordHash.matches(secret, $0) }) else {
+            return nil
+        }
+        var found = stored?.user
+        found?.proof = .password(hash)
+        return found
+    }
+
+    private static func isQuick(_ hash: Secret) -> Bool {
+        if case .sha512? = HashFormat(hash) { true } else { false }
     }
 
     private static func expectedSecret(of user: User) -> Secret? {

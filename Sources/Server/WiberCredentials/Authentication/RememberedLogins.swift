@@ -14,6 +14,24 @@ struct RememberedLogins: Sendable {
     /// The hash that each digest was checked against, with its user.
     private var entries: [Digest: (owner: Owner, proof: User.Proof)] = [:]
     private var digests: [Owner: Digest] = [:]
+    /// The last logins of each stored user, which can have two passwords on each port.
+    private var storedEntries: [ByteString: [(digest: Digest, proof: User.Proof)]] = [:]
+
+    /// The hash of a stored user that a digest was checked against, unless it has been retired.
+    func proof(for digest: Digest, of user: StoredUser) -> User.Proof? {
+        storedEntries[user.name]?.last { $0.digest == digest && user.proofs.contains($0.proof) }?
+            .proof
+    }
+
+    /// Adds the digest of a stored user, of which there are `userCount`.
+    mutating func remember(_ digest: Digest, forStored user: User, userCount: Int) {
+        // Starting again frees the entries of removed users without a search for them.
+        if storedEntries.count > 2 * userCount + 1_024 { storedEntries = [:] }
+        var own = (storedEntries[user.name] ?? []).filter { $0.digest != digest }
+        if own.count >= StoredUser.passwordsMax * ClientPort.allCases.count { own.removeFirst() }
+        own.append((digest: digest, proof: user.proof))
+        storedEntries[user.name] = own
+    }
 
     /// The user of a digest, unless `policy` has removed that user or changed its credentials.
     func user(for digest: Digest, in policy: AccessPolicy) -> User? {

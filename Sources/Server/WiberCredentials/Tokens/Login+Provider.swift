@@ -10,6 +10,9 @@ extension Login {
         guard !policy.tokens.providers.isEmpty, nkey == nil, calloutReply == nil else { return nil }
         let isConfigured = user.flatMap { policy.on(port)[$0] } != nil
         let secret = token ?? (isConfigured ? nil : password)
+        // A stored name must not hide a token, so the token's three parts tell it from a password.
+        let dotCount = secret?.revealed.utf8.count(where: { $0 == UInt8(ascii: ".") })
+        if let name = passwordUser, policy.stored[name] != nil, dotCount != 2 { return nil }
         // This is the start of a JSON object in base64.
         return secret?.revealed.starts(with: "ey") == true ? secret : nil
     }

@@ -91,7 +91,7 @@ struct AccessControl: RouterMiddleware {
             if let role = user.role, role >= needed { return nil }
             logins.record(route.name, target: request.uri.path, user, AuditRecord.forbidden)
             return .forbidden(user, needs: needed)
-        case .busy: return .tooManyLogins
+        case .busy: return logins.busy
         case .rejected where request.headers[.authorization] != nil:
             return .unauthorized(
                 request,

@@ -20,7 +20,7 @@ final class Caller: Sendable {
     /// A thread or a streamed body must capture it. The default is refused if authentication is on.
     @TaskLocal static var current = Caller(user: nil, address: "", nil)
 
-    private static let outdated = "A reload has changed your access. Send the request again."
+    private static let outdated = "Your access has changed. Send the request again."
 
     /// `nil` if authentication is off, or if the route needs no user.
     let user: User?

@@ -42,11 +42,23 @@ struct Logins: Sendable {
         if verdict == .rejected, !login.isAnonymous || login.jwt != nil {
             record(
                 "login",
-                login.user.flatMap { authenticator.policy[$0] },
+                login.user.flatMap { authenticator.policy.user(named: $0) },
                 AuditRecord.unauthorized
             )
         }
         return verdict
+    }
+
+    /// The response to a login that could not be checked.
+    var busy: Response {
+        guard authenticator.policy.isCatchingUp else {
+            return .failure(.overloaded, "Too many logins are in progress. Try again in a moment.")
+        }
+        return .failure(
+            .overloaded,
+            "This node has not confirmed its stored users since it started. Try again, use another"
+                + " node, or log in as a user of the configuration file."
+        )
     }
 
     /// The text of the request that may be a session ID.
@@ -104,14 +116,11 @@ extension Response {
 
     static func forbidden(_ user: User, needs role: Role) -> Response {
         let has = user.role.map { "the role \($0.name)" } ?? "no role"
+        let place = user.storedSince == nil ? "in the configuration" : "with `wiber user edit`"
         return failure(
             .forbidden,
             "User \(user.name) has \(has), but this request needs the role \(role.name). Log in as"
-                + " another user, or set the user's `role` in the configuration."
+                + " another user, or set the user's `role` \(place)."
         )
-    }
-
-    static var tooManyLogins: Response {
-        failure(.overloaded, "Too many logins are in progress. Try again in a moment.")
     }
 }

@@ -8,6 +8,8 @@ final class Sessions: Sendable {
     static let lifetime = Duration.seconds(12 * 3_600)
     /// The sessions of one user, so that no user can displace those of another.
     static let perUserMax = 256
+    /// The sessions of an account's stored users, of which its admin can add very many.
+    static let storedPerAccountMax = 4_096
 
     private let lifetime: Duration
 
@@ -35,14 +37,15 @@ final class Sessions: Sendable {
             for (key, session) in sessions where session.expiry <= now { sessions[key] = nil }
             // An account can issue any number of JWTs, so their users share one limit.
             let isShared = user.token != nil && user.token?.claims == nil
-            let own = sessions.lazy.filter {
-                $0.value.user.account == user.account
-                    && (isShared || $0.value.user.name == user.name)
+            Self.evict(from: &sessions, at: Self.perUserMax) { other in
+                guard other.account == user.account else { return false }
+                return other.storedSince == user.storedSince
+                    && (isShared || other.name == user.name)
             }
-            if own.count >= Self.perUserMax,
-                let idlest = own.min(by: { $0.value.lastUse < $1.value.lastUse })
-            {
-                sessions[idlest.key] = nil
+            if user.storedSince != nil {
+                Self.evict(from: &sessions, at: Self.storedPerAccountMax) { other in
+                    other.account == user.account && other.storedSince != nil
+                }
             }
             sessions[Signer.digest(id)] = Session(
                 user: user,
@@ -52,6 +55,22 @@ final class Sessions: Sendable {
             )
         }
         return id
+    }
+
+    /// Ends the least recently used session of some users, if they have reached `limit`.
+    private static func evict(
+        from sessions: inout [String: Session],
+        at limit: Int,
+        where isCounted: (User) -> Bool
+    ) {
+        var count = 0
+        var idlest: (key: String, lastUse: ContinuousClock.Instant)?
+        for (key, session) in sessions where isCounted(session.user) {
+            count += 1
+            if let idlest, idlest.lastUse <= session.lastUse { continue }
+            idlest = (key, session.lastUse)
+        }
+        if count >= limit, let idlest { sessions[idlest.key] = nil }
     }
 
     /// The session's user with its role and permissions in `policy`; `nil` if it has ended.

@@ -71,7 +71,7 @@ struct LoginRoutes: Sendable {
         }
         if let link = given.link { return redeem(link, request) }
         switch await logins.verify(Self.login(from: given)) {
-        case .busy: return .tooManyLogins
+        case .busy: return logins.busy
         case .rejected:
             return .unauthorized(request, "The credentials are wrong. Check them and try again.")
         case .accepted(let user):

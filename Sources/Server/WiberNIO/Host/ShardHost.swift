@@ -424,6 +424,8 @@ public final class ShardHost: @unchecked Sendable {
         case .setReading(let connection, let isReading):
             sockets.connections[connection]?.setReading(isReading)
         case .authenticate(let connection, let login): authenticate(connection, login)
+        case .storedUsers(let users, let isCatchingUp):
+            authenticator.replace(users, isCatchingUp: isCatchingUp)
         case .resolve(let work): resolver?.submit(work)
         case .stopListening: acceptor.stopListening(.client)
         case .runLog(let job): run(job)

@@ -24,10 +24,13 @@ final class AccessReview {
     func reload(_ new: AccessPolicy) {
         let old = sessions.policy
         sessions.policy = new
+        sessions.policy.takeStoredUsers(from: old)
+        for name in sessions.connectedStoredUsers { storedUserChanged(name, since: old) }
         for connection in sessions.connections where !gate.holds(connection) {
             guard let session = sessions[connection], let identity = session.identity else {
                 continue
             }
+            guard identity.user?.storedSince == nil else { continue }
             let policy = new.on(session.port)
             // A leaf without a user has the account of its port.
             if session.port.isLeaf, identity.user == nil, !policy.isEnabled { continue }
@@ -42,20 +45,50 @@ final class AccessReview {
                 case .inProcess:
                     identity.user.flatMap { old[$0.name] == policy[$0.name] ? $0 : nil }
                 }
-            if let user, user.account != session.account,
-                let client = router.hub.clients[connection]
-            {
-                // Without an error, the client reconnects and gets the user's new account.
-                router.close(client, .authentication)
+            if user == nil, policy.isEnabled { revoke(session) } else { update(session, to: user) }
+        }
+    }
+
+    /// Disconnects or restricts the clients of one stored user, if it differs from that in `old`.
+    func storedUserChanged(_ name: ByteString, since old: AccessPolicy) {
+        // A fleet can share one user, whose rules must not be parsed for each connection.
+        var forms: [(before: User, now: User?)] = []
+        for connection in sessions.storedUserConnections(name) {
+            guard let session = sessions[connection], let user = session.identity?.user else {
                 continue
             }
-            // A connection cannot take its subscriptions to another account.
-            guard user != nil || !policy.isEnabled, user?.account ?? .global == session.account
-            else {
+            let policy = sessions.policy(of: session)
+            guard let stored = policy.storedUser(named: name) else {
+                if Mutant.removedUserStaysConnected.isOn { continue }
                 revoke(session)
                 continue
             }
+            guard stored.revision != old.stored[name]?.revision else { continue }
+            guard session.identity?.origin != .inProcess else {
+                // The HTTP API may have widened the permissions, so it must start again.
+                if policy.current(user) != old.current(user) { revoke(session) }
+                continue
+            }
+            if !forms.contains(where: { $0.before == user }) {
+                forms.append((before: user, now: policy.current(user)))
+            }
+            if let now = forms.first(where: { $0.before == user })?.now {
+                update(session, to: now)
+            } else {
+                revoke(session)
+            }
+        }
+    }
+
+    private func update(_ session: Session, to user: User?) {
+        // A connection cannot take its subscriptions to another account.
+        if user?.account ?? .global == session.account {
             restrict(session, to: user)
+        } else if user != nil, let client = router.hub.clients[session.connection] {
+            // Without an error, the client reconnects and gets the user's new account.
+            router.close(client, .authentication)
+        } else {
+            revoke(session)
         }
     }
 
@@ -90,7 +123,7 @@ final class AccessReview {
     private func restrict(_ session: Session, to user: User?) {
         guard user != session.identity?.user else { return }
         let old = session.permit?.permissions
-        session.assign(user)
+        sessions.assign(user, to: session)
         guard session.permit?.permissions != old else { return }
         sessions.adapters[session]?.permissionsChanged(session)
     }

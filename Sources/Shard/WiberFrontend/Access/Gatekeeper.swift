@@ -43,6 +43,10 @@ final class Gatekeeper {
         var freshness = TokenAuthority.Freshness.current
         /// Whether the host has to be asked again once the accounts are more current.
         var awaitsAccounts = false
+        /// Whether the stored users may have been outdated when the host was asked.
+        var wasCatchingUp = false
+        /// Whether the host has to be asked again once the stored users are current.
+        var awaitsUsers = false
 
         /// The credentials of the greeting, completed from the cookies.
         var login: Login? {
@@ -71,6 +75,8 @@ final class Gatekeeper {
             "the identity provider is unreachable, or too many logins are waiting. Try again later"
         case syncing =
             "the node has not confirmed its account JWTs yet. Try again, or use another node"
+        case catchingUp =
+            "the node has not confirmed its stored users yet. Try again, or use another node"
         case unanswered = "the auth callout did not reply. Check that its service is running"
     }
 
@@ -211,7 +217,8 @@ final class Gatekeeper {
         guard var login = candidate.login else { return }
         let connection = candidate.session.connection
         candidate.freshness = sessions.policy.tokens.freshness
-        candidate.awaitsAccounts = false
+        candidate.wasCatchingUp = sessions.policy.isCatchingUp
+        (candidate.awaitsAccounts, candidate.awaitsUsers) = (false, false)
         (login.client, login.calloutReply) = (candidate.greeting?.facts, calloutReply)
         login.client?.id = connection.rawValue
         login.client?.tlsVersion = candidate.session.identity?.tlsVersion
@@ -249,7 +256,17 @@ final class Gatekeeper {
             let login = candidate.login
         else { return }
         let policy = sessions.policy(of: candidate.session)
-        if case .accepted(let checked) = verdict, let user = policy.current(checked) {
+        let dependsOnStoredUsers: Bool =
+            switch verdict {
+            case .accepted(let user): user.storedSince != nil
+            case .rejected: policy.mayBeStored(login)
+            case .busy: false
+            }
+        if dependsOnStoredUsers, candidate.wasCatchingUp || policy.isCatchingUp {
+            // The node may not have known of any NKey when it greeted the client.
+            let lacksNonce = login.nkey != nil && candidate.nonce == nil
+            if lacksNonce { reject(candidate, .catchingUp) } else { candidate.awaitsUsers = true }
+        } else if case .accepted(let checked) = verdict, let user = policy.current(checked) {
             accept(candidate, as: user, .login(sent))
         } else if verdict == .busy, candidate.freshness != .current {
             candidate.awaitsAccounts = true
@@ -283,7 +300,7 @@ final class Gatekeeper {
         guard !candidates.isEmpty, nextSweep <= shard.now else { return }
         nextSweep = shard.now + .milliseconds(50)
         callouts.sweep()
-        retryAwaitingAccounts()
+        retryEarlyLogins()
         let now = shard.now
         let open = ClientPort.allCases.filter { !sessions.policy.on($0).isEnabled }
         let due = candidates.filter {
@@ -306,14 +323,15 @@ final class Gatekeeper {
         }
     }
 
-    /// Repeats the logins that came before the node knew the accounts, or ends their wait.
-    private func retryAwaitingAccounts() {
-        let waiting = candidates.filter(\.value.awaitsAccounts)
+    /// Repeats the logins that came before the node knew its accounts or users, or ends their wait.
+    private func retryEarlyLogins() {
+        let waiting = candidates.filter { $0.value.awaitsAccounts || $0.value.awaitsUsers }
         for (_, candidate) in waiting.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            if candidate.freshness != sessions.policy.tokens.freshness {
+            let hasUsers = candidate.awaitsUsers && !sessions.policy.isCatchingUp
+            if hasUsers || candidate.freshness != sessions.policy.tokens.freshness {
                 check(candidate)
             } else if candidate.deadline <= shard.now {
-                reject(candidate, .syncing)
+                reject(candidate, candidate.awaitsUsers ? .catchingUp : .syncing)
             }
         }
     }
@@ -323,7 +341,7 @@ final class Gatekeeper {
         closed(connection)
         candidate.session.identity?.origin = origin
         candidate.session.identity?.clientID = candidate.greeting?.clientID
-        candidate.session.assign(user)
+        sessions.assign(user, to: candidate.session)
         if candidate.greeting != nil { shard.emit(.setReading(connection, true)) }
         guard quotas.admit(candidate.session) else {
             return close(candidate, ClientQuotas.connectionsNotice)
@@ -338,11 +356,15 @@ final class Gatekeeper {
 
     private func reject(_ candidate: Candidate, _ failure: Failure, detail: String? = nil) {
         let session = candidate.session
-        let user = candidate.login?.user.flatMap { sessions.policy(of: session)[$0]?.name }
+        let policy = sessions.policy(of: session)
+        let user: ByteString? = candidate.login?.user.flatMap {
+            policy[$0]?.name ?? policy.stored[$0]?.name
+        }
         let reason = detail ?? String(failure.rawValue.prefix { $0 != "." })
         sessions.accessLog.authenticationFailed(session, user: user, reason: reason)
         // NATS clients retry after a timeout, and give up after a violation.
-        let isTimeout = [.late, .busy, .unverified, .syncing, .unanswered].contains(failure)
+        let timeouts: [Failure] = [.late, .busy, .unverified, .syncing, .catchingUp, .unanswered]
+        let isTimeout = timeouts.contains(failure)
         let title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
         let code: ErrorCode = isTimeout && failure != .late ? .overloaded : .unauthorized
         // The host must read on to notice when the client closes its side.

@@ -10,6 +10,7 @@ package final class SessionTable {
     private let clients: ClientTable
 
     private var sessions: [ConnectionID: Session] = [:]
+    private var connectionsOfStoredUser: [ByteString: Set<ConnectionID>] = [:]
     package let clientMemory: ClientMemory
     package let large: LargeMessages
     package let counters = ClientCounters()
@@ -57,6 +58,30 @@ package final class SessionTable {
         sessions.keys.sorted(by: { one, other in one.rawValue < other.rawValue })
     }
 
+    /// The names of the stored users that have a connection, in order.
+    var connectedStoredUsers: [ByteString] { connectionsOfStoredUser.keys.sorted() }
+
+    /// The connections of a stored user, oldest first.
+    func storedUserConnections(_ name: ByteString) -> [ConnectionID] {
+        connectionsOfStoredUser[name]?.sorted { $0.rawValue < $1.rawValue } ?? []
+    }
+
+    /// Gives a connection a user, or none, and that user's permissions.
+    func assign(_ user: User?, to session: Session) {
+        unlist(session)
+        session.assign(user)
+        guard let user, user.storedSince != nil else { return }
+        connectionsOfStoredUser[user.name, default: []].insert(session.connection)
+    }
+
+    private func unlist(_ session: Session) {
+        guard let user = session.identity?.user, user.storedSince != nil else { return }
+        connectionsOfStoredUser[user.name]?.remove(session.connection)
+        if connectionsOfStoredUser[user.name]?.isEmpty == true {
+            connectionsOfStoredUser[user.name] = nil
+        }
+    }
+
     /// Adds the session of a new connection.
     func open(_ connection: ConnectionID, address: String, port: ClientPort) -> Session {
         let channel = clients.open(connection)
@@ -90,7 +115,10 @@ package final class SessionTable {
     }
 
     func remove(_ connection: ConnectionID) {
-        if let session = sessions.removeValue(forKey: connection) { large.remove(session) }
+        if let session = sessions.removeValue(forKey: connection) {
+            large.remove(session)
+            unlist(session)
+        }
         clients.close(connection)
     }
 

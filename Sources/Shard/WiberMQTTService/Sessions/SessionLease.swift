@@ -247,9 +247,11 @@ final class SessionLease {
                 context.sessions.policy
             )
         else {
-            guard context.sessions.policy.tokens.freshness == .current else {
+            let policy = context.sessions.policy
+            let awaitsUser = will.author?.storedSince != nil && policy.isCatchingUp
+            guard policy.tokens.freshness == .current, !awaitsUser else {
                 return completion(
-                    MQTTError(.serverBusy, "The node does not know the accounts yet.")
+                    MQTTError(.serverBusy, "The node does not know the users yet.")
                 )
             }
             warn("MQTT will not published", "The user is gone, or may no longer publish it.")

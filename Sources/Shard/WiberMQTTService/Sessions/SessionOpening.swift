@@ -41,7 +41,10 @@ final class SessionOpening {
         self.space = space
         self.isWanted = isWanted
         self.completion = completion
-        subject = SessionLease.subject(of: connect.clientID, user: user, space.context.shard)
+        // A tenant chooses stored names, which must not reach the sessions of other kinds of users.
+        let isStored = session.identity?.user?.storedSince != nil
+        let key: ByteString? = isStored ? user.map { ByteString(bytes: [0] + $0.utf8) } : user
+        subject = SessionLease.subject(of: connect.clientID, user: key, space.context.shard)
         deadline = space.store.deadline
         lease = SessionLease(subject, in: space)
     }

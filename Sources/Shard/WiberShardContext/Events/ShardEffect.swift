@@ -31,6 +31,8 @@ public enum ShardEffect: Sendable {
     ///
     /// The host answers with `.authenticated`, or with ``TokenEvent/callOut(_:_:)``.
     indirect case authenticate(ConnectionID, Login)
+    /// Replaces the stored users against which the host checks logins.
+    indirect case storedUsers(StoredUsers, isCatchingUp: Bool)
     /// Passes work to the account resolver, on another thread.
     indirect case resolve(ResolverWork)
     /// Stops accepting clients.

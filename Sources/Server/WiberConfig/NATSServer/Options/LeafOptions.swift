@@ -90,7 +90,7 @@ struct LeafOptions: Equatable, Sendable {
             if hasOwnUsers {
                 policy = try ownPolicy(replacing: policy)
             } else if authorization.anonymousUser != nil {
-                policy = policy.admittingOnly(policy.users)
+                policy = policy.admittingOnly(nil)
             }
             policy.timeout = loginTimeout ?? policy.timeout
             cluster.access.setPolicy(policy, on: port)

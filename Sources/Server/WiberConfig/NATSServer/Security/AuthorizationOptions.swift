@@ -142,6 +142,7 @@ struct AuthorizationOptions: Equatable, Sendable {
         )
         policy.timeout = timeout
         policy.protectsData = !isOpen
+        policy.admitsStoredUsers = !mapsCertificates && !mappedPorts.contains(port)
         policy.accounts = table
         return policy
     }

@@ -37,6 +37,7 @@ struct PortLogin: Equatable, Sendable {
             let timeout = timeout ?? policy.timeout
             if login != AuthorizationOptions() {
                 policy = try ownPolicy(access, authorization, block: names.block)
+                policy.admitsStoredUsers = false
             }
             if let anonymousUser, authorization.hasUsers,
                 let open = policy.replacingAnonymousUser(with: anonymousUser)

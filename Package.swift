@@ -146,7 +146,7 @@ targets += folder(
         pure("WiberIndexFiles", ["WiberBase", "WiberLog", "WiberSubject"]),
         pure("WiberMeta", ["WiberAuth", "WiberBase", "WiberSubject"]),
         pure("WiberConsumer", ["WiberBase", "WiberTime"]),
-        pure("WiberBackup", ["WiberBase", "WiberLog", "WiberMeta", "WiberTopic"]),
+        pure("WiberBackup", ["WiberAuth", "WiberBase", "WiberLog", "WiberMeta", "WiberTopic"]),
         tests(
             "WiberRaftTests",
             ["WiberBase", "WiberModelCheck", "WiberRaft"],
@@ -164,7 +164,7 @@ targets += folder(
         ),
         tests("WiberMetaTests", ["TestDisk", "WiberAuth", "WiberBase", "WiberMeta"]),
         tests("WiberConsumerTests", ["TestDisk", "WiberBase", "WiberConsumer"]),
-        tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberTopic"]),
+        tests("WiberBackupTests", ["WiberAuth", "WiberBackup", "WiberBase", "WiberTopic"]),
     ]
 )
 

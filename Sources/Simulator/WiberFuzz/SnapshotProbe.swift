@@ -84,7 +84,8 @@ enum SnapshotProbe {
             _ = try consumers.records.withUnsafeBytes {
                 try CheckpointPiece($0, nextSequence: consumers.nextSequence)
             }
-        case .end, .topic, .contents, .outline, .objects: _ = try EndBlock(block)
+        case .end, .topic, .contents, .outline, .objects, .users, .userPage, .contentsWithUsers:
+            _ = try EndBlock(block)
         }
     }
 }

@@ -59,7 +59,8 @@ struct Restored {
         case .removals:
             let ranges = try RemovalBlock(block).ranges
             messages.removeAll { message in ranges.contains { $0.contains(message.sequence) } }
-        case .end, .topic, .contents, .outline, .objects: next = try EndBlock(block).nextSequence
+        case .end, .topic, .contents, .outline, .objects, .users, .userPage, .contentsWithUsers:
+            next = try EndBlock(block).nextSequence
         }
     }
 }

@@ -20,6 +20,9 @@ struct BackupCommand: AsyncParsableCommand {
             An interrupted backup is never mistaken for a complete one. To restore topics, use \
             `wiber restore`.
 
+            With --all or --all-accounts, a backup by an admin also has the stored users, with the \
+            hashes of their passwords.
+
             With --key-file, a backup in a directory or a bucket is encrypted.
 
             --verify accepts a backup directory or bucket, one topic-NAME.wbk file from such a \
@@ -47,7 +50,7 @@ struct BackupCommand: AsyncParsableCommand {
     ) var verify: String?
     @Flag(help: "Verify a backup that is not encrypted, although a key is given.")
     var allowUnencrypted = false
-    @Option(help: ArgumentHelp("Leave out unavailable-topics.", valueName: "what"))
+    @Option(help: ArgumentHelp("Leave out unavailable-topics or users.", valueName: "what"))
     var without: [Omission] = []
     @OptionGroup(title: "Storage options") var store: StoreOptions
     @OptionGroup var client: ClientOptions
@@ -106,12 +109,17 @@ struct BackupCommand: AsyncParsableCommand {
             coversAll = try await api.call(API.cluster.status).value.account == nil
         }
         let (names, skipped) = try await selection(api, ofAllAccounts: coversAll)
-        guard !names.isEmpty else {
+        var users = UserBackup()
+        if topics.isEmpty, !without.contains(.users) {
+            users = try await UserBackup(api, ofAllAccounts: coversAll)
+        }
+        guard !names.isEmpty || users.count > 0 else {
             throw ClientError.failed(.notFound, "There are no topics to back up.")
         }
         let target = try target(at: destination)
         var report = BackupReport(doing: "Backing up")
         var run = BackupOperation(client: api, target: target) { report.show($0) }
+        run.users = users
         let saved = try await run.run(names, areOptional: topics.isEmpty)
         for name in run.unsettled {
             Terminal.printError(
@@ -123,7 +131,8 @@ struct BackupCommand: AsyncParsableCommand {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
-        summary.add(lacking: skipped)
+        if run.users.savedCount > 0 { summary.add("Backed up", users: run.users.savedCount) }
+        summary.add(lacking: skipped + run.users.omissions)
         if topics.isEmpty, skipped.isEmpty { await record(ofAllAccounts: coversAll, api) }
         if isStream {
             Terminal.printError(summary.text)
@@ -197,6 +206,7 @@ struct BackupCommand: AsyncParsableCommand {
     private func check(_ source: BackupSource) async throws {
         var report = BackupReport(doing: "Verifying")
         var found: [ContentsBlock.Entry] = []
+        var userCount = 0
         var (queues, lacking) = (Set<TopicName>(), [String]())
         try await source.forEachBlock { item, _ in
             report.show(item)
@@ -211,12 +221,14 @@ struct BackupCommand: AsyncParsableCommand {
                 }
             }
             if case .end(_, let entry) = item { found.append(entry) }
+            if case .users(let block) = item { userCount += block.count }
         }
         var summary = report.summary(
             lacking.isEmpty ? "The backup is intact. Verified" : "Verified",
             found,
             to: nil
         )
+        if userCount > 0 { summary.add("Verified", users: userCount) }
         summary.add(lacking: lacking)
         say(summary)
         if !lacking.isEmpty { throw ExitCode(1) }

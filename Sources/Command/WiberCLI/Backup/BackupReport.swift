@@ -56,6 +56,7 @@ struct BackupReport {
         let to: String?
         var lacks: [String]?
         var inert: [String]?
+        var users: Int?
         var clusterId: String?
         var notArchived: [Loss]?
     }
@@ -68,7 +69,13 @@ struct BackupReport {
         /// Adds a sentence for each thing that is left out.
         mutating func add(lacking sentences: [String]) {
             text = ([text] + sentences.map(Terminal.safe)).joined(separator: "\n")
-            if !sentences.isEmpty { document.lacks = sentences }
+            if !sentences.isEmpty { document.lacks = (document.lacks ?? []) + sentences }
+        }
+
+        /// Adds a sentence about the stored users, which starts with `verb`.
+        mutating func add(_ verb: String, users count: Int) {
+            text += "\n\(verb) \(Units.count(count, "stored user"))."
+            document.users = count
         }
     }
 

@@ -31,6 +31,9 @@ struct RestoreCommand: AsyncParsableCommand {
             The topics go into the user's account, or the one in --account, whatever account they \
             had. A backup of several accounts needs --from-account or --all-accounts.
 
+            Stored users are restored only with --users, because that also brings back those that \
+            were removed since the backup. An existing user is never changed.
+
             With --keep-all, a work queue or an interest topic gets limits retention. So does an \
             interest topic with --no-consumers, because it would otherwise delete all its messages.
 
@@ -64,6 +67,9 @@ struct RestoreCommand: AsyncParsableCommand {
     @Flag(help: "Capture no subjects.") var noSubjects = false
     @Flag(help: "With --as and --no-subjects, do not leave the copy inert.") var active = false
     @Flag(help: "Restore no consumers.") var noConsumers = false
+    @Flag(help: "Also restore the stored users that do not exist.") var users = false
+    @Flag(help: "With --users, also restore admins and the users of the system account.")
+    var admins = false
     @Flag(help: "Remove the local limits of tiered topics, so that all messages stay on disk.")
     var noTiering = false
     @Option(help: "Number of replicas. (default: the saved number)") var replicas: Int?
@@ -100,36 +106,47 @@ struct RestoreCommand: AsyncParsableCommand {
         guard !active || name != nil && noSubjects else {
             throw ValidationError("--active requires --as and --no-subjects.")
         }
+        guard users || !admins else { throw ValidationError("--admins requires --users.") }
+        guard !users || topic == nil else {
+            throw ValidationError("Pass --users or --topic, not both.")
+        }
         guard subject.isEmpty || !noSubjects else {
             throw ValidationError("Pass --subject or --no-subjects, not both.")
         }
     }
 
+    private func requestedChanges() throws -> RestoreOperation.Changes {
+        var changes = RestoreOperation.Changes()
+        guard try !allAccounts || client.serverWithAccount.account == nil else {
+            throw ClientError.bothAccountOptions
+        }
+        changes.selection.topic = topic?.text
+        changes.selection.account = fromAccount.flatMap { AccountName($0) }
+        changes.selection.keepsAccounts = allAccounts
+        changes.name = name?.text
+        changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
+        changes.parks = name != nil && noSubjects && !active
+        changes.replicas = replicas
+        changes.keepsAll = keepAll
+        changes.omitsConsumers = noConsumers
+        changes.omitsTiering = noTiering
+        (changes.copiesArchive, changes.omissions) = (copy, Set(without))
+        changes.restoresUsers = users
+        changes.restoresAdmins = admins
+        return changes
+    }
+
     func run() async throws {
         try await client.guarded {
-            var changes = RestoreOperation.Changes()
-            guard try !allAccounts || client.serverWithAccount.account == nil else {
-                throw ClientError.bothAccountOptions
-            }
-            changes.selection.topic = topic?.text
-            changes.selection.account = fromAccount.flatMap { AccountName($0) }
-            changes.selection.keepsAccounts = allAccounts
-            changes.name = name?.text
-            changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
-            changes.parks = name != nil && noSubjects && !active
-            changes.replicas = replicas
-            changes.keepsAll = keepAll
-            changes.omitsConsumers = noConsumers
-            changes.omitsTiering = noTiering
-            (changes.copiesArchive, changes.omissions) = (copy, Set(without))
+            let changes = try requestedChanges()
             let saved = try await store.find(source, allowsUnencrypted: allowUnencrypted)
-            if case .backup(let backup) = saved { try await Self.verify(backup, changes.selection) }
+            if case .backup(let backup) = saved { try await Self.verify(backup, changes) }
             var report = BackupReport(doing: "Restoring")
             var run = RestoreOperation(servers: try client.serverWithAccount, changes: changes) {
                 report.show($0)
             }
             run.onWait = { Terminal.printError(Terminal.safe($0)) }
-            let summary: BackupReport.Summary
+            var summary: BackupReport.Summary
             switch saved {
             case .nothing: throw ClientError.nothingSaved(at: source)
             case .backup(let backup):
@@ -143,6 +160,8 @@ struct RestoreCommand: AsyncParsableCommand {
                 )
                 summary = report.summary(of: outcome)
             }
+            if users { summary.add("Restored", users: run.users.restored) }
+            summary.add(lacking: notes(on: run.users))
             for (folder, end) in run.lenders.sorted(by: { $0.key < $1.key }) {
                 Terminal.printError(
                     Terminal.safe(
@@ -170,7 +189,31 @@ struct RestoreCommand: AsyncParsableCommand {
                     run.refused.map(\.error).joined(separator: "\n")
                 )
             }
+            if !run.users.unconfirmed.isEmpty { throw ExitCode(1) }
         }
+    }
+
+    private func notes(on tally: RestoreOperation.UserTally) -> [String] {
+        var notes: [String] = []
+        if tally.omitted > 0 {
+            notes.append(
+                "Left out \(Units.count(tally.omitted, "stored user")). To restore users, including those"
+                    + " that were removed since the backup, add --users."
+            )
+        }
+        if tally.existing > 0 {
+            notes.append("Left \(Units.count(tally.existing, "existing user")) unchanged.")
+        }
+        if tally.refused > 0 {
+            notes.append("Could not restore \(Units.count(tally.refused, "user")).")
+        }
+        if users, tally.restored + tally.existing + tally.refused == 0 {
+            notes.append("Only a backup by an admin with --all or --all-accounts has stored users.")
+        }
+        for node in tally.unconfirmed {
+            notes.append("Node \(node) has not confirmed the users. Check `wiber cluster status`.")
+        }
+        return notes
     }
 
     private static func incompleteNote(_ queue: TopicName) -> String {
@@ -188,13 +231,19 @@ struct RestoreCommand: AsyncParsableCommand {
     }
 
     /// Reads a backup in advance if that is possible, so that a damaged one creates no topic.
-    private static func verify(_ backup: BackupSource, _ selection: BackupSelection) async throws {
+    private static func verify(
+        _ backup: BackupSource,
+        _ changes: RestoreOperation.Changes
+    ) async throws {
         guard backup.isRereadable else { return }
         var report = BackupReport(doing: "Verifying")
-        var admitted = selection
-        try await backup.forEachBlock(of: selection) { item, _ in
+        var admitted = changes.selection
+        try await backup.forEachBlock(of: changes.selection) { item, _ in
             if case .topic(let topic) = item {
                 _ = try admitted.admit(topic.configuration.qualifiedName)
+            }
+            if changes.restoresUsers, case .users(let block) = item {
+                _ = try admitted.admit(usersOf: block.account)
             }
             report.show(item)
         }

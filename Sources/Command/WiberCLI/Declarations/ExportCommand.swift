@@ -12,8 +12,8 @@ struct ExportCommand: AsyncParsableCommand {
         commandName: "export",
         abstract: "Print topics, buckets, queues and consumers as a file for `wiber apply`.",
         discussion: """
-            The file has the settings that differ from their defaults, and no messages. To save \
-            messages, use `wiber backup`. If the file cannot express something, the command says so \
+            The file has the settings that differ from their defaults, and no messages or users. To save \
+            those, use `wiber backup`. If the file cannot express something, the command says so \
             and exits with status 1.
 
             Examples:
@@ -46,6 +46,14 @@ struct ExportCommand: AsyncParsableCommand {
             } else {
                 Terminal.say(file)
                 for text in omissions { Terminal.printError("wiber: " + Terminal.safe(text)) }
+            }
+            let own = try ManagementClient(servers: client.serverWithAccount)
+            let users = try await UserBackup(own, ofAllAccounts: allAccounts)
+            if users.count > 0 {
+                Terminal.printError(
+                    "The file lacks \(Units.count(users.count, "stored user")). An admin can save users"
+                        + " with `wiber backup --all`."
+                )
             }
             if !omissions.isEmpty { throw ExitCode(1) }
         }

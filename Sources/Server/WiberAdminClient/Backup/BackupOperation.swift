@@ -39,6 +39,9 @@ package struct BackupOperation {
     /// The job queues that may lack a job which both died and was retried between two captures.
     package private(set) var unsettled: [Topic] = []
 
+    /// The stored users, which follow the topics.
+    package var users = UserBackup()
+
     /// Creates a backup that writes to `target`.
     package init(
         client: ManagementClient,
@@ -84,7 +87,12 @@ package struct BackupOperation {
             while all.contains(parts[0].queue) { parts.insert(parts[0].queue, at: 0) }
             for part in parts { try await save(part, isOptional: areOptional) }
         }
-        try target.finish(ContentsBlock(topics: check.topics))
+        let checksum = try await users.write(from: client, to: target)
+        guard !check.topics.isEmpty || checksum != nil else {
+            let texts = ["There are no topics to back up."] + users.omissions
+            throw ClientError.failed(.notFound, texts.joined(separator: " "))
+        }
+        try target.finish(ContentsBlock(topics: check.topics, usersChecksum: checksum))
         return check.topics
     }
 
@@ -219,7 +227,7 @@ extension BackupProgress {
             messages.all = topic.totals.messages
             bytes.all = topic.totals.bytes
         case .messages(let block): add(block.totals)
-        case .consumers, .end, .contents: break
+        case .consumers, .end, .users, .contents: break
         }
     }
 

@@ -30,6 +30,11 @@ package struct BackupSelection: CustomStringConvertible {
         }
     }
 
+    /// Returns whether the stored users of an account belong to the selected part of the backup.
+    func includesUsers(of name: AccountName) -> Bool {
+        topic == nil && (account == nil || account == name)
+    }
+
     /// Returns whether the user has asked for a topic by its name.
     func names(_ name: TopicName) -> Bool {
         topic.map { TopicName(qualified: $0, default: name.account) } == name
@@ -40,15 +45,26 @@ package struct BackupSelection: CustomStringConvertible {
     /// - Throws: ``ClientError`` if topics of two accounts would end up in one.
     package mutating func admit(_ name: TopicName) throws -> Bool {
         guard includes(name) else { return false }
-        let first = firstAccount ?? name.account
+        try admit("topics", of: name.account)
+        return true
+    }
+
+    /// Like ``admit(_:)``, for stored users.
+    package mutating func admit(usersOf name: AccountName) throws -> Bool {
+        guard includesUsers(of: name) else { return false }
+        try admit("topics or users", of: name)
+        return true
+    }
+
+    private mutating func admit(_ things: String, of name: AccountName) throws {
+        let first = firstAccount ?? name
         firstAccount = first
-        guard keepsAccounts || first == name.account else {
+        guard keepsAccounts || first == name else {
             throw ClientError.failed(
                 .badArguments,
-                "The backup has topics of the accounts \(first) and \(name.account). Choose one with"
+                "The backup has \(things) of the accounts \(first) and \(name). Choose one with"
                     + " --from-account, or restore each into its own with --all-accounts."
             )
         }
-        return true
     }
 }

@@ -90,6 +90,12 @@ package struct BackupSource {
         var check = BackupCheck()
         try await Self.open(path) { try await Self.visit($0, &check, visit) }
         if check.isComplete { return }
+        if check.usersChecksum != nil, URL(filePath: path).lastPathComponent == BackupFile.users {
+            throw ClientError.file(
+                path: path,
+                reason: "This file cannot be verified alone. Name the backup's directory."
+            )
+        }
         guard check.isBetweenTopics, check.topics.count == 1 else { throw BackupError.incomplete }
         // A topic's file has the same bytes as a stream that was interrupted after its first topic.
         // Only the name tells them apart. A long name ends in `~` and the topic's position.
@@ -124,6 +130,11 @@ package struct BackupSource {
                 throw ClientError.backup(path: folder + "/" + name, error)
             }
         }
+        guard let checksum = contents.usersChecksum, selection.topic == nil else { return }
+        var check = BackupCheck()
+        try await open(BackupFile.users, in: folder) { try await Self.visit($0, &check, visit) }
+        guard check.isBetweenTopics, check.topics.isEmpty else { throw BackupError.otherTopics }
+        guard check.usersChecksum == checksum else { throw BackupError.incomplete }
     }
 
     private func contents(of folder: String) async throws -> ContentsBlock {

@@ -70,6 +70,8 @@ package final class BackupTarget {
         count += 1
     }
 
+    func beginUsers() throws { file = try create(BackupFile.users) }
+
     package func write(_ bytes: ArraySlice<UInt8>) throws {
         switch location {
         case .folder, .objects: try file?.write(bytes)

@@ -63,7 +63,7 @@ struct BackupUnion {
             end.nextSequence = head.nextSequence
             end.totals = head.totals
             return messages + writer.block(.end, end.payload)
-        case .contents: return []
+        case .users, .contents: return []
         }
     }
 

@@ -5,6 +5,7 @@ package enum Omission: String, CaseIterable, Sendable {
     case mqttSessions = "mqtt-sessions"
     case placement
     case unavailableTopics = "unavailable-topics"
+    case users
 
     /// The sentence that ends a refusal.
     package var advice: String { "To go on anyway, add `--without \(rawValue)`." }

@@ -30,6 +30,10 @@ package struct RestoreOperation {
         package var omitsTiering = false
         /// Whether the objects of an archive are copied, and not read in place.
         package var copiesArchive = false
+        /// Whether stored users are restored, including those that were removed since the backup.
+        package var restoresUsers = false
+        /// Whether that includes admins, and the users of the system account.
+        package var restoresAdmins = false
         /// The things that may be left behind.
         package var omissions: Set<Omission> = []
 
@@ -41,7 +45,7 @@ package struct RestoreOperation {
     private static let retrySeconds = 60.0
 
     var servers: Servers
-    private(set) var changes: Changes
+    var changes: Changes
     private let observer: BackupObserver
     var progress = BackupProgress(topic: "")
     /// The name of the topic being restored; `nil` while a topic is skipped.
@@ -71,6 +75,8 @@ package struct RestoreOperation {
     package internal(set) var refused: [APIFailure] = []
     /// The folders of the archive that topics now read in place, each up to a sequence.
     package internal(set) var lenders: [String: Sequence] = [:]
+    /// The fate of the stored users.
+    package internal(set) var users = UserTally()
     /// Called every few seconds with the reason why the restore is waiting.
     package var onWait: (String) -> Void = { _ in }
 
@@ -91,7 +97,7 @@ package struct RestoreOperation {
         try await source.forEachBlock(of: changes.selection) { item, bytes in
             try await take(item, bytes)
         }
-        guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty else {
+        guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty || !users.isEmpty else {
             throw ClientError.file(
                 path: source.path,
                 reason: "The backup does not contain \(changes.selection)."
@@ -101,6 +107,7 @@ package struct RestoreOperation {
     }
 
     mutating func take(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) async throws {
+        if case .users(let block) = item { return try await restoreUsers(block) }
         progress.add(item)
         do {
             try await restore(item, bytes)
@@ -138,7 +145,7 @@ package struct RestoreOperation {
             if !isPart, try await status(of: target)?.inert == "parked" {
                 parked.append(TopicName(target, in: account))
             }
-        case .contents: break
+        case .users, .contents: break
         }
     }
 

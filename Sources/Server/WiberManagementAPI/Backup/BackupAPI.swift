@@ -37,6 +37,26 @@ package struct BackupAPI: Sendable {
         "Ends a restore, and opens the topic to clients.",
         access: .manage
     )
+    package let countUsers = Route<NoBody, StoredUserCounts>(
+        .get,
+        "/api/backups/user-counts",
+        "Counts the stored users that a complete backup would have.",
+        access: .readAccount,
+        options: [.allAccounts]
+    )
+    package let readUsers = Route<NoBody, SavedUsers>(
+        .get,
+        "/api/backups/users",
+        "Returns a block of stored users for a backup, with their hashes.",
+        access: .manageUsers,
+        query: [RouteParameter("after", .text, "The `next` of the previous block.")]
+    )
+    package let restoreUsers = Route<UserRestore, RestoredUsers>(
+        .post,
+        "/api/backups/users",
+        "Adds the users in a block of a backup, unless they exist.",
+        access: .manageUsers
+    )
     package let record = Route<BackupRecord, Done>(
         .post,
         "/api/backups",

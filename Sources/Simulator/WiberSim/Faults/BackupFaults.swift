@@ -49,7 +49,7 @@ struct BackupFaults {
                         body: Array(message.body)
                     )
                 }
-            case .consumers, .end, .contents: break
+            case .consumers, .end, .users, .contents: break
             }
         } catch {
             world.checker.require(false, "backup", "\(backup.topic): \(error)")

@@ -19,18 +19,29 @@ public enum BlockKind: UInt16, Sendable {
     case outline = 8
     /// Messages that stay in the archive (``ObjectBlock``). No backup contains it.
     case objects = 9
+    /// Stored users (``UserBlock``).
+    case users = 10
+    /// Stored users for a standby (``UserPage``). No backup contains it.
+    case userPage = 11
+    /// The list of contents of a backup that has users (``ContentsBlock``).
+    case contentsWithUsers = 12
+
+    /// The format version, from which an older release can tell that the block is not damaged.
+    var version: UInt16 { rawValue >= Self.users.rawValue ? Block.version : 3 }
+
+    var isContents: Bool { self == .contents || self == .contentsWithUsers }
 
     /// The maximum payload length, in bytes.
     var lengthMax: Int {
-        self == .messages ? Block.lengthMax : self == .contents ? 32 << 20 : MessageSize.large
+        self == .messages ? Block.lengthMax : isContents ? 32 << 20 : MessageSize.large
     }
 }
 
 /// The checksummed unit of which backups consist.
 ///
 /// A topic is a `topic` block, any number of `messages` blocks, any number of `consumers` blocks and
-/// an `end` block. A stream is a series of topics, followed by a `contents` block. Integers are
-/// little-endian.
+/// an `end` block. A stream is a series of topics, any `users` blocks, and a `contents` block.
+/// Integers are little-endian.
 ///
 ///     byte  size  field
 ///     0     4     magic     "WBK1"
@@ -38,7 +49,7 @@ public enum BlockKind: UInt16, Sendable {
 ///     8     4     previous  checksum of the topic's previous block; 0 for its first and contents
 ///     12    4     length    of the payload, in bytes
 ///     16    2     kind      see ``BlockKind``
-///     18    2     version   3
+///     18    2     version   3, or 4 for the kinds that concern users
 ///     20    4     number    index in the topic, from 0; 0 for contents
 ///     24    n     payload
 ///
@@ -50,7 +61,7 @@ public struct Block: Equatable, Sendable {
     /// The maximum payload length of any block in bytes, which only a large message reaches.
     public static let lengthMax = ChunkHeader.lengthMax + MessageBlock.target + (4 << 10)
     static let magic: UInt32 = 0x314b_4257
-    static let version: UInt16 = 3
+    static let version: UInt16 = 4
 
     /// The type of the payload.
     public let kind: BlockKind
@@ -122,7 +133,7 @@ public struct Block: Equatable, Sendable {
             let length = try reader.integer(UInt32.self)
             let number = try reader.integer(UInt16.self)
             let version = try reader.integer(UInt16.self)
-            guard version == Self.version else {
+            guard version == BlockKind(rawValue: number)?.version ?? BlockKind.topic.version else {
                 throw .invalid(field: "version", value: UInt64(version))
             }
             guard let kind = BlockKind(rawValue: number) else {
@@ -172,7 +183,7 @@ public struct BlockWriter: Sendable {
         bytes.appendInteger(previous)
         bytes.appendInteger(UInt32(payload.count))
         bytes.appendInteger(kind.rawValue)
-        bytes.appendInteger(Block.version)
+        bytes.appendInteger(kind.version)
         bytes.appendInteger(number)
         bytes += payload
         bytes.setInteger(CRC32C.checksum(bytes, in: 8..<bytes.count), at: 4)

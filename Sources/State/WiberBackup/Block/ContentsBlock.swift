@@ -5,9 +5,10 @@ public import WiberBase
 /// It is written last, so a backup without it is incomplete.
 ///
 ///     byte  size  field
-///     0     4     count   of topics: 1 ... topicsMax
+///     0     4     count   of topics: 1 ... topicsMax, or 0 if there are users
 ///     4     …     topics  name (32-bit length and text), checksum of the end block u32,
 ///                         messages u64, bytes u64, consumers u32
+///     …     4     users   checksum of the last `users` block; only in `contentsWithUsers`
 public struct ContentsBlock: Equatable, Sendable {
     /// The maximum number of topics in a backup.
     public static let topicsMax = 1 << 16
@@ -35,9 +36,14 @@ public struct ContentsBlock: Equatable, Sendable {
 
     /// The topics, in the order in which the backup contains them.
     public var topics: [Entry]
+    /// The checksum of the last block of users, which covers all of them; `nil` without users.
+    public var usersChecksum: UInt32?
 
-    /// Creates a list, which must have 1 to ``topicsMax`` distinct topics to be readable.
-    public init(topics: [Entry]) { self.topics = topics }
+    /// Creates a list of up to ``topicsMax`` distinct topics, which must not be empty without users.
+    public init(topics: [Entry], usersChecksum: UInt32? = nil) {
+        self.topics = topics
+        self.usersChecksum = usersChecksum
+    }
 
     /// The encoded block, including its header.
     public var encoded: [UInt8] {
@@ -49,28 +55,33 @@ public struct ContentsBlock: Equatable, Sendable {
             topic.totals.encode(into: &bytes)
             bytes.appendInteger(topic.consumers)
         }
-        return BlockWriter.encode(.contents, bytes, number: 0, previous: 0)
+        if let usersChecksum { bytes.appendInteger(usersChecksum) }
+        let kind: BlockKind = usersChecksum == nil ? .contents : .contentsWithUsers
+        return BlockWriter.encode(kind, bytes, number: 0, previous: 0)
     }
 
     /// Decodes a `contents` block.
     ///
     /// - Throws: ``BackupError`` if the block has another kind or an invalid payload.
     public init(_ block: Block) throws(BackupError) {
-        guard block.kind == .contents, block.number == 0, block.previous == 0 else {
+        guard block.kind.isContents, block.number == 0, block.previous == 0 else {
             throw .misplaced(block.kind)
         }
+        let hasUsers = block.kind == .contentsWithUsers
         do throws(CodecError) {
-            topics = try block.payload.read { (reader) throws(CodecError) in
+            self = try block.payload.read { (reader) throws(CodecError) in
                 let count = try reader.integer(UInt32.self)
-                guard count >= 1, count <= Self.topicsMax else {
+                guard count >= 1 || hasUsers, count <= Self.topicsMax else {
                     throw .invalid(field: "count", value: UInt64(count))
                 }
                 var topics: [Entry] = []
                 for _ in 0..<count { topics.append(try Self.entry(&reader)) }
+                var checksum: UInt32?
+                if hasUsers { checksum = try reader.integer(UInt32.self) }
                 guard reader.remaining == 0, Set(topics.map(\.name)).count == topics.count else {
                     throw .invalid(field: "length", value: UInt64(reader.remaining))
                 }
-                return topics
+                return ContentsBlock(topics: topics, usersChecksum: checksum)
             }
         } catch {
             throw .damaged(error)

@@ -11,6 +11,8 @@ public enum BackupItem: Equatable, Sendable {
     case consumers(ConsumerBlock)
     /// The end of the topic, with the entry that describes it in the backup's contents.
     case end(EndBlock, ContentsBlock.Entry)
+    /// Stored users, which follow the topics.
+    case users(UserBlock)
     /// The end of the backup.
     case contents(ContentsBlock)
 }
@@ -30,6 +32,8 @@ public struct BackupCheck: Sendable {
     private var open: Open?
     /// The topics that have been verified to their end.
     public private(set) var topics: [ContentsBlock.Entry] = []
+    /// The checksum of the last block of users; `nil` before the first.
+    public private(set) var usersChecksum: UInt32?
     /// Whether the `contents` block has been verified.
     public private(set) var isComplete = false
 
@@ -51,7 +55,9 @@ public struct BackupCheck: Sendable {
         current.checksum = block.checksum
         current.number = block.number
         switch block.kind {
-        case .topic, .contents, .removals, .outline, .objects: throw .misplaced(block.kind)
+        case .topic, .contents, .removals, .outline, .objects, .users, .userPage,
+            .contentsWithUsers:
+            throw .misplaced(block.kind)
         case .messages:
             let messages = try MessageBlock(block)
             try Self.add(messages, to: &current)
@@ -75,9 +81,15 @@ public struct BackupCheck: Sendable {
     }
 
     private mutating func begin(_ block: Block) throws(BackupError) -> BackupItem {
-        if block.kind == .contents {
+        if block.kind == .users {
+            guard block.previous == usersChecksum ?? 0 else { throw .misplaced(.users) }
+            usersChecksum = block.checksum
+            return .users(try UserBlock(payload: block.payload))
+        }
+        if block.kind.isContents {
             let contents = try ContentsBlock(block)
             guard contents.topics == topics else { throw .otherTopics }
+            guard contents.usersChecksum == usersChecksum else { throw .incomplete }
             isComplete = true
             return .contents(contents)
         }

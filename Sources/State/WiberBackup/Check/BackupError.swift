@@ -21,7 +21,7 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .damaged(.invalid("version", let version)):
             "The backup has format version \(version), but this release reads version"
-                + " \(Block.version). Use the release that wrote it, or take a new backup."
+                + " 3, and \(Block.version) for users. Use the release that wrote it, or take a new backup."
         case .damaged(MetaCommand.oldArchiveError):
             "The backup has a topic with the setting `archive`, which tiering has replaced. With"
                 + " the previous release, run `wiber topic edit --no-archive` and take a new backup."

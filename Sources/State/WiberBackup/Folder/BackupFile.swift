@@ -4,6 +4,8 @@ public import WiberBase
 public enum BackupFile {
     /// The file that lists the topics, which is written last.
     public static let contents = "contents.wbk"
+    /// The file with the stored users of all accounts.
+    public static let users = "users.wbk"
     /// The suffix of a file that is still being written.
     public static let temporarySuffix = ".partial"
     /// The maximum length of a name without suffixes, in bytes; file systems allow 255.

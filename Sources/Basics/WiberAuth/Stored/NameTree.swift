@@ -29,7 +29,7 @@ struct NameTree<Value: Equatable & Sendable>: Equatable, Sendable {
             let left = self
             (keys, values, children) = ([bound], [], [left, right])
         }
-        while children.count == 1 { self = children[0] }
+        while children.count == 1, let only = children.first { self = only }
     }
 
     /// Visits the entries after `key` in order, until `body` returns `false`.

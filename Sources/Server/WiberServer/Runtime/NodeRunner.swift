@@ -335,7 +335,7 @@ package struct NodeRunner: Sendable {
             logger.info("I/O threads started", metadata: ["count": "\(listeners.ioThreads)"])
         }
         let (address, checked) = resolveListenAddress(logger)
-        var configuration = checked
+        var configuration = checked.awaitingStoredUsers()
         let resolver = try AccountResolver(configuration.access, hasMetaLog: !configuration.isMesh)
         if let resolver { configuration.access = resolver.policy(at: Int64(time(nil))).policy }
         let tls = try loadCertificates()

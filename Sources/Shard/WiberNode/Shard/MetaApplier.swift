@@ -79,7 +79,7 @@ final class MetaApplier {
         case .nodeTagged(let node): cluster.membership.logTags(of: node)
         case .nodeAnnounced: break
         case .accountStored(let record): shard.emit(.resolve(.stored(record)))
-        case .usersChanged: break
+        case .usersChanged(let names): frontend.storedUsers.usersChanged(names)
         case .checkpointLoaded(let deletedNames):
             for name in deletedNames { cluster.topicSync.noteDeleted(name) }
             removeUnlistedReplicas(at: index)

@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberFrontend
 import WiberShardContext
 
 @testable import WiberNode
@@ -9,10 +10,25 @@ extension NodeHarness {
     /// Stands in for the host, whose real checks have tests of their own.
     func authenticate(_ nodeIndex: Int, _ connection: ConnectionID, _ login: Login) {
         // The shard compares the proof with that of its current user.
-        let user = User(name: login.user ?? "", proof: .password(login.password ?? Secret("")))
-        after(.milliseconds(5)) {
+        var user = User(name: login.user ?? "", proof: .password(login.password ?? Secret("")))
+        if let stored = admittedUser(user.name, at: nodeIndex) {
+            user = stored.user
+            user.proof = .password(Self.hash(of: login.password?.revealed.text ?? ""))
+        }
+        after(.milliseconds(5)) { [user] in
             $0.handle(nodeIndex, .authenticated(connection, .accepted(user)))
         }
+    }
+
+    /// A text in the format of bcrypt that stands for the hash of a stored user's password.
+    static func hash(of password: String) -> Secret {
+        let padded = password + String(repeating: ".", count: 53)
+        return Secret("$2a$04$\(padded.prefix(53))")
+    }
+
+    /// The stored user with this name, as a node's client port knows it.
+    func admittedUser(_ name: ByteString, at nodeIndex: Int) -> StoredUser? {
+        machines[nodeIndex].core?.frontend.sessions.policy.storedUser(named: name)
     }
 
     /// Gives all nodes the unrestricted user `root` and the user `bob`.

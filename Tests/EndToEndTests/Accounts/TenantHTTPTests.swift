@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 extension HTTPRouteCase {
-    fileprivate func request(in account: String) -> String {
+    func request(in account: String) -> String {
         request + (query.isEmpty ? "?" : "&") + "account=" + account
     }
 }
@@ -60,7 +60,7 @@ extension EndToEnd {
                     let reply = try tenants.send(sample.request, sample.body, as: user)
                     let facts: Comment = "\(sample.route) as \(user): \(reply.text.prefix(300))"
                     #expect(!reply.text.contains("CLOAK"), facts)
-                    if sample.scope == "cluster" {
+                    if sample.scope == "cluster" || sample.role == "admin" {
                         #expect(reply.status == 403, facts)
                     } else if user == "blue" {
                         #expect(reply.status == sample.status, facts)

@@ -35,7 +35,7 @@ struct HTTPRouteCase {
             "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
-        case "backups", "plans", "queues": "account"
+        case "backups", "plans", "queues", "user-batches": "account"
         case "series", "usage", "silences": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
@@ -142,6 +142,7 @@ struct HTTPRouteCase {
         Self("POST /api/publish", body: #"{"subject":"news","data":"x"}"#),
         Self("POST /api/request", body: #"{"subject":"news","data":"x"}"#),
         Self("GET /api/users"), Self("GET /api/connected"),
+        Self("GET /api/users/{name}", name: "none", status: 404),
         Self("GET /api/nodes/{name}/connected", name: "n1"),
         Self("POST /api/topics/{name}/consumers", body: #"{"name":"all"}"#, isDenied: true),
         Self(
@@ -222,6 +223,10 @@ struct HTTPRouteCase {
         Self("POST /api/silences", body: #"{"kind":"topics_ahead","duration":"1s"}"#),
         Self("POST /api/cluster/balance"), Self("POST /api/nodes", status: 400),
         Self("POST /api/nodes/{name}/drain", name: "n9", body: #"{"drained":true}"#, status: 400),
+        Self("POST /api/users", body: #"{"name":"till"}"#, isDenied: true),
+        Self("POST /api/user-batches", body: #"{"users":[{"name":"scale"}]}"#, isDenied: true),
+        Self("PATCH /api/users/{name}", name: "till", body: #"{"role":"reader"}"#, isDenied: true),
+        Self("DELETE /api/users/{name}", name: "till"),
         Self("POST /api/nodes/{name}/replace", name: "n9", status: 400),
         Self("DELETE /api/nodes/{name}", name: "n9", status: 400),
     ]

@@ -24,6 +24,7 @@ struct FindingKindTests {
         var state: HealthSnapshot
         var scan = ConsumerScan()
         var usage: [String: UsageReport?] = [:]
+        var users = UserCensus()
         var backupAgeMax: UInt64?
 
         init() {
@@ -37,7 +38,13 @@ struct FindingKindTests {
         }
 
         var diagnosis: Diagnosis {
-            Diagnosis(state, .init(scan: scan), .known(usage), backupAgeMax: backupAgeMax)
+            Diagnosis(
+                state,
+                .init(scan: scan),
+                .known(usage),
+                users: users,
+                backupAgeMax: backupAgeMax
+            )
         }
 
         var kinds: [String] { make.kinds(diagnosis) }
@@ -98,6 +105,22 @@ struct FindingKindTests {
             scan.jobs.queues["orders"] = QueueScan.Queue(info: QueueInfo(), missed: missed)
         }
 
+        mutating func causeUserProblem(_ kind: Finding.Kind) throws {
+            var account = Account(try #require(AccountName("shop")))
+            if kind == .usersNearLimit { account.limits.users = 1 }
+            let name: String = kind == .usersShadowed ? "till" : "root"
+            let configured = [User(name: name, proof: .none)]
+            var policy = AccessPolicy(users: kind == .usersDisabled ? nil : configured)
+            if kind != .usersOrphaned { policy.accounts = AccountTable([account]) }
+            policy.stored.insert(
+                StoredUser(name: "till", account: account.name, credentials: .nkey("U"))
+            )
+            users = UserCensus(policy)
+            guard kind == .usersBehind else { return }
+            try report(#""hubs_disconnected":0,"users_revision":2"#)
+            usage["n2"] = try make.usage("ttl_memory", percent: 0)
+        }
+
         /// The switch is exhaustive, so a new kind needs a case here.
         mutating func cause(_ kind: Finding.Kind) throws {
             switch kind {
@@ -153,6 +176,8 @@ struct FindingKindTests {
             case .providerUnreachable:
                 let provider = #"{"issuer":"https://a","reason":"it is down","has_keys":true}"#
                 try report(#""hubs_disconnected":0,"unreachable_providers":[\#(provider)]"#)
+            case .usersBehind, .usersDisabled, .usersOrphaned, .usersShadowed, .usersNearLimit:
+                try causeUserProblem(kind)
             case .topicsAhead: try report(#""hubs_disconnected":0,"topics_ahead":1"#)
             case .clockWrong: state.cluster.nodes[1].clock = .outlier
             case .diskSlow: try report(disk: #""sync_ms":700,"#)

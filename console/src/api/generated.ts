@@ -1629,6 +1629,7 @@ export interface UsageReport {
   topics_ahead?: number;
   hubs_disconnected: number;
   unreachable_providers?: UsageReportProvider[];
+  users_revision?: number;
 }
 
 export interface UsageReportBudget {

@@ -90,6 +90,12 @@ struct UnknownAccountGuard: RouterMiddleware {
         next: (Request, BasicRequestContext) async throws -> Response
     ) async throws -> Response {
         let account = Caller.current.account
+        // The stored users of a removed account can still be listed and removed.
+        if context.endpointPath?.hasPrefix(API.access.users.row.path) == true,
+            host.authenticator.policy.stored.usage(of: account) != StoredUsers.Usage()
+        {
+            return try await next(request, context)
+        }
         if Caller.current.isVisiting, host.authenticator.policy.accounts[account] == nil,
             try await !host.scan({ $0.accountListing() }).contains(account)
         {

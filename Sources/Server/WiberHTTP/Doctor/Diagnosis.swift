@@ -48,6 +48,7 @@ struct Diagnosis {
         _ snapshot: HealthSnapshot,
         _ consumers: Consumers,
         _ usage: Usage,
+        users: UserCensus = UserCensus(),
         backupAgeMax: UInt64? = nil
     ) {
         self.snapshot = snapshot
@@ -58,6 +59,7 @@ struct Diagnosis {
         found += ConsumerFindings.all(in: snapshot, consumers)
         found += QueueFindings.all(in: snapshot, consumers)
         found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)
+        found += UserFindings.all(in: snapshot, users, usage)
         found += FailoverFindings.all(in: snapshot)
         all = Self.sorted(found)
         let silences = snapshot.notes.silences.filter { $0.until > snapshot.clusterTime }

@@ -19,6 +19,7 @@ struct DoctorRoutes: Sendable {
     private let ownConsumers: Survey<ConsumerScan?>
     private let backupAgeMax: UInt64?
     private let usage: Survey<[String: UsageReport?]>
+    private let users: Survey<UserCensus>
 
     /// All readers share the surveys, so each request filters their results.
     ///
@@ -28,7 +29,14 @@ struct DoctorRoutes: Sendable {
         self.backupAgeMax = backupAgeMax
         ownConsumers = Survey { try? await Self.scanOwnConsumers(host) }
         consumers = Survey { try? await Self.scanConsumers(host) }
-        usage = Survey { (try? await Self.collectUsage(host, remote)) ?? [:] }
+        usage = Survey {
+            await UserFindings.settled { (try? await Self.collectUsage(host, remote)) ?? [:] }
+        }
+        let cache = UserCensus.Cache()
+        users = Survey {
+            guard let applied = try? await host.appliedUsers() else { return UserCensus() }
+            return cache.census(of: applied.policy, revision: applied.revision)
+        }
     }
 
     func add(to router: APIRouter) {
@@ -47,6 +55,7 @@ struct DoctorRoutes: Sendable {
     ///
     /// The counts of the queues that it leads come from the same survey.
     func metrics() async throws -> [Metric] {
+        let census = await userCensus(of: nil)
         let scan = await ownConsumers.result()?.value
         let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: true) }
         let usage = try await host.inspect { $0.usageJSON() }
@@ -56,6 +65,7 @@ struct DoctorRoutes: Sendable {
             // A scan that is still running would count the topics of other nodes as unchecked.
             Diagnosis.Consumers(scan: scan ?? ConsumerScan()),
             .known([report.node: report]),
+            users: census,
             backupAgeMax: backupAgeMax
         ).metrics + (scan?.jobs.metrics(at: snapshot.clusterTime) ?? [])
     }
@@ -73,6 +83,7 @@ struct DoctorRoutes: Sendable {
         async let scanning = consumers.result()
         let reports = isOverseer ? await usage.result() : nil
         let scan = await scanning
+        let census = await userCensus(of: account)
         // The snapshot comes last, so that no wait makes it old.
         let snapshot = try await host.scan {
             $0.healthSnapshot(of: account, withNodeDetails: isOverseer)
@@ -89,19 +100,32 @@ struct DoctorRoutes: Sendable {
             snapshot,
             visible,
             isOverseer ? reports.map { .known($0.value) } ?? .pending : .hidden,
+            users: census,
             backupAgeMax: backupAgeMax
         )
         var report = diagnosis.report
         guard withChecklist else { return report }
+        var setups: [String: UsageReport.Setup] =
+            reports?.value.compactMapValues { $0?.setup } ?? [:]
+        let unrestricted: Int = census.entries.reduce(0) { $0 + $1.unrestricted }
+        for node in setups.keys { setups[node]?.unrestrictedUsers &+= unrestricted }
         report.checklist =
             ProductionCheck(
                 snapshot: snapshot,
                 consumers: visible,
-                setups: reports?.value.compactMapValues { $0?.setup } ?? [:],
+                setups: setups,
                 findings: diagnosis.all,
                 hasBackupAgeMax: backupAgeMax != nil
             ).results
         return report
+    }
+
+    /// The stored users of one account, or of all.
+    private func userCensus(of account: AccountName?) async -> UserCensus {
+        guard !host.authenticator.policy.stored.isEmpty else { return UserCensus() }
+        var census = await users.result()?.value ?? UserCensus()
+        census.entries.removeAll { account != nil && $0.account != account }
+        return census
     }
 
     private static func scanConsumers(_ host: ShardHost) async throws -> ConsumerScan {

@@ -54,6 +54,11 @@ struct Finding: Sendable {
         case jobsDead = "jobs_dead"
         case hubDisconnected = "hub_disconnected"
         case providerUnreachable = "provider_unreachable"
+        case usersBehind = "users_behind"
+        case usersDisabled = "users_disabled"
+        case usersOrphaned = "users_orphaned"
+        case usersShadowed = "users_shadowed"
+        case usersNearLimit = "users_near_limit"
         case clockWrong = "clock_wrong"
         case topicsAhead = "topics_ahead"
         case diskSlow = "disk_slow"
@@ -208,6 +213,11 @@ extension Finding.Kind {
         case .deadLetters: of("topic", "with dead letters")
         case .hubDisconnected: of("node", "without a hub")
         case .providerUnreachable: of("node", "without an identity provider")
+        case .usersBehind: of("node", "with outdated users")
+        case .usersDisabled: of("account", "with disabled users")
+        case .usersOrphaned: of("removed account", "with users")
+        case .usersShadowed: of("account", "with shadowed users")
+        case .usersNearLimit: of("account", "near the limit on users")
         case .clockWrong: of("node", "with a wrong clock")
         case .diskLow: of("nearly full disk")
         case .budgetLow: of("nearly exhausted budget")

@@ -37,10 +37,12 @@ struct UserEditRoutes: Sendable {
         router.respond(to: API.access.addUsers) { call in
             let users = try await call.body(upTo: Self.batchBytesMax).users
             let passwords = users.count { $0.password != nil }
-            guard users.count <= UserBatch.usersMax, passwords <= UserBatch.passwordsMax else {
+            guard !users.isEmpty, users.count <= UserBatch.usersMax,
+                passwords <= UserBatch.passwordsMax
+            else {
                 throw APIFailure(
-                    .tooLong,
-                    "A request can add \(UserBatch.usersMax) users, of which"
+                    .badArguments,
+                    "A request can add 1 to \(UserBatch.usersMax) users, of which"
                         + " \(UserBatch.passwordsMax) can have a `password`. Send several requests."
                 )
             }
@@ -103,9 +105,8 @@ struct UserEditRoutes: Sendable {
         let editor = try await currentEditor(presets: [])
         let old = try editor.existing(name)
         // The name of another account's user gets the same reply as a free one.
-        let isForeign = old == nil && editor.policy.stored[name] != nil
         var result = try await submit(
-            isForeign ? [] : [UserChange.remove(name, revision: old?.revision ?? 0)],
+            [UserChange.remove(name, revision: old?.revision ?? 0)],
             [Self.entry(name.text, nil)],
             action: "remove user",
             targets: old == nil ? [] : [name.text]

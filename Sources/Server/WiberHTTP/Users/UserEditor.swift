@@ -7,23 +7,25 @@ struct UserEditor: Sendable {
     /// The settings of the topics that the request's presets name.
     var topics: [ByteString: TopicConfiguration] = [:]
 
-    let policy: AccessPolicy
+    private let policy: AccessPolicy
     private let account: AccountName
-    private let grant: UserGrant
+    /// `nil` without authentication, when users can only be removed.
+    private let grant: UserGrant?
 
     /// `policy` has all changes that were committed before the request, also those to the caller.
     init(for caller: User?, in account: AccountName, under policy: AccessPolicy) throws {
-        if let text = policy.storedUsersRefusal { throw APIFailure(.badState, text) }
-        guard let caller, policy.current(caller) == caller else {
+        let isCurrent = caller.map { policy.current($0) == $0 } ?? !policy.protectsData
+        guard isCurrent else {
             throw APIFailure(.forbidden, "Your access has changed. Send the request again.")
         }
         self.policy = policy
         self.account = account
-        grant = UserGrant(by: caller, under: policy)
+        grant = caller.map { UserGrant(by: $0, under: policy) }
     }
 
     /// Returns the user to add.
     func creating(_ request: UserCreation, _ credential: NewCredential) throws -> StoredUser {
+        if let text = policy.storedUsersRefusal { throw APIFailure(.badState, text) }
         var user = StoredUser(name: request.name, account: account, credentials: credential.stored)
         user.role = Role.allCases.first { $0.name == request.role?.rawValue }
         user.rules = try rules(request.presets, request.permissions, of: user.name)
@@ -58,14 +60,14 @@ struct UserEditor: Sendable {
 
     /// Returns the user to edit or remove; `nil` if there is none, as far as the caller may know.
     func existing(_ name: ByteString) throws -> StoredUser? {
-        if let user = policy.stored[name], grant.manages(user.account) {
+        if let user = policy.stored[name], grant?.manages(user.account) != false {
             guard user.account == account else {
                 throw APIFailure(
                     .notFound,
                     "User \(name) is in the account \(user.account). Select that account."
                 )
             }
-            if let text = grant.refusal(of: user) { throw APIFailure(.forbidden, text) }
+            if let text = grant?.refusal(of: user) { throw APIFailure(.forbidden, text) }
             return user
         }
         guard !isInFile(name) else {
@@ -84,14 +86,17 @@ struct UserEditor: Sendable {
         guard policy.reserves(name) else { return false }
         let proof = User.Proof.nkey(name.text)
         return policy.usersOfAllPorts.contains {
-            ($0.name == name || $0.proof == proof) && grant.manages($0.account)
+            ($0.name == name || $0.proof == proof) && grant?.manages($0.account) != false
         }
     }
 
     /// The shard checks the rest: that the name and the NKey are free, and the account's limits.
     private func check(_ user: StoredUser) throws {
         if let text = user.problem { throw APIFailure(.badArguments, text) }
-        if let text = grant.refusal(of: user) { throw APIFailure(.forbidden, text) }
+        if let text = grant?.refusal(of: user) { throw APIFailure(.forbidden, text) }
+        if let text = policy.conflict(with: user) {
+            throw APIFailure(policy.reserves(user.name) ? .exists : .badState, text)
+        }
     }
 
     private static func credentials(

@@ -82,4 +82,6 @@ package struct UsageReport: Document {
     package let hubsDisconnected: UInt64
     /// `nil` if there are none.
     package let unreachableProviders: [Provider]?
+    /// The last change of stored users that the node has applied; `nil` until it has caught up.
+    package var usersRevision: UInt64?
 }

@@ -1,8 +1,10 @@
 import WiberBase
+import WiberCluster
 import WiberFrontend
 import WiberJSON
 import WiberLeafService
 import WiberLog
+import WiberMeta
 import WiberPeerProtocol
 import WiberRepair
 import WiberReplica
@@ -38,6 +40,9 @@ struct NodeUsage {
             }
             writeMemory(into: &json)
             json.object("corruption", writeCorruption)
+            if lower.cluster.topicSync.areTopicsKnown {
+                json.field("users_revision", lower.cluster.meta.state.usersRevision)
+            }
             json.field("loop_busy_percent", loopBusyPercent)
             json.field("topics_ahead", UInt64(lower.replicas.clocks.timeStatus.topicsAhead.count))
             json.field(

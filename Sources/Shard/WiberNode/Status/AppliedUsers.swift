@@ -1,0 +1,21 @@
+public import WiberAuth
+import WiberCluster
+import WiberMeta
+import WiberShardContext
+
+/// The stored users that a node has applied, as a copy that other threads can read.
+public struct AppliedUsers: Sendable {
+    /// The users.
+    public let table: StoredUsers
+    /// The index of the last meta entry that changed them.
+    public let revision: UInt64
+    /// Whether the cluster has a meta log, without which it stores no users.
+    public let isReplicated: Bool
+
+    /// Takes the copy, in O(1) time.
+    public init(_ core: ShardCore) {
+        table = core.cluster.meta.state.users
+        revision = core.cluster.meta.state.usersRevision
+        isReplicated = !core.shard.configuration.isMesh
+    }
+}

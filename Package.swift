@@ -469,7 +469,7 @@ targets += folder(
         library(
             "WiberNodeClient",
             [
-                "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberJSON",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberJSON",
                 "WiberManagementAPI", "WiberSubject", "AsyncHTTPClient", "Logging", "NIOCore",
                 "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
             ]

@@ -64,7 +64,7 @@ extension EndToEnd {
 
             try expect(
                 "queue add sms --key subject:2",
-                prints: #"["sms.{{name()}}", "sms.{{name()}}.>""#
+                prints: "wiber user add acme --preset tenant:sms"
             )
             try expect("queue info sms", prints: "5s..1h")
             try cluster.succeed("wiber consumer pause sms workers")

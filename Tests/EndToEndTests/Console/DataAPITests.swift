@@ -120,7 +120,7 @@ extension EndToEnd {
             }
             try eventually("the connections of all nodes") {
                 try tenants.run("user ls", as: "other").contains(
-                    /other +CLOAKED +token +operator +[34] +all/
+                    /other +CLOAKED +file +token +operator +[34] +all/
                 )
             }
             withExtendedLifetime(clients) {}
@@ -193,7 +193,7 @@ extension EndToEnd {
             let all = try tenants.run("user ls --all-accounts --json", as: "root")
             #expect(all.contains("alice") && all.contains("CLOAKED") && !all.contains("SEEDED"))
             let own = try tenants.run("user ls", as: "blue")
-            #expect(own.contains(/alice +blue +password +- +0 +all/), "\(own)")
+            #expect(own.contains(/alice +blue +file +password +- +0 +all/), "\(own)")
             #expect(own.contains("publish greet;") && !own.contains("CLOAKED"), "\(own)")
             #expect(
                 try tenants.failure(of: "user ls --all-accounts", as: "blue").contains("confined")

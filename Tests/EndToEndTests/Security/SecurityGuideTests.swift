@@ -24,6 +24,14 @@ extension EndToEnd {
             try follow("how-to/connect-mqtt-devices", on: cluster, &launcher)
         }
 
+        @Test func `users are managed as printed`() throws {
+            let cluster = try Cluster(nodes: 3)
+            var launcher: ChildProcess?
+            defer { _ = try? launcher?.end(SIGTERM) }
+            try follow("how-to/manage-users", on: cluster, &launcher)
+            #expect(try cluster.succeed("cut -f2 passwords.tsv | sort -u | wc -l") == "300\n")
+        }
+
         @Test func `the guide secures three nodes as printed`() throws {
             let cluster = try Cluster(nodes: 3)
             var launcher: ChildProcess?
@@ -72,13 +80,6 @@ extension EndToEnd {
                     try language == "sh" ? run(script, on: cluster) : cluster.python(script)
                 let isRight = next.0 == "text" ? command.output == next.1 : command.isSuccess
                 #expect(isRight, "\(script)\(command.output)\(command.errors)")
-                for node in cluster.nodes where script.contains("kill -HUP") {
-                    let path = "wiber-data/\(node.id)/logs/console.log"
-                    try wait(
-                        for: "configuration reloaded",
-                        in: cluster.folder.appending(path: path)
-                    )
-                }
             }
         }
 
@@ -125,12 +126,6 @@ extension EndToEnd {
                 """
             try eventually("all nodes are healthy", within: .seconds(60)) {
                 try cluster.python(probe).isSuccess
-            }
-        }
-
-        private func wait(for text: String, in file: URL) throws {
-            try eventually("\(file.lastPathComponent) says '\(text)'", within: .seconds(60)) {
-                try String(contentsOf: file, encoding: .utf8).contains(text)
             }
         }
 

@@ -33,6 +33,8 @@ public struct UserPreset: Equatable, Sendable {
         init(_ text: String) { description = text }
     }
 
+    /// The subscribe rule for a user's own replies.
+    public static let inboxRule = "\(inbox).>"
     private static let name = "{{name()}}"
     private static let inbox = "_INBOX_\(name)"
 
@@ -91,7 +93,7 @@ public struct UserPreset: Equatable, Sendable {
             publish = Self.narrow("devices.>", at: 1)
         }
         let commands: [String] = kind == .device ? Self.narrow("commands.>", at: 1) : []
-        return Rules(publish: publish, subscribe: commands + ["\(Self.inbox).>"])
+        return Rules(publish: publish, subscribe: commands + [Self.inboxRule])
     }
 
     /// Refuses a name with which the rules would not permit the task.

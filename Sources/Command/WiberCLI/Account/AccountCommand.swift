@@ -12,7 +12,7 @@ struct AccountCommand: ParsableCommand {
             An account has its own subjects, topics, buckets and users. A command acts in the \
             account of its user. A user who oversees the cluster can choose another account with \
             --account, in `backup`, `restore`, `cluster status`, `cluster transfer`, `mqtt`, \
-            `account info`, `user ls`, and all `topic` commands but `view` and `promote`.
+            `account info`, `user`, and all `topic` commands but `view` and `promote`.
 
             Examples:
               wiber account ls

@@ -37,7 +37,7 @@ struct PasswordCommand: ParsableCommand {
     }
 
     func run() throws {
-        let line = isatty(STDIN_FILENO) == 1 ? try askTwice() : firstLine()
+        let line = try Self.readPassword()
         guard let password = String(validating: line, as: UTF8.self), !password.isEmpty,
             let hash = PasswordHash.make(Secret(password), cost: cost)
         else {
@@ -49,7 +49,12 @@ struct PasswordCommand: ParsableCommand {
         Terminal.say(hash)
     }
 
-    private func askTwice() throws -> [UInt8] {
+    /// Asks for a password on a terminal, or reads the first line of standard input.
+    static func readPassword() throws -> [UInt8] {
+        isatty(STDIN_FILENO) == 1 ? try askTwice() : firstLine()
+    }
+
+    private static func askTwice() throws -> [UInt8] {
         var saved = termios()
         let isKnown = tcgetattr(STDIN_FILENO, &saved) == 0
         var silent = saved
@@ -82,7 +87,7 @@ struct PasswordCommand: ParsableCommand {
     }
 
     /// Reads one line without its ending, and stops after 4 KiB.
-    private func firstLine() -> [UInt8] {
+    private static func firstLine() -> [UInt8] {
         var line: [UInt8] = []
         while line.count < 4_096, let byte = UInt8(exactly: getchar()), byte != 10 {
             line.append(byte)

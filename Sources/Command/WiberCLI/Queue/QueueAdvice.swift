@@ -1,7 +1,7 @@
+import WiberAuth
 import WiberBase
-import WiberJetStream
 
-/// The commands to try with a new queue, and the permissions that its users need.
+/// The commands to try with a new queue, and those that add its users.
 struct QueueAdvice {
     private let topic: TopicConfiguration
     private var name: ByteString { topic.name }
@@ -21,8 +21,7 @@ struct QueueAdvice {
             "  wiber consumer next \(name) \(JobQueue.consumerName)",
             "  wiber job info \(name) job-1\(key)",
         ]
-        let inbox = "Each NATS client must then use the inbox prefix _INBOX_<its user name>."
-        return [lines, publisherRules, workerRules, [inbox], keyWarning].filter { !$0.isEmpty }
+        return [lines, userCommands, keyWarning].filter { !$0.isEmpty }
             .map { $0.joined(separator: "\n") }.joined(separator: "\n\n")
     }
 
@@ -36,47 +35,15 @@ struct QueueAdvice {
         ]
     }
 
-    private var publisherRules: [String] {
-        let requests = "\(Endpoint.apiRoot)JOB.*.\(name)"
-        let own = topic.subjects.flatMap { pattern -> [String] in
-            guard let narrow = tokens(of: pattern.text, key: "{{name()}}") else { return [] }
-            let subject = narrow.joined(separator: ".")
-            // If `>` covers the key, a subject can also end with the key.
-            guard narrow.count > Self.tokens(of: pattern.text).count else { return [subject] }
-            return [narrow.dropLast().joined(separator: "."), subject]
-        }
-        guard own.isEmpty else {
-            return rules("a tenant, whose user name is its key", own + ["\(requests).{{name()}}"])
-        }
-        return rules(
-            "a publisher, which can see and cancel all jobs",
-            topic.subjects.map(\.text) + [keyToken == 0 ? requests : "\(requests).*"]
-        )
-    }
-
-    private var workerRules: [String] {
-        let consumer = JobQueue.consumerName
-        let status = "\(Endpoint.apiRoot)JOB.INFO.\(name)"
-        return rules(
-            "a worker",
-            [
-                // Client libraries look the stream up, by its subject or by its name.
-                "\(Endpoint.apiRoot)STREAM.NAMES",
-                Endpoint.streamInfo.subject(name),
-                Endpoint.consumerInfo.subject(name, consumer),
-                Endpoint.pull.subject(name, consumer),
-                Endpoint.acknowledge.subject(name, consumer, ">"),
-                keyToken == 0 ? status : "\(status).*",
-            ]
-        )
-    }
-
-    private func rules(_ user: String, _ subjects: [String]) -> [String] {
-        let list = subjects.map { "\"\($0)\"" }.joined(separator: ", ")
-        return [
-            "Permissions for \(user):", "  publish: { allow: [\(list)] }",
-            #"  subscribe: { allow: ["_INBOX_{{name()}}.>"] }"#,
+    private var userCommands: [String] {
+        let hasTenants = (try? UserPreset(.tenant, topic: name).rules(for: topic)) != nil
+        let tenant = "  wiber user add acme --preset tenant:\(name)  # Only jobs with the key acme"
+        let lines = [
+            "If the cluster has `authorization`, add its users:",
+            "  wiber user add shop --preset publisher:\(name)",
+            "  wiber user add worker --preset worker:\(name)",
         ]
+        return hasTenants ? lines + [tenant] : lines
     }
 
     /// Narrows a pattern to one key; `nil` unless it has a wildcard in the key's place.

@@ -57,8 +57,9 @@ extension ClientError {
         case .disconnected, .timeout, .unavailable: "Check the nodes with `wiber cluster status`."
         case .permissionDenied where error.message.contains("Subscription to \"_INBOX."):
             "Use --inbox-prefix with a subject to which the user's `permissions` let it subscribe."
+                + " With a preset, that is _INBOX_ and the user's name."
         case .permissionDenied:
-            "Check the user's `permissions` and `role` in the server's configuration."
+            "Check the user's `permissions` and `role`, which `wiber user info` shows."
 
         case .unsupported where error.message.hasPrefix("JetStream is turned off"):
             "Set `jetstream.enabled` to true in its configuration."

@@ -1,4 +1,6 @@
 import Logging
+import WiberAuth
+import WiberBase
 package import WiberClient
 
 extension WiberClient {
@@ -19,7 +21,33 @@ extension WiberClient {
         (options.credentials, options.tls) = (servers.credentials, servers.tls)
         options.inboxPrefix = servers.inboxPrefix ?? options.inboxPrefix
         let urls = servers.addresses.map(\.description).joined(separator: ",")
+        if servers.inboxPrefix == nil, case .password(let user, _)? = servers.credentials?.kind,
+            let own = UserPreset.inboxPrefix(of: user)
+        {
+            // A user with a preset has only its own inbox. All others keep the standard one,
+            // because their responders may be unable to publish elsewhere.
+            let result = try await withConnection(urls, options: options) { client -> Result? in
+                if await client.isDenied(inbox: client.makeInbox()),
+                    await !client.isDenied(inbox: "\(own).probe")
+                {
+                    return nil
+                }
+                return .some(try await body(client))
+            }
+            if let result { return result }
+            options.inboxPrefix = own
+        }
         return try await withConnection(urls, options: options, body)
+    }
+
+    /// Any failure other than a denial is left for the command's own operations to report.
+    private func isDenied(inbox: String) async -> Bool {
+        do {
+            try await subscribe("\(inbox).*").unsubscribe()
+            return false
+        } catch {
+            return (error as? WiberError)?.code == .permissionDenied
+        }
     }
 
     /// Runs `body` with the client of one HTTP request, on the socket that `connect` returns.

@@ -1,0 +1,38 @@
+import ArgumentParser
+import WiberManagementAPI
+import WiberTerminal
+
+extension UserChangeResult {
+    /// Prints the result of a change, and then calls ``conclude(output:)``.
+    ///
+    /// As text, standard output gets only a generated password, so that a script can capture it.
+    func report(_ summary: String, output: OutputFormat) throws {
+        if output == .json {
+            Terminal.printJSON(self)
+        } else {
+            Terminal.printError(Terminal.safe(summary))
+            for password in users.compactMap(\.password) {
+                Terminal.printError("Save the password now. It cannot be shown again.")
+                Terminal.say(password)
+            }
+        }
+        try conclude(output: output)
+    }
+
+    /// Prints the warnings, and exits with status 2 unless every node has confirmed the change.
+    func conclude(output: OutputFormat) throws {
+        for warning in warnings where output == .text {
+            Terminal.printError("Warning: " + Terminal.safe(warning))
+        }
+        guard !unconfirmed.isEmpty else { return }
+        if output == .text {
+            let nodes = Terminal.safe(unconfirmed.joined(separator: ", "))
+            Terminal.printError(
+                "wiber: The change is stored, but not confirmed by \(nodes). A node that is"
+                    + " running but cut off keeps its earlier users until it catches up. Check"
+                    + " the nodes with `wiber doctor`."
+            )
+        }
+        throw ExitCode(2)
+    }
+}

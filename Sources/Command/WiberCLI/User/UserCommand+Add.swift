@@ -1,0 +1,174 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberAuth
+import WiberBase
+import WiberConfig
+import WiberManagementAPI
+import WiberNodeClient
+import WiberTerminal
+
+extension UserCommand {
+    struct Add: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add",
+            abstract: "Store a new user in the cluster.",
+            discussion: """
+                Without --password-file or --public-key, the command prints a generated password \
+                once. The options --password and --nkey are your own login, as in every command.
+
+                With --preset, --allow-pub or --allow-sub, the user may do only what they permit.
+
+                Each line of the file for --from has a name, and optionally a tab and a public \
+                NKey. The command prints each generated password after its name and a tab.
+
+                Examples:
+                  wiber user add shop --preset publisher:orders
+                  wiber user add mailer --preset worker:mail --public-key "$(wiber nkey generate a.nk)"
+                  wiber user add ada --role operator --password-file -
+                  wiber user add --from names.txt --preset device >> passwords.tsv
+                """
+        )
+
+        @Argument(help: "The user's name, which must be unique in the cluster.") var name: String?
+        @Option(
+            help: ArgumentHelp(
+                "Add a user for each line of a file, or of standard input (-).",
+                valueName: "path"
+            ),
+            completion: .file()
+        )
+        var from: String?
+        @Flag(help: "With --from, skip the users that the account already stores.")
+        var skipExisting = false
+        @OptionGroup var settings: UserOptions
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            guard (name == nil) != (from == nil) else {
+                throw ValidationError("Pass either a name or --from.")
+            }
+            guard from == nil || !settings.hasCredential else {
+                throw ValidationError(
+                    "Each user needs its own credential, so --from cannot be used with"
+                        + " --password-file or --public-key."
+                )
+            }
+            guard from != nil || !skipExisting else {
+                throw ValidationError("--skip-existing requires --from.")
+            }
+        }
+
+        func run() async throws {
+            try await client.guarded {
+                if let name { try await add(name) }
+                if let from { try await enroll(Self.users(in: from, with: settings)) }
+            }
+        }
+
+        private func add(_ name: String) async throws {
+            var user = settings.creation(of: name)
+            user.password = try settings.readPassword()
+            let api = try ManagementClient(servers: client.serverWithAccount)
+            let result = try await api.call(API.access.addUser, body: user).value
+            var summary = "Added user \(name)."
+            if settings.presets != nil, let prefix = UserPreset.inboxPrefix(of: name) {
+                summary += " Its NATS clients need the inbox prefix \(prefix)."
+            }
+            try result.report(summary + reminder, output: client.output)
+        }
+
+        private var reminder: String {
+            guard settings.permissions == nil, settings.role == nil else { return "" }
+            return " All subjects are permitted. Limit them with `wiber user edit NAME --preset`."
+        }
+
+        /// Prints the passwords after each batch, so that a later failure does not lose them.
+        private func enroll(_ listed: [UserCreation]) async throws {
+            let api = try ManagementClient(servers: client.serverWithAccount)
+            var users = listed
+            if skipExisting {
+                let stored = try await UserCommand.listing(on: api).users.filter {
+                    $0.revision != nil
+                }
+                let names = Set(stored.map { ByteString($0.name) })
+                users.removeAll { names.contains(ByteString($0.name)) }
+            }
+            var total = UserChangeResult(account: "", users: [])
+            for start in stride(from: 0, to: users.count, by: UserBatch.usersMax) {
+                let batch = UserBatch(users: Array(users[start...].prefix(UserBatch.usersMax)))
+                let result = try await send(batch, after: start, to: api)
+                if client.output == .json { Terminal.printJSON(result) }
+                for user in result.users where client.output == .text {
+                    if let password = user.password { Terminal.say("\(user.name)\t\(password)") }
+                }
+                // A node that confirms a batch has applied all earlier ones.
+                total.unconfirmed = result.unconfirmed
+                total.warnings = Set(total.warnings + result.warnings).sorted()
+            }
+            if client.output == .text {
+                let skipped = skipExisting ? ", and skipped \(listed.count - users.count)" : ""
+                Terminal.printError("Added \(Plural.of(users.count, "user"))\(skipped).\(reminder)")
+            }
+            try total.conclude(output: client.output)
+        }
+
+        private func send(
+            _ batch: UserBatch,
+            after added: Int,
+            to api: ManagementClient
+        ) async throws -> UserChangeResult {
+            do {
+                return try await api.call(API.access.addUsers, body: batch).value
+            } catch let error as ClientError {
+                let failure = error.failure
+                var text = "\(failure.error) Users added before that: \(added)."
+                if failure.code == .unknown, let first = batch.users.first,
+                    let last = batch.users.last
+                {
+                    text += " The users from \(first.name) to \(last.name) may exist too."
+                    text += " If so, use `wiber user edit NAME --generate-password` for each."
+                }
+                text += " To continue, repeat the command with --skip-existing."
+                throw ClientError.failed(failure.code, text)
+            }
+        }
+
+        /// Reads the whole list, so that a malformed line adds no user.
+        private static func users(
+            in path: String,
+            with settings: UserOptions
+        ) throws -> [UserCreation] {
+            func failure(_ reason: String) -> ClientError {
+                .file(path: path == "-" ? "standard input" : path, reason: reason)
+            }
+            var bytes = try PayloadFile.read(path)
+            // Spreadsheets write a byte order mark, which would become part of the first name.
+            if bytes.starts(with: "\u{feff}".utf8) { bytes.removeFirst(3) }
+            let lines = bytes.split(separator: 10, omittingEmptySubsequences: false)
+            var users: [UserCreation] = []
+            var names: Set<ByteString> = []
+            for (index, line) in lines.enumerated() {
+                let parts = line.split { $0 == 9 || $0 == 13 }
+                if parts.isEmpty { continue }
+                let fields: [String] = parts.compactMap { String(validating: $0, as: UTF8.self) }
+                let key: String? = fields.dropFirst().first
+                guard fields.count == parts.count, fields.count <= 2, key?.hasPrefix("U") != false,
+                    !fields[0].contains(where: \.isWhitespace)
+                else {
+                    throw failure(
+                        "Line \(index + 1) must have a name without spaces, and optionally a tab"
+                            + " and a public NKey."
+                    )
+                }
+                guard names.insert(ByteString(fields[0])).inserted else {
+                    throw failure("Line \(index + 1) repeats a name. Remove it.")
+                }
+                var user = settings.creation(of: fields[0])
+                user.nkey = key
+                users.append(user)
+            }
+            guard !users.isEmpty else { throw failure("There is no name. Write one on each line.") }
+            return users
+        }
+    }
+}

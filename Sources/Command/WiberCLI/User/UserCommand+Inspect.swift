@@ -1,0 +1,148 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberAuth
+import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
+import WiberTerminal
+
+extension UserCommand {
+    private static let pageLength = 1_000
+
+    /// Fetches all pages of the list of users.
+    static func listing(
+        on api: ManagementClient,
+        query filter: [String: String?] = [:]
+    ) async throws -> UserListing {
+        var listing = try await api.call(API.access.users, query: filter).value
+        var count = listing.users.count
+        while count == pageLength {
+            var query = filter
+            query["offset"] = String(listing.users.count)
+            let page = try await api.call(API.access.users, query: query).value
+            listing.users += page.users
+            listing.unreachable = Set(listing.unreachable + page.unreachable).sorted()
+            count = page.users.count
+        }
+        return listing
+    }
+
+    struct Info: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "info",
+            abstract: "Show a user's kind of credential, role, permissions and connections.",
+            discussion: """
+                Examples:
+                  wiber user info shop
+                  wiber user info bob --account billing --json
+                """
+        )
+
+        @Argument(help: "The user's name.") var name: String
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let reply = try await api.call(API.access.user, name)
+                guard client.output == .text else { return Terminal.say(reply.text) }
+                let rows = try reply.value.details
+                DetailSection.print([DetailSection.lines("User \(Terminal.safe(name))", rows)])
+            }
+        }
+    }
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls",
+            abstract: "List an account's users, with their roles, permissions and connections.",
+            discussion: """
+                This needs the role operator. A user with a JWT or from an auth callout is listed \
+                only while it is connected. The list never has passwords, hashes or tokens.
+
+                Examples:
+                  wiber user ls
+                  wiber user ls --account billing
+                  wiber user ls --all-accounts --json
+                """,
+            aliases: ["list"]
+        )
+
+        @Flag(help: "List the users of all accounts.") var allAccounts = false
+        @Option(help: ArgumentHelp("List only the names that contain this.", valueName: "text"))
+        var search: String?
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let listing = try await UserCommand.listing(
+                    on: api,
+                    query: ["account": allAccounts ? "*" : nil, "search": search]
+                )
+                guard client.output == .text else { return Terminal.printJSON(listing) }
+                let heading = [
+                    "USER", "ACCOUNT", "SOURCE", "CREDENTIAL", "ROLE", "CONNECTIONS", "PERMISSIONS",
+                ]
+                Table(
+                    columns: [.text, .text, .label, .label, .label, .number, .text],
+                    rows: [heading] + listing.users.map(\.row)
+                ).print()
+                for note in listing.notes { Terminal.say(Terminal.safe(note)) }
+            }
+        }
+    }
+}
+
+extension UserListing {
+    fileprivate var notes: [String] {
+        var notes = unreachable.map {
+            "Node \($0) did not answer, so its connections are missing."
+        }
+        if authentication == "none" {
+            notes.append("Authentication is off, so every client may do everything.")
+        } else if authentication == "operator" || callout {
+            let source = callout ? "from the auth callout" : "with a JWT"
+            notes.append("A user \(source) is listed only while it is connected.")
+        }
+        return notes
+    }
+}
+
+extension UserEntry.Rules {
+    fileprivate var text: String {
+        let allowed = allow.map { $0.isEmpty ? "nothing" : $0.joined(separator: ", ") }
+        return (allowed ?? "all")
+            + (deny.isEmpty ? "" : " except " + deny.joined(separator: ", "))
+    }
+}
+
+extension UserEntry {
+    private var credentialText: String { rotating == true ? "two passwords" : credential }
+
+    fileprivate var details: [DetailSection.Row] {
+        let hasInbox = permissions?.subscribe.allow?.contains(UserPreset.inboxRule) == true
+        var rows: [DetailSection.Row] = [("Account", account), ("Source", source?.wrappedValue)]
+        rows.append(("Credential", credentialText))
+        rows.append(("Role", role?.wrappedValue ?? "none"))
+        rows.append(("Publish", permissions?.publish.text ?? "all"))
+        rows.append(("Subscribe", permissions?.subscribe.text ?? "all"))
+        if permissions?.responses == true { rows.append(("Replies", "permitted")) }
+        if hasInbox { rows.append(("Inbox prefix", UserPreset.inboxPrefix(of: name))) }
+        rows.append(("Connections", Units.count(UInt64(clamping: connections))))
+        return rows
+    }
+
+    fileprivate var row: [String] {
+        let grants = permissions.map {
+            "publish \($0.publish.text); subscribe \($0.subscribe.text)"
+                + ($0.responses ? "; reply to requests" : "")
+        }
+        let shown: String = label.map { "\($0) (\(name))" } ?? (name.isEmpty ? "(anonymous)" : name)
+        let origin: String = source?.wrappedValue ?? "-"
+        return [
+            shown, account, origin, credentialText, role?.wrappedValue ?? "-",
+            Units.count(UInt64(clamping: connections)), grants ?? "all",
+        ]
+    }
+}

@@ -1,0 +1,130 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberBase
+import WiberManagementAPI
+import WiberNodeClient
+import WiberTerminal
+
+/// The command `wiber user`.
+struct UserCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "user",
+        abstract: "Add, change, remove and list users.",
+        discussion: """
+            The cluster stores these users, beside those of the configuration file. A change needs \
+            the role admin. If a change is stored but a node has not confirmed it, the command \
+            names the node and exits with status 2.
+
+            Examples:
+              wiber user add shop --preset publisher:orders
+              wiber user ls
+              wiber user rm shop
+            """,
+        subcommands: [Add.self, Edit.self, Remove.self, Info.self, List.self]
+    )
+
+    struct Edit: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "edit",
+            abstract: "Change a stored user's password, NKey, role or permissions.",
+            discussion: """
+                The options for permissions replace all of the user's permissions. A new \
+                credential closes the user's connections, unless you keep the old password.
+
+                Examples:
+                  wiber user edit shop --generate-password --keep-old-password
+                  wiber user edit shop --drop-old-password
+                  wiber user edit shop --preset publisher:orders --preset worker:mail
+                  wiber user edit ada --role reader
+                """
+        )
+
+        @Argument(help: "The user's name.") var name: String
+        @Flag(help: "Generate a new password, and print it once.") var generatePassword = false
+        @Flag(help: "Start a rotation: keep the current password valid beside the new one.")
+        var keepOldPassword = false
+        @Flag(help: "End a rotation: accept only the new password.") var dropOldPassword = false
+        @OptionGroup var settings: UserOptions
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            let setsCredential = generatePassword || settings.hasCredential
+            guard !generatePassword || !settings.hasCredential else {
+                throw ValidationError(
+                    "Use only one of --generate-password, --password-file and --public-key."
+                )
+            }
+            guard !keepOldPassword || generatePassword || settings.passwordFile != nil else {
+                throw ValidationError(
+                    "--keep-old-password requires --generate-password or --password-file."
+                )
+            }
+            guard !dropOldPassword || !setsCredential else {
+                throw ValidationError("--drop-old-password cannot be used with a new credential.")
+            }
+            let setsRights = settings.role != nil || settings.permissions != nil
+            guard setsCredential || dropOldPassword || setsRights else {
+                throw ValidationError(
+                    "Nothing to change. To set the user's credential, use --generate-password,"
+                        + " --password-file or --public-key."
+                )
+            }
+        }
+
+        func run() async throws {
+            try await client.guarded {
+                var edit = UserEdit()
+                edit.password = try settings.readPassword()
+                edit.nkey = settings.publicKey
+                if generatePassword { edit.generatePassword = true }
+                if keepOldPassword { edit.keepOldPassword = true }
+                if dropOldPassword { edit.dropOldPassword = true }
+                edit.role = settings.role.flatMap { UserEdit.Role(rawValue: $0.rawValue) }
+                edit.presets = settings.presets
+                edit.permissions = settings.permissions
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let result = try await api.call(API.access.editUser, name, body: edit).value
+                var summary =
+                    result.changed ? "Changed user \(name)." : "User \(name) is unchanged."
+                if keepOldPassword {
+                    summary += " Both passwords are valid until you use --drop-old-password."
+                }
+                try result.report(summary, output: client.output)
+            }
+        }
+    }
+
+    struct Remove: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "rm",
+            abstract: "Remove a stored user, and close its connections.",
+            discussion: """
+                The command succeeds once every node has confirmed that the account has no such \
+                stored user. If it names a node that has not, repeat it to check again.
+
+                Examples:
+                  wiber user rm shop
+                  wiber user rm bob --account billing --yes
+                """,
+            aliases: ["remove"]
+        )
+
+        @Argument(help: "The user's name.") var name: String
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try confirmation.ask(to: "remove user \(name)", output: client.output)
+            try await client.guarded {
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let result = try await api.call(API.access.removeUser, name).value
+                let absent =
+                    "Nothing was removed: account \(result.account) stores no user \(name)."
+                try result.report(
+                    result.changed ? "Removed user \(name)." : absent,
+                    output: client.output
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+import Testing
+import WiberAuth
+import WiberBase
+
+@Suite("Presets of permissions")
+struct UserPresetTests {
+    private func rules(
+        _ preset: String,
+        subject: String = "t.>",
+        key: UInt8? = nil
+    ) throws -> UserPreset.Rules {
+        var topic = TopicConfiguration(name: "t", replicas: 1)
+        topic.subjects = ["t", ByteString(subject)]
+        topic.stream.queue = key.map { JobQueue(keyToken: $0) }
+        return try UserPreset(parsing: preset).rules(for: topic)
+    }
+
+    @Test func `a tenant's name takes the place of the key`() throws {
+        let jobs = "$JS.API.JOB.*.t.{{name()}}"
+        let open = try rules("tenant:t", key: 3).publish
+        #expect(open == ["t.*.{{name()}}", "t.*.{{name()}}.>", jobs])
+        let fixed = try rules("tenant:t", subject: "t.*.send", key: 2).publish
+        #expect(fixed == ["t.{{name()}}.send", jobs])
+    }
+
+    @Test(arguments: [UInt8(0), 1])
+    func `a queue without a wildcard for its key has no tenants`(key: UInt8) {
+        #expect(throws: UserPreset.Refusal.self) { try rules("tenant:t", key: key) }
+    }
+
+    @Test(arguments: ["device", "device:t"])
+    func `every rule of a device has its name`(preset: String) throws {
+        let found = try rules(preset)
+        for rule in found.publish + found.subscribe {
+            #expect(RuleTemplate(rule) != nil && RuleTemplate.hasBraces(rule))
+        }
+    }
+
+    @Test(arguments: [
+        "", "admin", "publisher", "device:", "publisher:t.>", "publisher:t/c", "worker:t",
+        "worker:t/", "worker:t/*", "worker:t/{{client-id()}}", "tenant:t",
+    ])
+    func `an incomplete preset or a wildcard is refused`(preset: String) {
+        #expect(throws: UserPreset.Refusal.self) { try rules(preset) }
+    }
+
+    @Test(arguments: ["", "*", ">", "a.b", "a/b", "+", "{{name()}}"])
+    func `a tenant's name must be one plain token`(name: String) {
+        #expect(throws: UserPreset.Refusal.self) { try UserPreset(.tenant).check(user: name) }
+    }
+
+    @Test func `a dot in a name does not lead into the inbox of another user`() {
+        #expect(UserPreset.inboxPrefix(of: "a.b") == "_INBOX_a//b")
+    }
+}

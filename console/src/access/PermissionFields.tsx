@@ -9,7 +9,7 @@ const kinds = {
   tenant: ["Tenant of a queue", "Adds and manages the jobs whose key is the user's name."],
   device: ["Device", "Publishes and receives commands below its own name."],
   custom: ["Custom rules", "Write one subject on each line. An empty list allows nothing."],
-  standard: ["Default", "A user without a role may use all subjects of its account."],
+  standard: ["No rules", "The user may use all subjects of its account, unless its role is Reader."],
 } as const;
 
 type Kind = keyof typeof kinds;

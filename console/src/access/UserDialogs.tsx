@@ -104,10 +104,11 @@ export function EditUser({ user, report, onClose }: UserDialogProps) {
 export function RotateCredential({ user, report, onClose }: UserDialogProps) {
   const { kind, fields, request } = useCredentialFields(user);
   const [wantsOld, setWantsOld] = useState(true);
-  const canKeepOld = user.credential === "password" && kind !== "nkey" && !user.rotating;
+  const canKeepOld = user.credential === "password" && kind !== "nkey";
   const keepsOld = canKeepOld && wantsOld;
   const changes = {
     ...request, generate_password: kind === "generated" || undefined, keep_old_password: keepsOld || undefined,
+    drop_new_password: (keepsOld && user.rotating) || undefined,
   };
   return (
     <FormDialog
@@ -118,9 +119,10 @@ export function RotateCredential({ user, report, onClose }: UserDialogProps) {
       {canKeepOld && (
         <label className="wide">
           <input type="checkbox" checked={wantsOld} onChange={(event) => setWantsOld(event.target.checked)} />
-          {" "}Keep the current password valid until I end the rotation
+          {" "}Keep the old password valid until I end the rotation
         </label>
       )}
+      {keepsOld && user.rotating && <p className="wide">This replaces the newer of the two passwords at once.</p>}
       {!keepsOld && (
         <p className="wide">
           {user.rotating ? "Both current passwords stop" : "The current credential stops"} working at once.

@@ -591,7 +591,8 @@ targets += folder(
         tests(
             "WiberHTTPTests",
             [
-                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberHTTP", "WiberJSON",
+                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberConfig", "WiberHTTP",
+                "WiberJSON",
                 "WiberJetStream", "WiberManagementAPI", "WiberMeta", "WiberMonitoring", "WiberNode",
                 "WiberNodeClient", "WiberOperations", "WiberPeerProtocol", "WiberShardContext",
                 "WiberTime", "Hummingbird", "NIOCore", "NIOEmbedded",

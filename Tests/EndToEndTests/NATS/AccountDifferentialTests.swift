@@ -32,7 +32,7 @@ extension EndToEnd {
             try dropIn.write(swapped, to: "wiber.conf")
             server.signal(SIGHUP)
             try eventually("the warning") {
-                try dropIn.read("1.err").contains("a new system_account needs a restart")
+                try dropIn.read("1.err").contains("A new system_account needs a restart")
             }
             withExtendedLifetime(reference) {}
             try server.end(SIGTERM)

@@ -36,7 +36,7 @@ struct HTTPRouteCase {
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
         case "backups", "plans", "queues", "user-batches": "account"
-        case "series", "usage", "silences": "cluster"
+        case "series", "usage", "silences", "config": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
         default: nil
@@ -90,7 +90,7 @@ struct HTTPRouteCase {
         Self("GET /api/nodes/{name}/timez", name: "n1"),
         Self("GET /api/nodes/{name}/leafz", name: "n1"),
         Self("GET /api/nodes/{name}/usage", name: "n1"), Self("GET /api/usage"),
-        Self("GET /api/doctor"),
+        Self("GET /api/doctor"), Self("GET /api/config/part"),
         Self("GET /api/mqtt/sessions", status: 404), Self("GET /api/standby", status: 404),
         Self("GET /api/standby/role"),
         Self("GET /api/topics"), Self("GET /api/topics/{name}"),
@@ -221,6 +221,7 @@ struct HTTPRouteCase {
 
     private static let admin: [Self] = [
         Self("POST /api/silences", body: #"{"kind":"topics_ahead","duration":"1s"}"#),
+        Self("POST /api/config/reload"), Self("POST /api/config/part/reload"),
         Self("POST /api/cluster/balance"), Self("POST /api/nodes", status: 400),
         Self("POST /api/nodes/{name}/drain", name: "n9", body: #"{"drained":true}"#, status: 400),
         Self("POST /api/users", body: #"{"name":"till"}"#, isDenied: true),

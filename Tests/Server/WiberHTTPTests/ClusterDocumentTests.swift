@@ -3,13 +3,14 @@ import WiberManagementAPI
 
 /// The documents and rows for nodes, accounts and monitoring.
 struct ClusterDocumentTests {
-    @Test func `a ticket of another node opens only the documents that nodes fetch`() {
+    @Test func `a ticket of another node opens only the routes that nodes use`() {
         let rows = API.rows.values.filter { $0.options.contains(.betweenNodes) }
         let paths = [
             "/api/connected", "/api/logs", "/api/series/part", "/api/stats", "/api/usage", "/connz",
             "/leafz", "/timez",
         ]
-        #expect(rows.map(\.name).sorted() == paths.map { "GET " + $0 })
+        let others = ["GET /api/config/part", "POST /api/config/part/reload"]
+        #expect(rows.map(\.name).sorted() == (paths.map { "GET " + $0 } + others).sorted())
     }
 
     @Test func `a command reads a value that only a later release has`() throws {

@@ -26,6 +26,7 @@ struct FindingKindTests {
         var usage: [String: UsageReport?] = [:]
         var users = UserCensus()
         var backupAgeMax: UInt64?
+        var settings = ConfigurationReport()
 
         init() {
             state = make.snapshot([make.topic("orders")])
@@ -42,6 +43,7 @@ struct FindingKindTests {
                 state,
                 .init(scan: scan),
                 .known(usage),
+                configuration: settings,
                 users: users,
                 backupAgeMax: backupAgeMax
             )
@@ -73,6 +75,11 @@ struct FindingKindTests {
             (status.now, status.problem) = (FindingKindTests.now, problem)
             status.completeUntil = Timestamp(FindingKindTests.now.rawValue - lag * second)
             (orders.standby, scan.standbys[.global]) = (.supervisor, status)
+        }
+
+        mutating func setStatus(_ change: (inout ConfigurationStatus) -> Void) {
+            settings.nodes = [ConfigurationStatus(node: "n2")]
+            change(&settings.nodes[0])
         }
 
         mutating func setRole(_ change: (inout AccountRole) -> Void) {
@@ -142,6 +149,12 @@ struct FindingKindTests {
             case .standbyStopped: follow(lag: 20, problem: "The primary does not answer. Promote.")
             case .standbyLagging: follow(lag: 90)
             case .standbyOrphaned: orders.standby = .orphan
+            case .configurationDiffers: settings.differences = [.init(node: "n3")]
+            case .settingsUnchecked:
+                settings.notCompared = [.init(node: "n3", problem: "It is old.")]
+            case .reloadRefused: setStatus { $0.refusal = "The file is invalid." }
+            case .reloadPending: setStatus { $0.isEdited = true }
+            case .restartPending: setStatus { $0.needsRestart = ["clock"] }
             case .accountClosed: setRole { $0.state = .closed }
             case .failoverUnfinished: setRole { $0.state = .promoting }
             case .oldPrimaryOpen: setRole { $0.owesNotice = true }

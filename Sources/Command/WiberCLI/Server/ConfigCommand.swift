@@ -11,8 +11,8 @@ import WiberTerminal
 struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "config",
-        abstract: "Check configuration files.",
-        subcommands: [Check.self]
+        abstract: "Check and reload configuration files.",
+        subcommands: [Check.self, Reload.self]
     )
 
     struct Check: ParsableCommand {

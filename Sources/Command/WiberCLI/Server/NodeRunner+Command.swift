@@ -23,7 +23,7 @@ extension NodeRunner {
         remotes = cluster.remotes
         healthFile = ProcessInfo.processInfo.environment["WIBER_HEALTH_FILE"]
         manager = ServiceManager(environment: ProcessInfo.processInfo.environment)
-        startupSettings = cluster.startupSettings
+        file = cluster
         console = { [access = cluster.http.console] router, isMonitoringOnly in
             ConsoleRoutes(mode: .node, access: access, isMonitoringOnly: isMonitoringOnly)
                 .add(to: router)

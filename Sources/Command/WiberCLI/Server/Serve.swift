@@ -99,7 +99,8 @@ struct Serve: AsyncParsableCommand {
         let watcher = FileWatch(paths: watch)
         let manager = ServiceManager(environment: ProcessInfo.processInfo.environment)
         let invalid = ExitCode(manager.configurationErrorStatus)
-        let cluster = try addingAddresses(to: load(failingWith: invalid))
+        let file = try load(failingWith: invalid)
+        let cluster = try addingAddresses(to: file)
         let name = try chosenNode(cluster)
         let folder = data ?? cluster.dataDirectory
         try check(folder)
@@ -120,7 +121,7 @@ struct Serve: AsyncParsableCommand {
                 clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment),
                 http: cluster.http
             )
-            try runner.complete(from: cluster)
+            try runner.complete(from: file)
             runner.finishesLameDuck = finishLameDuck
             runner.advice = Advice(environment: ProcessInfo.processInfo.environment)
             wiber_copy_crashes_to(runner.logPath)

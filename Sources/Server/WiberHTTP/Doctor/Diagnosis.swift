@@ -43,18 +43,21 @@ struct Diagnosis {
     private let consumerAge: Duration?
     private let isChecking: Bool
 
-    /// `backupAgeMax` is in nanoseconds.
+    /// `backupAgeMax` is in nanoseconds, and `configuration` is `nil` while its survey runs.
     init(
         _ snapshot: HealthSnapshot,
         _ consumers: Consumers,
         _ usage: Usage,
+        configuration: ConfigurationReport? = ConfigurationReport(),
         users: UserCensus = UserCensus(),
         backupAgeMax: UInt64? = nil
     ) {
         self.snapshot = snapshot
         consumerAge = consumers.scan == nil ? nil : consumers.age
-        if case .pending = usage { isChecking = true } else { isChecking = consumers.scan == nil }
+        let isWaiting = consumers.scan == nil || configuration == nil
+        if case .pending = usage { isChecking = true } else { isChecking = isWaiting }
         var found = NodeFindings.all(in: snapshot, usage)
+        found += ConfigurationFindings.all(in: snapshot, configuration)
         found += snapshot.topics.flatMap { TopicFindings.all(of: $0, now: snapshot.clusterTime) }
         found += ConsumerFindings.all(in: snapshot, consumers)
         found += QueueFindings.all(in: snapshot, consumers)
@@ -133,8 +136,10 @@ struct Diagnosis {
             details.append("all topics fully replicated")
         }
         // An expiry needs an operator even if nothing else happens, so it is never left out.
+        // Nor is a node that may run other settings.
+        let named: [Finding.Kind] = [.certificateExpiring, .settingsUnchecked]
         let counts = Finding.Kind.counts(
-            in: all.filter { $0.severity != .notice || $0.kind == .certificateExpiring }
+            in: all.filter { $0.severity != .notice || named.contains($0.kind) }
         )
         details += counts.compactMap { $0.kind.phrase($0.count) }
         if !silenced.isEmpty { details.append(Wording.count(silenced.count, "silenced finding")) }

@@ -17,6 +17,10 @@ struct DoctorRoutes: Sendable {
     private let consumers: Survey<ConsumerScan?>
     /// The consumers of the topics that this node leads.
     private let ownConsumers: Survey<ConsumerScan?>
+    private let state: ConfigurationState
+    private let settings: Survey<ConfigurationReport?>
+    /// The same survey for scrapes, which must not wait long for a hung node.
+    private let scrapedSettings: Survey<ConfigurationReport?>
     private let backupAgeMax: UInt64?
     private let usage: Survey<[String: UsageReport?]>
     private let users: Survey<UserCensus>
@@ -24,8 +28,18 @@ struct DoctorRoutes: Sendable {
     /// All readers share the surveys, so each request filters their results.
     ///
     /// Only an overseer starts the survey of the nodes, which gets its tickets as that caller.
-    init(host: ShardHost, remote: RemoteDocuments, backupAgeMax: UInt64?) {
+    init(
+        host: ShardHost,
+        remote: RemoteDocuments,
+        configuration: ConfigurationRoutes,
+        backupAgeMax: UInt64?
+    ) {
         self.host = host
+        state = configuration.state
+        settings = Survey { try? await configuration.report() }
+        scrapedSettings = Survey(patience: .milliseconds(600), reuse: .seconds(10)) {
+            try? await configuration.report()
+        }
         self.backupAgeMax = backupAgeMax
         ownConsumers = Survey { try? await Self.scanOwnConsumers(host) }
         consumers = Survey { try? await Self.scanConsumers(host) }
@@ -51,10 +65,14 @@ struct DoctorRoutes: Sendable {
         }
     }
 
-    /// The findings that this node knows without asking others, which together export all.
+    /// The findings that this node knows, which asks the others only about their settings.
     ///
     /// The counts of the queues that it leads come from the same survey.
     func metrics() async throws -> [Metric] {
+        let comparison = await scrapedSettings.result(after: state.changed)
+        var compared: ConfigurationReport = comparison.flatMap(\.value) ?? ConfigurationReport()
+        // Each node exports its own state, so an alert ends with that node's reload.
+        compared.nodes.removeAll { $0.node != state.node }
         let census = await userCensus(of: nil)
         let scan = await ownConsumers.result()?.value
         let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: true) }
@@ -65,6 +83,7 @@ struct DoctorRoutes: Sendable {
             // A scan that is still running would count the topics of other nodes as unchecked.
             Diagnosis.Consumers(scan: scan ?? ConsumerScan()),
             .known([report.node: report]),
+            configuration: compared,
             users: census,
             backupAgeMax: backupAgeMax
         ).metrics + (scan?.jobs.metrics(at: snapshot.clusterTime) ?? [])
@@ -81,8 +100,10 @@ struct DoctorRoutes: Sendable {
             )
         }
         async let scanning = consumers.result()
+        async let comparing = comparedSettings(isVisible: isOverseer)
         let reports = isOverseer ? await usage.result() : nil
         let scan = await scanning
+        let compared = await comparing
         let census = await userCensus(of: account)
         // The snapshot comes last, so that no wait makes it old.
         let snapshot = try await host.scan {
@@ -100,6 +121,7 @@ struct DoctorRoutes: Sendable {
             snapshot,
             visible,
             isOverseer ? reports.map { .known($0.value) } ?? .pending : .hidden,
+            configuration: compared,
             users: census,
             backupAgeMax: backupAgeMax
         )
@@ -118,6 +140,11 @@ struct DoctorRoutes: Sendable {
                 hasBackupAgeMax: backupAgeMax != nil
             ).results
         return report
+    }
+
+    private func comparedSettings(isVisible: Bool) async -> ConfigurationReport? {
+        guard isVisible else { return ConfigurationReport() }
+        return await settings.result(after: state.changed)?.value
     }
 
     /// The stored users of one account, or of all.

@@ -27,6 +27,10 @@ struct Finding: Sendable {
         case archiveUnreadable = "archive_unreadable"
         case budgetExhausted = "budget_exhausted"
         case certificateExpired = "certificate_expired"
+        case reloadRefused = "reload_refused"
+        case configurationDiffers = "configuration_differs"
+        case reloadPending = "reload_pending"
+        case restartPending = "restart_pending"
         case accountClosed = "account_closed"
         case failoverUnfinished = "failover_unfinished"
         case oldPrimaryOpen = "old_primary_open"
@@ -72,6 +76,7 @@ struct Finding: Sendable {
         case topicInert = "topic_inert"
         case topicSingleReplica = "topic_single_replica"
         case copyLagging = "copy_lagging"
+        case settingsUnchecked = "settings_unchecked"
         case consumersUnchecked = "consumers_unchecked"
         case nodeUnchecked = "node_unchecked"
     }
@@ -177,6 +182,11 @@ extension Finding.Kind {
         case .topicLeaderless: of("topic", "without a leader")
         case .topicRefusing: of("topic", "refusing publishes")
         case .archiveUnreadable: of("topic", "with an unreadable archive")
+        case .reloadRefused: of("refused reload")
+        case .configurationDiffers: of("node", "with a different configuration")
+        case .reloadPending: of("node", "waiting for a reload")
+        case .restartPending: of("node", "waiting for a restart")
+        case .settingsUnchecked: of("node", "whose settings were not compared")
         case .accountClosed: of("closed account")
         case .failoverUnfinished: of("unfinished failover")
         case .oldPrimaryOpen: of("account", "whose old primary may be open")

@@ -2,7 +2,7 @@ import Synchronization
 
 /// Runs a check that asks other nodes, at most once at a time, and shares its result.
 ///
-/// A result is reused for five times as long as the check took, and for at least a second. So
+/// A result is reused for five times as long as the check took, and for at least `reuse`. So
 /// the cost does not depend on the number of readers, and nothing runs while nobody asks.
 final class Survey<Value: Sendable>: Sendable {
     /// The outcome of one check.
@@ -10,29 +10,35 @@ final class Survey<Value: Sendable>: Sendable {
         let value: Value
         let started: ContinuousClock.Instant
         fileprivate let finished: ContinuousClock.Instant
-
-        fileprivate var expiry: ContinuousClock.Instant {
-            finished + min(max((finished - started) * 5, .seconds(1)), .seconds(30))
-        }
+        fileprivate let expiry: ContinuousClock.Instant
     }
 
     /// The time for which a result stands in for a newer one that is not ready.
     private static var fallbackTime: Duration { .seconds(60) }
 
     private let patience: Duration
+    private let reuse: Duration
     private let check: @Sendable () async -> Value
     private let state = Mutex<(last: Result?, isRunning: Bool)>((nil, false))
 
     /// A reader waits up to `patience` for a check, and a third of that if it has a fallback.
-    init(patience: Duration = .seconds(3), _ check: @escaping @Sendable () async -> Value) {
+    init(
+        patience: Duration = .seconds(3),
+        reuse: Duration = .seconds(1),
+        _ check: @escaping @Sendable () async -> Value
+    ) {
         self.patience = patience
+        self.reuse = reuse
         self.check = check
     }
 
     /// Returns a recent result; `nil` if the check is slow, in which case it goes on.
-    func result() async -> Result? {
+    ///
+    /// A result that is older than `change` is not reused.
+    func result(after change: ContinuousClock.Instant? = nil) async -> Result? {
         let start = ContinuousClock.now
         let (last, mustStart) = state.withLock { state in
+            if let change, let last = state.last, last.started < change { state.last = nil }
             let mustStart = !state.isRunning && (state.last?.expiry ?? start) <= start
             if mustStart { state.isRunning = true }
             return (state.last, mustStart)
@@ -40,7 +46,10 @@ final class Survey<Value: Sendable>: Sendable {
         if let last, start < last.expiry { return last }
         if mustStart {
             Task {
-                let result = Result(value: await check(), started: start, finished: .now)
+                let value = await check()
+                let end = ContinuousClock.now
+                let life: Duration = min(max((end - start) * 5, reuse), .seconds(30))
+                let result = Result(value: value, started: start, finished: end, expiry: end + life)
                 state.withLock { $0 = (result, false) }
             }
         }

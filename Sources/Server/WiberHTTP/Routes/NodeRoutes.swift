@@ -39,6 +39,8 @@ package struct NodeRoutes: Sendable {
     let requests: RequestCounts
     let series: SeriesRecorder
     let remotes: RemotePool
+    let configuration: ConfigurationState
+    let reload: HostQueryService.Reload
     let extraMetrics: @Sendable () -> [Metric]
 
     package init(
@@ -51,6 +53,8 @@ package struct NodeRoutes: Sendable {
         requests: RequestCounts,
         series: SeriesRecorder,
         remotes: RemotePool,
+        configuration: ConfigurationState,
+        reload: @escaping HostQueryService.Reload,
         extraMetrics: @escaping @Sendable () -> [Metric]
     ) {
         self.host = host
@@ -62,6 +66,8 @@ package struct NodeRoutes: Sendable {
         self.requests = requests
         self.series = series
         self.remotes = remotes
+        self.configuration = configuration
+        self.reload = reload
         self.extraMetrics = extraMetrics
     }
 
@@ -124,7 +130,14 @@ package struct NodeRoutes: Sendable {
         UserRoutes(host: host, remote: remote, node: node.name).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)
-        let doctor = DoctorRoutes(host: host, remote: remote, backupAgeMax: settings.backupAgeMax)
+        let files = ConfigurationRoutes(configuration, host: host, remote: remote, reload: reload)
+        files.add(to: router)
+        let doctor = DoctorRoutes(
+            host: host,
+            remote: remote,
+            configuration: files,
+            backupAgeMax: settings.backupAgeMax
+        )
         doctor.add(to: router)
         NoteRoutes(host: host).add(to: router)
         SeriesRoutes(host: host, node: node.name, recorder: series, remote: remote, api: api)

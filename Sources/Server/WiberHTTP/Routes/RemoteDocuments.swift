@@ -63,6 +63,34 @@ struct RemoteDocuments: Sendable {
         return try? await answer.bytes()
     }
 
+    /// Sends a request that can be repeated to another node; `nil` if that node does not answer.
+    ///
+    /// `timeout` is in seconds. A refused ticket is sent again for the first third of that time,
+    /// because the receiver may have failed to fetch the digests.
+    func send(
+        _ row: RouteRow,
+        query: [String: String?] = [:],
+        to name: String,
+        withTicket: Bool,
+        timeout: Int
+    ) async -> (status: Int, body: [UInt8])? {
+        guard var client = try? await Self.client(of: name, host, timeout: timeout) else {
+            return nil
+        }
+        if withTicket { client.headers["Authorization"] = "Bearer " + tickets.ticket(for: name) }
+        let target = row.target(query: query)
+        let body: [UInt8] = row.method == .get ? [] : EmptyRequest().json
+        let deadline = ContinuousClock.now + .seconds(timeout / 3)
+        while true {
+            guard let answer = try? await client.send(row.method.rawValue, target, body: body),
+                let bytes = try? await answer.bytes(limit: 64 << 10)
+            else { return nil }
+            guard answer.status == 401, withTicket, ContinuousClock.now < deadline,
+                (try? await Task.sleep(for: .seconds(1))) != nil
+            else { return (answer.status, bytes) }
+        }
+    }
+
     private func authorizedClient(of name: String) async throws -> NodeHTTPClient? {
         var client = try await Self.client(of: name, host)
         // A node without users has checked no role, and must not open a node that has users.
@@ -88,10 +116,14 @@ struct RemoteDocuments: Sendable {
         )
     }
 
-    private static func client(of name: String, _ host: ShardHost) async throws -> NodeHTTPClient? {
+    private static func client(
+        of name: String,
+        _ host: ShardHost,
+        timeout: Int = 2
+    ) async throws -> NodeHTTPClient? {
         let nodes = try await host.inspect { $0.nodeAddresses() }
         guard let node = nodes.first(where: { $0.name == name }) else { return nil }
         let address = ServerAddress(host: node.host, port: node.httpPort)
-        return NodeHTTPClient(address, timeout: 2, tls: host.tls.httpClient)
+        return NodeHTTPClient(address, timeout: timeout, tls: host.tls.httpClient)
     }
 }

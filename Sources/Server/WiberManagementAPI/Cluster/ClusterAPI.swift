@@ -14,6 +14,27 @@ package struct ClusterAPI: Sendable {
         "Adds missing replicas, and spreads replicas and leaders evenly.",
         access: .administer
     )
+    package let reload = Route<EmptyRequest, ReloadReport>(
+        .post,
+        "/api/config/reload",
+        "Makes all nodes read their configuration files again, and compares their settings.",
+        access: .administer
+    )
+    package let reloadPart = Route<EmptyRequest, NodeOutcome>(
+        .post,
+        "/api/config/part/reload",
+        "Makes this node read its configuration files again.",
+        access: .administer,
+        options: [.betweenNodes, .unpublished]
+    )
+    package let configurationPart = Route<NoBody, ConfigurationPart>(
+        .get,
+        "/api/config/part",
+        "Lets another node compare its settings with those of this node.",
+        access: .readCluster,
+        query: [RouteParameter("challenge", .text, "The other node's blinded digests.")],
+        options: [.monitoring, .betweenNodes, .unpublished]
+    )
     package let addNode = Route<NodeRequest, Done>(
         .post,
         "/api/nodes",

@@ -46,8 +46,8 @@ package struct NodeRunner: Sendable {
     package var memory = NodeMemory()
     /// The other clusters from which topics may copy, until SIGHUP reloads them.
     package var remotes: [RemoteSettings] = []
-    /// The settings of the configuration file that a reload compares.
-    package var startupSettings: [String: Int] = [:]
+    /// The configuration file as it was parsed, which reloads and other nodes compare with.
+    package var file = ClusterConfiguration()
     /// Reads the file at ``configurationPath`` for a reload.
     package var readConfiguration: @Sendable (String) throws -> ClusterConfiguration = {
         try ClusterConfiguration.read($0)
@@ -166,11 +166,11 @@ package struct NodeRunner: Sendable {
         do {
             let audit = try AuditLog(directory: directory + "/logs")
             defer { audit.flush() }
-            let node = try await recover(data, in: ownProcess(sink, audit, logger, data), sink)
+            var node = try await recover(data, in: ownProcess(sink, audit, logger, data), sink)
             let reloader = Reloader(
                 path: configurationPath,
-                read: { [logger] in try reread($0, logger) },
-                startupSettings: startupSettings,
+                read: { [logger, state = node.configuration] in try reread($0, state, logger) },
+                state: node.configuration,
                 host: node.host,
                 certificates: node.certificates,
                 remotes: node.remotes,
@@ -179,6 +179,7 @@ package struct NodeRunner: Sendable {
                 logger: logger,
                 local: local
             )
+            node.reload = { await reloader.reload() }
             // A reload makes the shard run, which must not happen before its threads have started.
             let started = AsyncStream<Void>.makeStream()
             let limits = memory.plan(limits, isUpgraded: NodeMemory.isMarked(directory)).clients
@@ -196,9 +197,7 @@ package struct NodeRunner: Sendable {
             started.continuation.yield()
             do { try ready(ports) } catch { logger.error("\(error)") }
             manager.report(.ready, logger)
-            try await node.serve(until: stops, healthFile: healthFile, manager: manager) {
-                await reloader.reload()
-            }
+            try await node.serve(until: stops, healthFile: healthFile, manager: manager)
         } catch {
             isDiskHung = error is StopError
             // The command prints the error to standard error.
@@ -207,8 +206,12 @@ package struct NodeRunner: Sendable {
         }
     }
 
-    private func reread(_ path: String, _ logger: Logger) throws -> ClusterConfiguration {
-        var file = try readConfiguration(path)
+    private func reread(
+        _ path: String,
+        _ state: ConfigurationState,
+        _ logger: Logger
+    ) throws -> ClusterConfiguration {
+        var file = try state.load(path)
         file.limits = memory.reload(file, in: directory, logger)
         return file
     }
@@ -387,7 +390,17 @@ package struct NodeRunner: Sendable {
             settings: http,
             version: configuration.version,
             events: events,
-            queries: queries.stream
+            queries: queries.stream,
+            configuration: makeConfigurationState()
+        )
+    }
+
+    private func makeConfigurationState() -> ConfigurationState {
+        ConfigurationState(
+            node: own.name,
+            file: file,
+            path: configurationPath,
+            read: readConfiguration
         )
     }
 

@@ -15,17 +15,21 @@ enum MaintenanceRequest: Sendable {
     case reload
     /// SIGUSR1: open the log file again, after another program has renamed it.
     case reopenLog
-    /// `$SYS.REQ.SERVER.<id>.RELOAD`: like ``reload``, but passes on the reason for a failure.
+    /// A request over HTTP or `$SYS`: like ``reload``, but passes on the reason for a failure.
     case reloadAndReport(AsyncStream<String?>.Continuation)
 }
 
 /// Handles a node's maintenance requests.
 struct Reloader: Sendable {
+    private struct Refusal: Error, CustomStringConvertible {
+        let description: String
+    }
+
     /// The configuration file; `nil` if the node has none.
     let path: String?
     let read: @Sendable (String) throws -> ClusterConfiguration
-    /// The settings with which the node started (``ClusterConfiguration/startupSettings``).
-    let startupSettings: [String: Int]
+    /// Must learn of each shared setting that is put in force, or other nodes compare the old one.
+    let state: ConfigurationState
     let host: ShardHost
     let certificates: CertificateWatch
     let remotes: RemotePool
@@ -60,6 +64,7 @@ struct Reloader: Sendable {
             case .reload, .reloadAndReport:
                 var problem = host.tls.isEnabled ? reloadCertificates() : nil
                 limits = reload(replacing: limits, &mappings, &problem)
+                if path != nil || host.tls.isEnabled { state.finishReload(refusal: problem) }
                 if case .reloadAndReport(let outcome) = request { outcome.yield(problem) }
             case .reopenLog: reopenLog()
             }
@@ -116,7 +121,18 @@ struct Reloader: Sendable {
         if old.webSocketPingInterval != file.limits.webSocketPingInterval {
             changes.append("websocket.ping_interval")
         }
-        changes += reloadAccess(file.access)
+        var outcome = AuditRecord.ok
+        do {
+            changes += try reloadAccess(file.access)
+            state.apply { $0.access = file.access }
+        } catch {
+            outcome = AuditRecord.failed
+            problem = "The old users and accounts stay in force. \(error)"
+            logger.warning(
+                "the old users and accounts stay in force",
+                metadata: ["why": "\(error)"]
+            )
+        }
         if file.mappings != mappings {
             mappings = file.mappings
             host.reload(mappings)
@@ -127,48 +143,36 @@ struct Reloader: Sendable {
         if !news.isEmpty { changes.append("remotes") }
         changes += local.reload(file) { host.reload($0) }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
-        record(path, AuditRecord.ok)
+        state.apply {
+            ($0.limits, $0.mappings, $0.remotes) = (file.limits, file.mappings, file.remotes)
+        }
+        record(path, outcome)
         logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])
-        let ignored = Set(startupSettings.keys).union(file.startupSettings.keys)
-            .filter { startupSettings[$0] != file.startupSettings[$0] }
+        let ignored = state.needsRestart
         if !ignored.isEmpty {
             logger.warning(
                 "changed settings need a restart to take effect",
-                metadata: ["settings": "\(ignored.sorted().joined(separator: ", "))"]
+                metadata: ["settings": "\(ignored.joined(separator: ", "))"]
             )
         }
         return file.limits
     }
 
     /// Replaces the users and the accounts together, and returns the names of those that differ.
-    private func reloadAccess(_ policy: AccessPolicy) -> [String] {
-        let old = host.authenticator.policy
+    private func reloadAccess(_ policy: AccessPolicy) throws -> [String] {
+        let old = host.authenticator.policy.withoutStoredUsers
         guard old.tokens.operatorMode == nil, policy.tokens.operatorMode == nil else {
-            do {
-                return try host.reloadOperatorMode(policy) ? ["accounts"] : []
-            } catch {
-                logger.warning(
-                    "the old users and accounts stay in force",
-                    metadata: ["why": "\(error)"]
-                )
-                return []
-            }
+            return try host.reloadOperatorMode(policy) ? ["accounts"] : []
         }
         // A file that was cut short is often still valid, and must not open a running node.
         let opens = { (port: ClientPort) in
             old.on(port).protectsData && !policy.on(port).protectsData
         }
         guard !ClientPort.allCases.contains(where: opens) else {
-            logger.warning(
-                "the old users stay in force: turning authentication off needs a restart"
-            )
-            return []
+            throw Refusal(description: "Turning authentication off needs a restart.")
         }
         guard policy.accounts.system == old.accounts.system else {
-            logger.warning(
-                "the old users and accounts stay in force: a new system_account needs a restart"
-            )
-            return []
+            throw Refusal(description: "A new system_account needs a restart.")
         }
         host.reload(policy)
         let hasNewUsers = Self.withoutAccounts(policy) != Self.withoutAccounts(old)

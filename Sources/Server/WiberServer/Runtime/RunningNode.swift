@@ -70,6 +70,10 @@ struct RunningNode: Sendable {
     let events: (stream: AsyncStream<NodeEvent>, continuation: AsyncStream<NodeEvent>.Continuation)
     /// The `$SYS` requests that need the host.
     let queries: AsyncStream<HostQuery>
+    let configuration: ConfigurationState
+    var reload: HostQueryService.Reload = {
+        "An embedded node has no configuration file to reload."
+    }
     let http = HTTPServer()
     let requests = RequestCounts()
     let series = SeriesRecorder()
@@ -96,10 +100,7 @@ struct RunningNode: Sendable {
     func serve(
         until stops: AsyncStream<StopRequest>,
         healthFile: String? = nil,
-        manager: ServiceManager = ServiceManager(),
-        reload: @escaping HostQueryService.Reload = {
-            "An embedded node has no configuration file to reload."
-        }
+        manager: ServiceManager = ServiceManager()
     ) async throws {
         let service = HostQueryService(host: host, requests: requests, reload: reload)
         let answering = Task { await service.serve(queries) }
@@ -249,6 +250,8 @@ struct RunningNode: Sendable {
             requests: requests,
             series: series,
             remotes: remotes,
+            configuration: configuration,
+            reload: reload,
             extraMetrics: { [certificates, surroundings] in
                 certificates.metrics + surroundings.metrics()
             }

@@ -23,7 +23,7 @@ from wibertests.rig.checks import expect
 OF_THE_MACHINE = (
     set(
         """no_quorum node_down topic_leaderless topic_under_replicated disk_slow disk_low clock_wrong
-    loop_busy consumers_unchecked node_unchecked""".split()
+    loop_busy consumers_unchecked node_unchecked settings_unchecked""".split()
     )
     if not os.environ.get("WIBER_STRICT")
     else {"disk_low"}

@@ -1,0 +1,110 @@
+import Foundation
+import Testing
+import WiberAuth
+import WiberConfig
+import WiberManagementAPI
+
+@testable import WiberHTTP
+
+@Suite("Settings that differ between nodes, or between a node and its file")
+struct ConfigurationDriftTests {
+    private static let nodes = "nodes:\n  - { id: n1, host: 127.0.0.1, port: 9101 }\n"
+    private static let (ann, bob) = ("{ user: ann, password: a }", "{ user: bob, token: b }")
+
+    private func users(_ entries: String...) -> String {
+        "authorization: { users: [\(entries.joined(separator: ", "))] }\n"
+    }
+
+    private func digests(_ text: String) throws -> [String: [UInt8]] {
+        let file = try ClusterConfiguration.parse(Data((Self.nodes + text).utf8), path: "test")
+        return SettingsDigest.sections(of: file, ports: [.mqtt])
+    }
+
+    private func differences(_ one: String, _ other: String) throws -> [String] {
+        let asking = EqualityTest(try digests(one))
+        let proofs = EqualityTest(try digests(other)).proofs(for: asking.challenge)
+        return asking.verdicts(from: proofs).filter { !$0.value }.keys.sorted()
+    }
+
+    /// A new setting appears here, unless `SettingsDigest.local` lists it.
+    @Test func `the sections are those of the reference`() throws {
+        let expected = [
+            "accounts", "archive", "auto_create_topics", "clock", "jetstream", "limits", "mappings",
+            "mqtt", "mqtt users", "remotes", "users",
+        ]
+        #expect(try digests("").keys.sorted() == expected)
+    }
+
+    @Test(arguments: [
+        "{ user: ann, password: x }", "{ user: eve, password: a }",
+        "{ user: ann, password: a, role: admin }",
+        "{ user: ann, password: a, permissions: { publish: [a] } }",
+    ])
+    func `every part of a user counts`(other: String) throws {
+        #expect(try differences(users(Self.ann), users(other)) == ["users"])
+    }
+
+    @Test(arguments: [
+        ("max_payload: 100", "limits"), ("auto_create_topics: false", "auto_create_topics"),
+        ("mappings: { a: b }", "mappings"), ("clock: { policy: strict }", "clock"),
+    ])
+    func `a difference is named by its section`(text: String, section: String) throws {
+        #expect(try differences("", text) == [section])
+    }
+
+    @Test func `order, stated defaults and the settings of a machine do not count`() throws {
+        let own = "data_dir: /a\nmax_connections: 5\nmemory: 1GiB\nauto_create_topics: true\n"
+        #expect(try differences(users(Self.ann, Self.bob), own + users(Self.bob, Self.ann)).isEmpty)
+    }
+
+    @Test func `the same settings never look the same on the wire`() throws {
+        let secret = try digests(users(Self.ann)).filter { $0.key == "users" }
+        let (first, second) = (EqualityTest(secret), EqualityTest(secret))
+        #expect(first.challenge != second.challenge)
+    }
+
+    @Test(arguments: ["", "!", "AAAA", Data(count: 32).base64EncodedString()])
+    func `an invalid point proves nothing`(point: String) throws {
+        let test = EqualityTest(try digests(""))
+        let proofs = test.proofs(for: "users:\(point),users:\(point),,:")
+        #expect(proofs.count == 1)
+        #expect(test.verdicts(from: proofs) == ["users": false])
+    }
+
+    @Test(arguments: [["n1", "n2", "n3"], ["n1", "n3"]])
+    func `all nodes name the same node`(names: [String]) {
+        for own in names {
+            var verdicts: [String: [String: Bool]] = [:]
+            for other in names where other != own {
+                verdicts[other] = ["users": own != "n3" && other != "n3", "limits": true]
+            }
+            let found = ConfigurationRoutes.differences(verdicts, seenFrom: own)
+            #expect(found.map(\.node) == ["n3"])
+            #expect(found.first?.sections == ["users"])
+        }
+    }
+
+    @Test func `an edit waits for a reload, and then for a restart`() async throws {
+        let path = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        func write(_ text: String) throws {
+            try (Self.nodes + text).write(toFile: path, atomically: true, encoding: .utf8)
+        }
+        try write(users(Self.ann))
+        let file = try ClusterConfiguration.read(path)
+        let state = ConfigurationState(node: "n1", file: file, path: path) {
+            try ClusterConfiguration.read($0)
+        }
+        let grown = "  - { id: n2, host: 127.0.0.1, port: 9102 } # New.\n" + users(Self.ann)
+        try write(grown)
+        var status = await state.status()
+        #expect(!status.isEdited)
+        try write(grown + "auto_create_topics: false\n")
+        status = await state.status()
+        #expect(status.isEdited && status.needsRestart.isEmpty)
+        _ = try state.load(path)
+        state.finishReload(refusal: nil)
+        status = await state.status()
+        #expect(!status.isEdited && status.needsRestart == ["auto_create_topics"])
+    }
+}

@@ -51,8 +51,10 @@ public struct AccessPolicy: Equatable, Sendable {
         lookup = UserIndex(users ?? [])
     }
 
-    /// Whether a user has an NKey, so that INFO must carry a nonce.
-    public var needsNonce: Bool { !lookup.nkeys.isEmpty || isEnabled && stored.hasNKeys }
+    /// Whether a user may have an NKey, so that INFO must carry a nonce.
+    public var needsNonce: Bool {
+        !lookup.nkeys.isEmpty || isEnabled && (stored.hasNKeys || isCatchingUp)
+    }
 
     /// Whether a user logs in with a token.
     public var hasTokenUsers: Bool {

@@ -236,7 +236,16 @@ final class Gatekeeper {
     }
 
     func refuse(_ connection: ConnectionID, _ reason: String) {
-        if let candidate = candidates[connection] { reject(candidate, .wrong, detail: reason) }
+        guard let candidate = candidates[connection] else { return }
+        let policy = sessions.policy(of: candidate.session)
+        // The callout may have been asked about a stored user of an account that does not need it.
+        if candidate.wasCatchingUp, policy.tokens.callout?.allowedAccounts.isEmpty == false,
+            let login = candidate.login, policy.mayBeStored(login)
+        {
+            candidate.awaitsUsers = true
+        } else {
+            reject(candidate, .wrong, detail: reason)
+        }
     }
 
     private func calloutFinished(
@@ -263,9 +272,7 @@ final class Gatekeeper {
             case .busy: false
             }
         if dependsOnStoredUsers, candidate.wasCatchingUp || policy.isCatchingUp {
-            // The node may not have known of any NKey when it greeted the client.
-            let lacksNonce = login.nkey != nil && candidate.nonce == nil
-            if lacksNonce { reject(candidate, .catchingUp) } else { candidate.awaitsUsers = true }
+            candidate.awaitsUsers = true
         } else if case .accepted(let checked) = verdict, let user = policy.current(checked) {
             accept(candidate, as: user, .login(sent))
         } else if verdict == .busy, candidate.freshness != .current {

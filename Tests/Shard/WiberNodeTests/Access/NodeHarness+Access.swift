@@ -15,9 +15,10 @@ extension NodeHarness {
             user = stored.user
             user.proof = .password(Self.hash(of: login.password?.revealed.text ?? ""))
         }
-        after(.milliseconds(5)) { [user] in
-            $0.handle(nodeIndex, .authenticated(connection, .accepted(user)))
-        }
+        let policy = machines[nodeIndex].core?.frontend.sessions.policy ?? AccessPolicy()
+        let isUnknown = user.storedSince == nil && policy.mayBeStored(login) && policy.isCatchingUp
+        let verdict: Verdict = isUnknown ? .rejected : .accepted(user)
+        after(.milliseconds(5)) { $0.handle(nodeIndex, .authenticated(connection, verdict)) }
     }
 
     /// A text in the format of bcrypt that stands for the hash of a stored user's password.

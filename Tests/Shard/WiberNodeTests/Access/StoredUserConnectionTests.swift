@@ -4,6 +4,9 @@ import WiberBase
 import WiberMeta
 import WiberShardContext
 
+@testable import WiberFrontend
+@testable import WiberNode
+
 @Suite("The connections of stored users")
 struct StoredUserConnectionTests {
     private let harness = NodeHarness.mqtt(nodes: 3)
@@ -68,12 +71,12 @@ struct StoredUserConnectionTests {
         #expect(policy.current(old.user) == nil && policy.current(new.user) != nil)
     }
 
-    @Test func `a restarted node asks stored users to retry until it has caught up`() throws {
-        // A later entry records on each disk that the first one is committed.
-        try edit { $0.role = .operator }
+    @Test func `a restarted node asks stored users to retry until it has caught up`() {
         harness.kill(2)
         harness.isolate(2)
         harness.start(2)
+        // A server with `authorization` starts in this state.
+        harness.machines[2].core?.frontend.sessions.policy.isCatchingUp = true
         harness.restrict(Permissions())
         harness.run(for: .seconds(1))
         #expect(harness.ask(node: 2, "AUTH root pw") == ["OK authenticated as root"])

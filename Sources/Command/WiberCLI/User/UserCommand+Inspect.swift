@@ -22,6 +22,7 @@ extension UserCommand {
             let page = try await api.call(API.access.users, query: query).value
             listing.users += page.users
             listing.unreachable = Set(listing.unreachable + page.unreachable).sorted()
+            if page.stale == true { listing.stale = true }
             count = page.users.count
         }
         return listing
@@ -98,6 +99,9 @@ extension UserListing {
     fileprivate var notes: [String] {
         var notes = unreachable.map {
             "Node \($0) did not answer, so its connections are missing."
+        }
+        if stale == true {
+            notes.append("The node cannot reach the meta leader, so the list may be out of date.")
         }
         if authentication == "none" {
             notes.append("Authentication is off, so every client may do everything.")

@@ -44,6 +44,7 @@ struct UserCommand: ParsableCommand {
         @Flag(help: "Start a rotation: keep the current password valid beside the new one.")
         var keepOldPassword = false
         @Flag(help: "End a rotation: accept only the new password.") var dropOldPassword = false
+        @Flag(help: "Cancel a rotation: accept only the old password.") var dropNewPassword = false
         @OptionGroup var settings: UserOptions
         @OptionGroup var client: ClientOptions
 
@@ -59,11 +60,12 @@ struct UserCommand: ParsableCommand {
                     "--keep-old-password requires --generate-password or --password-file."
                 )
             }
-            guard !dropOldPassword || !setsCredential else {
-                throw ValidationError("--drop-old-password cannot be used with a new credential.")
+            let changes = [setsCredential, dropOldPassword, dropNewPassword].count { $0 }
+            guard changes <= 1 else {
+                throw ValidationError("Either drop one password or set a credential, not both.")
             }
             let setsRights = settings.role != nil || settings.permissions != nil
-            guard setsCredential || dropOldPassword || setsRights else {
+            guard changes == 1 || setsRights else {
                 throw ValidationError(
                     "Nothing to change. To set the user's credential, use --generate-password,"
                         + " --password-file or --public-key."
@@ -79,6 +81,7 @@ struct UserCommand: ParsableCommand {
                 if generatePassword { edit.generatePassword = true }
                 if keepOldPassword { edit.keepOldPassword = true }
                 if dropOldPassword { edit.dropOldPassword = true }
+                if dropNewPassword { edit.dropNewPassword = true }
                 edit.role = settings.role.flatMap { UserEdit.Role(rawValue: $0.rawValue) }
                 edit.presets = settings.presets
                 edit.permissions = settings.permissions

@@ -77,9 +77,16 @@ struct FindingKindTests {
             (orders.standby, scan.standbys[.global]) = (.supervisor, status)
         }
 
-        mutating func setStatus(_ change: (inout ConfigurationStatus) -> Void) {
-            settings.nodes = [ConfigurationStatus(node: "n2")]
-            change(&settings.nodes[0])
+        mutating func causeDrift(_ kind: Finding.Kind) {
+            var status = ConfigurationStatus(node: "n2")
+            status.isEdited = kind == .reloadPending
+            if kind == .reloadRefused { status.refusal = "The file is invalid." }
+            if kind == .restartPending { status.needsRestart = ["clock"] }
+            settings.nodes = [status]
+            if kind == .configurationDiffers { settings.differences = [.init(node: "n3")] }
+            if kind == .settingsUnchecked {
+                settings.notCompared = [.init(node: "n3", problem: "It is old.")]
+            }
         }
 
         mutating func setRole(_ change: (inout AccountRole) -> Void) {
@@ -149,12 +156,8 @@ struct FindingKindTests {
             case .standbyStopped: follow(lag: 20, problem: "The primary does not answer. Promote.")
             case .standbyLagging: follow(lag: 90)
             case .standbyOrphaned: orders.standby = .orphan
-            case .configurationDiffers: settings.differences = [.init(node: "n3")]
-            case .settingsUnchecked:
-                settings.notCompared = [.init(node: "n3", problem: "It is old.")]
-            case .reloadRefused: setStatus { $0.refusal = "The file is invalid." }
-            case .reloadPending: setStatus { $0.isEdited = true }
-            case .restartPending: setStatus { $0.needsRestart = ["clock"] }
+            case .configurationDiffers, .settingsUnchecked: causeDrift(kind)
+            case .reloadRefused, .reloadPending, .restartPending: causeDrift(kind)
             case .accountClosed: setRole { $0.state = .closed }
             case .failoverUnfinished: setRole { $0.state = .promoting }
             case .oldPrimaryOpen: setRole { $0.owesNotice = true }

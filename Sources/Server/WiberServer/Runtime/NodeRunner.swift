@@ -206,16 +206,6 @@ package struct NodeRunner: Sendable {
         }
     }
 
-    private func reread(
-        _ path: String,
-        _ state: ConfigurationState,
-        _ logger: Logger
-    ) throws -> ClusterConfiguration {
-        var file = try state.load(path)
-        file.limits = memory.reload(file, in: directory, logger)
-        return file
-    }
-
     private func recover(
         _ data: DataDirectory,
         in surroundings: NodeSurroundings,
@@ -392,15 +382,6 @@ package struct NodeRunner: Sendable {
             events: events,
             queries: queries.stream,
             configuration: makeConfigurationState()
-        )
-    }
-
-    private func makeConfigurationState() -> ConfigurationState {
-        ConfigurationState(
-            node: own.name,
-            file: file,
-            path: configurationPath,
-            read: readConfiguration
         )
     }
 

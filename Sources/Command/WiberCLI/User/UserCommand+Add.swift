@@ -23,7 +23,7 @@ extension UserCommand {
 
                 Examples:
                   wiber user add shop --preset publisher:orders
-                  wiber user add mailer --preset worker:mail --public-key "$(wiber nkey generate a.nk)"
+                  wiber user add app --preset worker:mail --public-key "$(wiber nkey show app.nk)"
                   wiber user add ada --role operator --password-file -
                   wiber user add --from names.txt --preset device >> passwords.tsv
                 """

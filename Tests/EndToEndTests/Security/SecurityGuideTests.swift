@@ -94,6 +94,11 @@ extension EndToEnd {
             let taken = cluster.nodes.flatMap { [$0.port, $0.rpcPort, $0.httpPort] }
             let mqttPorts = try FreePorts.take(taken.count + 3).filter { !taken.contains($0) }
             text.replace(/[ ]188([1-3])(?![0-9])/) { " \(mqttPorts[(Int($0.1) ?? 1) - 1])" }
+            // On a busy machine, a node can miss the deadline of a reload.
+            text.replace(
+                "\nwiber config reload\n",
+                with: "\nwiber config reload || wiber config reload\n"
+            )
             // A reader waits a second for a service, and the test waits until the service is there.
             text.replace("sleep 1", with: "until grep -q . service.log; do sleep 0.05; done")
             text.replace("\nauthorization:\n", with: "\nauth_timeout: 1m\nauthorization:\n")

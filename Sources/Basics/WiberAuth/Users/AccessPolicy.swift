@@ -71,13 +71,6 @@ public struct AccessPolicy: Equatable, Sendable {
         return all
     }
 
-    /// Whether a user of the file has this name or this NKey, on any port.
-    public func fileHas(name: ByteString?, nkey: String?) -> Bool {
-        if let name, lookup.names[name] != nil { return true }
-        if let nkey, lookup.nkeys[ByteString(nkey)] != nil { return true }
-        return ports.contains { $0.policy.fileHas(name: name, nkey: nkey) }
-    }
-
     /// The policy for the clients of a port.
     public func on(_ port: ClientPort) -> AccessPolicy {
         guard var policy = ports.first(where: { $0.port == port })?.policy else { return self }

@@ -36,35 +36,16 @@ struct UserChecks {
     }
 
     private var modeProblem: String? {
-        let policy = shard.filePolicy
-        guard policy.tokens.operatorMode == nil else {
-            return "In operator mode, every user has a JWT, so the cluster stores no users."
-                + " Create the user with `nsc`."
-        }
-        guard !shard.configuration.isMesh else {
-            return "A cluster without JetStream stores no users. Enable JetStream, or add the user"
-                + " to the configuration file."
-        }
-        guard policy.isEnabled, policy.protectsData else {
-            return "Stored users need `authorization`, which is off on node"
-                + " \(shard.configuration.nodeName). Add an admin to the configuration file of"
-                + " every node first."
-        }
-        return nil
+        guard shard.configuration.isMesh else { return shard.filePolicy.storedUsersRefusal }
+        return "A cluster without JetStream stores no users. Enable JetStream, or add the user to"
+            + " the configuration file."
     }
 
-    /// Refuses a new name or NKey that the file has on any port, where the file would win.
+    /// Refuses a user who could not log in, because the file wins every conflict.
     private func conflictWithFile(_ change: UserChange) -> CommandRefusal? {
-        guard let user = change.user else { return nil }
-        let old = meta.state.users[user.name]
-        let newKey = user.nkey == old?.nkey ? nil : user.nkey
-        guard shard.filePolicy.fileHas(name: old == nil ? user.name : nil, nkey: newKey) else {
-            return nil
-        }
-        return CommandRefusal(
-            .exists,
-            "A user in the configuration file has the name or the NKey of user \(user.name)."
-                + " Choose another one."
-        )
+        let policy = shard.filePolicy
+        guard let user = change.user, let text = policy.conflict(with: user) else { return nil }
+        let isKeyTaken = user.nkey.map { policy.reserves(ByteString($0)) } ?? false
+        return CommandRefusal(isKeyTaken || policy.reserves(user.name) ? .exists : .badState, text)
     }
 }

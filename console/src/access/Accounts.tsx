@@ -16,6 +16,8 @@ const limitLabels: [key: string, label: string, format: (value: number) => strin
   ["max_payload", "Message size", formatBytes],
   ["max_messages_per_second", "Messages per second on a node", formatCount],
   ["max_bytes_per_second", "Bytes per second on a node", formatBytes],
+  ["max_users", "Stored users", formatCount],
+  ["max_user_bytes", "Size of the stored users", formatBytes],
   ["max_topics", "Topics", formatCount],
   ["max_disk_bytes", "Disk storage", formatBytes],
   ["max_memory_bytes", "Memory storage", formatBytes],

@@ -127,6 +127,8 @@ extension ConfigurationValue {
                 limits.messagesPerSecond = try value.limit(in: AccountLimits.messagesPerSecondRange)
             case "max_bytes_per_second":
                 limits.bytesPerSecond = try value.size(in: AccountLimits.bytesPerSecondRange)
+            case "max_users": limits.users = try value.allowance() ?? Int.max
+            case "max_user_bytes": limits.userBytes = try value.sizeAllowance() ?? Int.max
             case _: return false
             }
             return true

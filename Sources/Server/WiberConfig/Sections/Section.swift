@@ -27,6 +27,7 @@ extension Section {
     static let accountLimits = Section(
         "limits",
         "max_connections max_subscriptions max_payload max_messages_per_second max_bytes_per_second"
+            + " max_users max_user_bytes"
     )
     static let accountJetStream = Section(
         "an account's jetstream",

@@ -12,6 +12,10 @@ extension AccountDetail {
         limits["max_payload"] = given.payloadBytes.map { UInt64(clamping: $0) }
         limits["max_messages_per_second"] = given.messagesPerSecond.map { UInt64(clamping: $0) }
         limits["max_bytes_per_second"] = given.bytesPerSecond.map { UInt64(clamping: $0) }
+        limits["max_users"] = given.users.flatMap { $0 == .max ? nil : UInt64(clamping: $0) }
+        limits["max_user_bytes"] = given.userBytes.flatMap {
+            $0 == .max ? nil : UInt64(clamping: $0)
+        }
         tiers = (account.jetStream?.tiers ?? [:]).sorted { $0.key < $1.key }.map {
             Tier(replicas: $0.key, limits: $0.value.fields)
         }

@@ -29,7 +29,7 @@ struct AccountOptionsTests {
                 jetstream { mem: 0, disk: 1GB, streams: 2, consumers: 3, max_ack_pending: 4
                   mem_max_stream_bytes: 1KB, store_max_stream_bytes: 2KB, max_bytes: true }
                 limits { max_conn: 5, max_subs: 6, max_pay: 7, max_messages_per_second: 8
-                  max_bytes_per_second: 1MB }
+                  max_bytes_per_second: 1MB, max_users: 9, max_user_bytes: 2MB }
                 exports: [
                   { stream: $ALL, accounts: [B] }
                   { service: "q.*.*", account_token_position: 2, response_type: Chunked
@@ -56,7 +56,8 @@ struct AccountOptionsTests {
                   max_ack_pending: 4, memory_max_topic_bytes: 1KiB, disk_max_topic_bytes: 2KiB,
                   max_bytes_required: true }
                 limits: { max_connections: 5, max_subscriptions: 6, max_payload: 7,
-                  max_messages_per_second: 8, max_bytes_per_second: 1MiB }
+                  max_messages_per_second: 8, max_bytes_per_second: 1MiB,
+                  max_users: 9, max_user_bytes: 2MiB }
                 exports:
                   - { stream: "ev.>", accounts: [B] }
                   - { service: "q.*.*", account_token_position: 2, response: stream,

@@ -47,6 +47,8 @@ extension OptionBlock {
         .honored("max_payload max_pay", "The size of a message."),
         .honored("max_messages_per_second", "The rate on each server. Only Wiber has this key."),
         .honored("max_bytes_per_second", "The same in bytes. Only Wiber has this key."),
+        .honored("max_users", "The number of stored users. Only Wiber has this key."),
+        .honored("max_user_bytes", "Their total size. Only Wiber has this key."),
         .ignored("max_leafnodes max_leafs", "Leaf nodes have no limit of their own."),
     ])
 

@@ -18,8 +18,18 @@ struct SalvageReport {
                     ? ", \(Units.count(topic.consumerCount, "consumer"))" : "")
         }
         lines += salvage.lostTopics.map { "\($0.qualifiedName): no local replica" }
-        lines += salvage.topics.flatMap(Self.losses) + salvage.warnings + archiveAdvice
+        lines += salvage.topics.flatMap(Self.losses) + salvage.warnings
+        lines += archiveAdvice + userAdvice
         return lines.isEmpty ? "There are no topics." : lines.joined(separator: "\n")
+    }
+
+    private var userAdvice: [String] {
+        guard salvage.userCount > 0 else { return [] }
+        return [
+            "This node has \(Units.count(salvage.userCount, "stored user")). A recovery keeps them,"
+                + " and an export does not. If the node has missed or lost a change, a removed user or"
+                + " an old password works again. Check `wiber user ls` after a recovery."
+        ]
     }
 
     /// How to get the messages of tiered topics that this node does not have.
@@ -98,6 +108,7 @@ struct SalvageOutput: Document {
     private let topics: [Topic]?
     private let noLocalReplica, warnings: [String]?
     private let intact: Bool?
+    private let storedUsers: Int?
     private let clusterId: String?
     var to, oldFiles, warning: String?
     var recovered: Bool?
@@ -108,6 +119,7 @@ struct SalvageOutput: Document {
         noLocalReplica = salvage?.lostTopics.map(\.qualifiedName.description)
         warnings = salvage?.warnings
         intact = salvage?.isIntact
+        storedUsers = salvage?.userCount == 0 ? nil : salvage?.userCount
         clusterId = salvage.map { $0.clusterID?.description ?? "" }
     }
 }

@@ -1,3 +1,4 @@
+import WiberAuth
 public import WiberBase
 import WiberConsumer
 public import WiberLog
@@ -61,6 +62,7 @@ public struct ClusterRebuild {
             try appendMeta(.lostTopic(topic))
         }
         for account in salvage.catalog.accounts { try appendMeta(.storeAccount(account)) }
+        try keep(salvage.catalog.users)
         // The metadata accepts a part only after its owner.
         let topics = salvage.topics.filter { $0.configuration.primary == nil }
         for topic in topics where topic.configuration.owner == nil { try copy(topic) }
@@ -112,6 +114,15 @@ public struct ClusterRebuild {
         topic.standby?.seed = .zero
         topic.fork = nil
         return topic
+    }
+
+    private mutating func keep(_ users: StoredUsers) throws {
+        for account in users.accounts {
+            let additions = users.page(of: account, limit: users.count).map { UserChange.add($0) }
+            for batch in UserChange.batches(additions) {
+                try appendMeta(.changeUsers(UserCommand(batch, in: account, basis: .zero)))
+            }
+        }
     }
 
     /// Keeps an account's state and epoch, under an identity that no other cluster has followed.

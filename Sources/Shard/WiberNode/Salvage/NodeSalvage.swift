@@ -1,3 +1,4 @@
+import WiberAuth
 public import WiberBase
 public import WiberLog
 import WiberMeta
@@ -13,6 +14,8 @@ public struct NodeSalvage {
     public private(set) var warnings: [String] = []
     /// The node's name, or `nil` if the superblock is lost.
     public var nodeName: String? { superblock?.nodeName }
+    /// The number of stored users, which a recovery keeps.
+    public var userCount: Int { catalog.users.count }
     let superblock: Superblock?
     let catalog: TopicCatalog
 

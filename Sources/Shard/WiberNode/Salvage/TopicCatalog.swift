@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberLog
 import WiberMeta
@@ -16,6 +17,10 @@ struct TopicCatalog {
     private var accountRecords: [AccountName: AccountRecord] = [:]
     /// The roles that were stored after a lost entry.
     private var lateRoles: [AccountName: AccountRole] = [:]
+    /// The stored users, with the changes after a lost entry.
+    private(set) var users = StoredUsers()
+    /// The index of the last such change of each user.
+    private var lateRevisions: [AccountName: [ByteString: UInt64]] = [:]
     private var deletedGroups: Set<GroupID> = []
     private var deletedNames: Set<TopicName> = []
     /// The names of the topics that have a replica in the data directory.
@@ -28,13 +33,17 @@ struct TopicCatalog {
         guard let meta = log.groups.first(where: { $0.id == .meta }) else { return }
         let end = try meta.forEachChunk { chunk in
             for change in cursor.apply(chunk, to: &state) ?? [] { apply(change) }
-            guard hasGap else { return }
+            guard hasGap else {
+                users = state.users
+                return
+            }
             if let command = MetaCommand(chunk) {
                 applyAfterGap(command, as: GroupID(chunk.header.index.rawValue))
             } else if let piece = CheckpointPiece(chunk) {
                 for topic in piece.topics { configurations[topic.group] = topic.configuration }
                 deletedNames.formUnion(piece.deletedNames)
                 for account in piece.accounts { keep(account) }
+                for user in piece.users { keep(user) }
                 for (account, role) in piece.roles { lateRoles[account] = role }
             }
         }
@@ -69,6 +78,28 @@ struct TopicCatalog {
     private mutating func keep(_ record: AccountRecord) {
         guard record.issuedAt >= accountRecords[record.name]?.issuedAt ?? 0 else { return }
         accountRecords[record.name] = record
+    }
+
+    /// Keeps a user unless it has changed since, which it can have between the pieces of a checkpoint.
+    private mutating func keep(_ user: StoredUser) {
+        guard user.revision >= lateRevisions[user.account]?[user.name] ?? 0 else { return }
+        if let key = user.nkey, let holder = users.user(withNKey: key) {
+            guard holder.revision <= user.revision else { return }
+            users.remove(holder.name)
+        }
+        users.insert(user)
+    }
+
+    private mutating func keep(_ command: UserCommand, revision: UInt64) {
+        for change in command.changes {
+            lateRevisions[command.account, default: [:]][change.name] = revision
+            if var user = change.user {
+                user.revision = revision
+                keep(user)
+            } else if users[change.name]?.account == command.account {
+                users.remove(change.name)
+            }
+        }
     }
 
     private mutating func apply(_ change: MetaChange) {
@@ -118,6 +149,7 @@ struct TopicCatalog {
             }
         case .deleteTopic(let deleted): delete(deleted)
         case .storeAccount(let record): keep(record)
+        case .changeUsers(let change): keep(change, revision: group.rawValue)
         case .expireTopic(let expired, _), .abandonRestore(let expired):
             if localNames[expired] == nil { delete(expired) }
         case _: break

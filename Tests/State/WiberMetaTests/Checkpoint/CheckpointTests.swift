@@ -120,6 +120,39 @@ struct CheckpointTests {
         )
     }
 
+    @Test(arguments: [1, 1 << 20])
+    func `a checkpoint restates the users, with the changes between its pieces`(size: Int) {
+        var log = formed()
+        let group = log.create("a")
+        log.append(.changeUsers(.of((0..<600).map { UserChange.adding("u\($0)") })))
+        var stale = log
+        log.append(.changeUsers(.of([.remove("u1", revision: 3)])))
+        let start = log.chunks.count
+        var encoder = CheckpointEncoder(log.state, deletedNames: [])
+        log.append(.checkpoint, encoder.nextPiece(size: size))
+        #expect(encoder.hasOnlyUsersLeft && !encoder.isFinished)
+        log.append(.changeUsers(.of([.remove("u99", revision: 3)])))
+        log.append(.deleteTopic(group))
+        while !encoder.isFinished { log.append(.checkpoint, encoder.nextPiece(size: size)) }
+        let changes = stale.follow(log, from: start)
+        #expect(stale.state == log.state)
+        #expect(changes.contains(.usersChanged(nil)))
+        #expect(changes.contains(.checkpointLoaded(deletedNames: ["a"])))
+        #expect(stale.cursor.removals.refusal(of: .of([.adding("u1")], basis: 3)) != nil)
+        log.append(.changeUsers(.of([.adding("new")])))
+        if size > 1 { #expect(!log.cursor.isCheckpointDue(for: log.state, minimum: 1)) }
+    }
+
+    @Test func `a checkpoint tells a node that the last user was removed`() {
+        var log = formed()
+        log.append(.changeUsers(.of([.adding("ann")])))
+        var stale = log
+        log.append(.changeUsers(.of([.remove("ann", revision: 2)])))
+        let start = log.checkpoint()
+        let changes = stale.follow(log, from: start)
+        #expect(changes.contains(.usersChanged(nil)) && stale.state == log.state)
+    }
+
     @Test func `an older account JWT never replaces a newer one, also across a checkpoint`() {
         let records = [5, 7, 6].map {
             AccountRecord(name: .system, issuedAt: $0, token: ByteString("jwt\($0)"))

@@ -1,5 +1,6 @@
 import TestDisk
 import Testing
+import WiberAuth
 import WiberBase
 
 @testable import WiberMeta
@@ -191,6 +192,19 @@ struct FrozenMetaTests {
         header.kind = .meta
         header.isFenced = true
         #expect(Chunk.control(header).bytes[86..<88] == [64, 0])
+    }
+
+    @Test func `a checkpoint with a user has its recorded bytes`() throws {
+        let differences = try Recording.differences(of: "userCheckpoint", [MetaCommandTests.user]) {
+            var state = MetaState.formed(nodes: 1)
+            state.users.insert($0)
+            state.usersRevision = 8
+            var encoder = CheckpointEncoder(state, deletedNames: [])
+            $1 += encoder.nextPiece(size: .max)
+        } decode: {
+            try CheckpointPiece.decode(&$0).users.first
+        }
+        #expect(differences == [])
     }
 
     /// The log stores the position of a mirror or a source under this key.

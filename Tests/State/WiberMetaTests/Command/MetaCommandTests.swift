@@ -1,4 +1,5 @@
 import Testing
+import WiberAuth
 import WiberBase
 import WiberMeta
 
@@ -37,7 +38,32 @@ struct MetaCommandTests {
         failover(.adopt(GroupID(9), history: sampleCluster)),
         failover(.save(GroupID(9), successor)),
         failover(.finishSaving(GroupID(9), count: 3)), failover(.activate(GroupID(9))),
+        .changeUsers(UserCommand(userChanges, in: .system, basis: LogIndex(7))),
     ]
+
+    private static var userChanges: [UserChange] {
+        let device = StoredUser(name: "d", account: .system, credentials: .nkey("U"))
+        return [.add(device), .replace(user), .remove("old", revision: 4)]
+    }
+
+    /// A user with every field.
+    static var user: StoredUser {
+        let hashes = [Secret("h1"), Secret("h2")]
+        var user = StoredUser(name: "ann", account: .system, credentials: .passwords(hashes))
+        user.role = .admin
+        user.revision = 6
+        user.firstRevision = 5
+        var responses = Permissions.Responses()
+        responses.count = 2
+        responses.lifetime.nanoseconds = 3
+        var rules = UserRules()
+        rules.publish.allow = ["a"]
+        rules.publish.deny = ["b"]
+        rules.subscribe.deny = ["c"]
+        rules.responses = responses
+        user.rules = rules
+        return user
+    }
 
     private static func failover(_ action: FailoverCommand.Action) -> MetaCommand {
         .failover(FailoverCommand(action, in: .system, after: role))

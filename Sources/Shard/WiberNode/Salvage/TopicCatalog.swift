@@ -80,7 +80,7 @@ struct TopicCatalog {
         accountRecords[record.name] = record
     }
 
-    /// Keeps a user unless it has changed since, which it can have between the pieces of a checkpoint.
+    /// Keeps a user, unless a command between the pieces of its checkpoint has changed it.
     private mutating func keep(_ user: StoredUser) {
         guard user.revision >= lateRevisions[user.account]?[user.name] ?? 0 else { return }
         if let key = user.nkey, let holder = users.user(withNKey: key) {

@@ -99,7 +99,7 @@ struct UserRequestTests {
         ]
         var rows: [String] = []
         for offset in 0..<5 {
-            var page = UserPage(users, in: .global, search: "", range: offset..<offset + 1)
+            var page = UserListPage(users, in: .global, search: "", range: offset..<offset + 1)
             page.add(connected: connected + connected)
             #expect(page.total == 4)
             for entry in page.entries {
@@ -114,9 +114,9 @@ struct UserRequestTests {
     @Test func `a page of a fleet is bounded, and so are the users that the nodes report`() {
         let fleet: [StoredUser] = (1_000..<2_200).map { device("d\($0)") }
         let users = policy(fleet)
-        let all = UserPage(users, in: nil, search: "", range: 0..<5_000)
-        #expect(all.total == 1_201 && all.entries.count == UserPage.entriesMax)
-        let found = UserPage(users, in: nil, search: "99", range: 1..<3)
+        let all = UserListPage(users, in: nil, search: "", range: 0..<5_000)
+        #expect(all.total == 1_201 && all.entries.count == UserListPage.entriesMax)
+        let found = UserListPage(users, in: nil, search: "99", range: 1..<3)
         let reported: [String] = fleet.filter { found.window.contains($0.user) }.map(\.name.text)
         #expect(found.total == 21 && reported == ["d1199", "d1299"])
         #expect(found.entries.map(\.name) == reported)

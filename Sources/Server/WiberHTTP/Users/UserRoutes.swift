@@ -25,7 +25,7 @@ struct UserRoutes: Sendable {
     func add(to router: APIRouter) {
         router.on(API.access.connected) { call in
             let window = call.query("last").map { last in
-                UserPage.Window(
+                UserListPage.Window(
                     first: ByteString(call.query("first") ?? ""),
                     last: ByteString(last),
                     search: ByteString(call.query("search") ?? "")
@@ -56,7 +56,12 @@ struct UserRoutes: Sendable {
             do { try await host.confirmUsers() } catch { listing.stale = true }
         }
         let policy = try await host.appliedUsers().policy
-        var page = UserPage(policy, in: account, search: call.query("search") ?? "", range: range)
+        var page = UserListPage(
+            policy,
+            in: account,
+            search: call.query("search") ?? "",
+            range: range
+        )
         let (connected, unreachable) = try await everywhere(in: account, page.window)
         page.add(connected: connected)
         listing.authentication =
@@ -77,8 +82,8 @@ struct UserRoutes: Sendable {
             found = UserEntry(stored: stored, under: policy)
         }
         guard var entry = found else { throw APIFailure.noUser(name) }
-        let key = UserPage.Window.key(account, name)
-        let window = UserPage.Window(first: key, last: key)
+        let key = UserListPage.Window.key(account, name)
+        let window = UserListPage.Window(first: key, last: key)
         let (connected, _) = try await everywhere(in: account, window)
         let isStored = entry.revision != nil
         for other in connected where other.name == entry.name {
@@ -93,7 +98,7 @@ struct UserRoutes: Sendable {
 
     private func account() async throws -> AccountDetail {
         let name = Caller.current.account
-        let (connected, unreachable) = try await everywhere(in: name, UserPage.Window())
+        let (connected, unreachable) = try await everywhere(in: name, UserListPage.Window())
         var detail = AccountDetail(name.description, among: try await accounts())
         detail.connections = connected.reduce(0) { $0 &+ $1.connections }
         detail.unreachable = unreachable
@@ -104,7 +109,7 @@ struct UserRoutes: Sendable {
 
     private func local(
         in account: AccountName?,
-        _ window: UserPage.Window?
+        _ window: UserListPage.Window?
     ) async throws -> [UserEntry] {
         let users = try await host.scan { scans in
             scans.connectedUsers(in: account) { window?.contains($0) ?? true }
@@ -115,7 +120,7 @@ struct UserRoutes: Sendable {
     /// The connected users of each node, and the nodes that did not answer.
     private func everywhere(
         in account: AccountName?,
-        _ window: UserPage.Window
+        _ window: UserListPage.Window
     ) async throws -> ([UserEntry], [String]) {
         let others = try await host.inspect { $0.nodeAddresses() }.map(\.name).filter { $0 != node }
         let query: [String: String?] = [

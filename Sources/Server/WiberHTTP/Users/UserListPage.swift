@@ -5,7 +5,7 @@ import WiberManagementAPI
 /// One page of the users: those of the file, then the stored ones, then all other connected ones.
 ///
 /// In this order, the page's stored users are known before the nodes count their connections.
-struct UserPage: Sendable {
+struct UserListPage: Sendable {
     /// The stored users whose connections a node reports one by one.
     struct Window: Sendable {
         /// The first and the last user, each as `ACCOUNT NAME`.

@@ -114,7 +114,7 @@ public struct OriginStatus: Sendable, Equatable {
                     + " needs nats-server 2.14. Before 2.15, STREAM.INFO must also be permitted. A"
                     + " standby needs Wiber 0.2."
             case .incomplete:
-                "The standby lacks data of the primary. `wiber standby status` names the topics."
+                "The standby lacks data of the primary. `wiber standby status` names the topics or users."
             case .diverged: "The topic has diverged from its primary, and is being rebuilt."
             case .replaced:
                 "The remote is no longer the cluster and the account that this standby has followed."

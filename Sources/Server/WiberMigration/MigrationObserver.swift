@@ -6,6 +6,8 @@ package protocol MigrationObserver: AnyObject {
     func show(_ mqtt: MQTTMigration, isBlocked: Bool)
     /// Receives the name of a copy whose stream the origin has deleted.
     func didFindOrphan(_ name: String)
+    /// Receives the number of the origin's stored users, which do not move.
+    func didFindUsers(_ count: UInt64)
     /// Receives the result of comparing a copy with its origin.
     func didVerify(_ plan: StreamPlan, _ result: StreamComparison)
     /// Receives the number of converted retained messages.

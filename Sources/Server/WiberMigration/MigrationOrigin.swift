@@ -24,6 +24,20 @@ struct MigrationOrigin {
         return (chosen.isEmpty ? all : chosen).filter { !excluded.contains($0) }
     }
 
+    /// Returns the number of users that a Wiber cluster stores for the account.
+    func storedUserCount() async throws -> UInt64 {
+        guard jetStream.client.server.isWiber else { return 0 }
+        var query = StreamListRequest()
+        query.listsHidden = true
+        query.offset = Int64(Int32.max)
+        let response = try await jetStream.request(
+            Endpoint.streamNames.path(),
+            Payload(StreamListRequest.table.encode(query)),
+            isRepeatable: true
+        )
+        return try StreamNames.table.decode(response.bytes).users?.count ?? 0
+    }
+
     /// Runs requests to the origin, and says so if the origin refuses one.
     func explained<Value>(as remote: String, _ body: () async throws -> Value) async throws -> Value
     {

@@ -52,6 +52,8 @@ package struct MigrationRun {
         let isBlocked = mqtt?.loss != nil && !origin.choices.omissions.contains(.mqttSessions)
         report.show(items)
         if let mqtt { report.show(mqtt, isBlocked: isBlocked) }
+        let userCount = try await origin.storedUserCount()
+        if userCount > 0 { report.didFindUsers(userCount) }
         guard !isBlocked else {
             throw ClientError.failed(
                 .badState,

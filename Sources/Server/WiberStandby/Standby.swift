@@ -230,6 +230,7 @@ package struct Standby: Sendable {
             if replaces, replacer == nil, state.report.storesRoles,
                 status.primary == .unfit || status.primary == .replaced
                     || problems.contains(StandbyStatus.Topic.taken)
+                    || problems.contains(StandbyStatus.Topic.ownUsers)
             {
                 var request = RoleChange(.replace)
                 request.identity = status.primaryIdentity
@@ -238,7 +239,9 @@ package struct Standby: Sendable {
                 troubledSince = .now
             }
             // Renaming many topics takes a while.
-            if replacer == status.primaryIdentity { problems.remove(StandbyStatus.Topic.taken) }
+            if replacer == status.primaryIdentity {
+                problems.subtract([StandbyStatus.Topic.taken, StandbyStatus.Topic.ownUsers])
+            }
             if problems.isEmpty { troubledSince = .now }
             if !state.hasProblem, status.primary == .answers {
                 let isComplete =

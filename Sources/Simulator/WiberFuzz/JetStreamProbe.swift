@@ -46,6 +46,7 @@ struct JetStreamProbe {
         case .streamExport: try check(ExportRequest.table)
         case .streamPromote: try check(PromoteRequest.table)
         case .standbyInfo, .standbyChange: try check(RoleRequest.table)
+        case .standbyUsers: try check(UserExportRequest.table)
         case .standbyClose: try check(AccountRole.table)
         case .streamPurge: _ = try StreamPurgeRequest.decode(payload)
         case .streamRedrive: _ = try RedriveRequest(payload: payload)

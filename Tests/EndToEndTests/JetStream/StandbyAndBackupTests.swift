@@ -29,6 +29,10 @@ extension EndToEnd {
             try run("wibertests.recovery.findings", check)
         }
 
+        @Test func `backups and standbys carry stored users`() throws {
+            try run("wibertests.recovery.users")
+        }
+
         @Test func `a standby says what prevents a failover`() throws {
             try run("wibertests.recovery.disasters", "hazards")
         }

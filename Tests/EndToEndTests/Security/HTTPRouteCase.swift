@@ -74,6 +74,7 @@ struct HTTPRouteCase {
     ]
 
     private static let reader: [Self] = [
+        Self("GET /api/backups/user-counts"),
         Self("GET /metrics"), Self("GET /varz"), Self("GET /routez"), Self("GET /timez"),
         Self("GET /gatewayz"), Self("GET /leafz"), Self("GET /accountz"), Self("GET /accstatz"),
         Self("GET /subscriptionsz"), Self("POST /api/plans/check", body: #"{"steps":[]}"#),
@@ -222,6 +223,7 @@ struct HTTPRouteCase {
     private static let admin: [Self] = [
         Self("POST /api/silences", body: #"{"kind":"topics_ahead","duration":"1s"}"#),
         Self("POST /api/config/reload"), Self("POST /api/config/part/reload"),
+        Self("GET /api/backups/users"), Self("POST /api/backups/users", status: 400),
         Self("POST /api/cluster/balance"), Self("POST /api/nodes", status: 400),
         Self("POST /api/nodes/{name}/drain", name: "n9", body: #"{"drained":true}"#, status: 400),
         Self("POST /api/users", body: #"{"name":"till"}"#, isDenied: true),

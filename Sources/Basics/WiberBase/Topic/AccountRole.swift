@@ -20,6 +20,21 @@ public struct AccountRole: Equatable, Sendable {
         case promoting
     }
 
+    /// The relation of the account's stored users to those of its primary (decision 130).
+    public enum Users: UInt8, Sendable {
+        /// They are this cluster's own.
+        case own
+        /// They are this cluster's own, and those of the primary are missing.
+        case missing
+        /// They follow the primary's, but some may differ.
+        case partial
+        /// They follow the primary's, or did so until the promotion.
+        case complete
+
+        /// Whether the primary's users replace those here.
+        public var areCopies: Bool { self == .partial || self == .complete }
+    }
+
     /// The limit for an epoch from another cluster, which leaves space for counting on.
     public static let epochEnd: UInt64 = 1 << 48
     /// The maximum length of ``note``, in bytes.
@@ -27,6 +42,8 @@ public struct AccountRole: Equatable, Sendable {
 
     /// The current step.
     public var state = State.primary
+    /// The origin of the stored users.
+    public var users = Users.own
     /// The number of changes so far, with which a command proves that it is not outdated.
     public var version: UInt64 = 0
     /// The number for this cluster and account, which never changes.

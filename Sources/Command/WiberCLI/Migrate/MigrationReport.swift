@@ -34,6 +34,13 @@ final class MigrationReport: MigrationObserver {
         )
     }
 
+    func didFindUsers(_ count: UInt64) {
+        Terminal.printError(
+            "A migration leaves out the origin's \(Units.count(count, "stored user")). Move users with"
+                + " `wiber backup --all` and `wiber restore --users`, or use `wiber standby`."
+        )
+    }
+
     func show(_ items: [Migration.Item]) {
         guard format == .text else {
             for item in items {

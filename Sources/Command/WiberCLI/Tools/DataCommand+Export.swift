@@ -47,6 +47,12 @@ extension DataCommand {
             guard !salvage.topics.isEmpty else {
                 throw output.failure(.badState, "\(path) has no replica to export.\n\(report.text)")
             }
+            if salvage.userCount > 0 {
+                Terminal.printError(
+                    "The export lacks \(Units.count(salvage.userCount, "stored user")). Only `wiber backup`"
+                        + " saves users."
+                )
+            }
             let destination = to == "-" ? "" : " to \(to)"
             let text =
                 "\(report.text)\nExported \(Units.count(salvage.topics.count, "topic"))\(destination)."

@@ -10,7 +10,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case snapshotAck, restoreChunk
     case consumerUnacked, consumerKeys, consumerRetry, consumerTerminate
     case streamExport, streamImport, streamPromote
-    case standbyInfo, standbyChange, standbyClose
+    case standbyInfo, standbyChange, standbyClose, standbyUsers
     case jobInfo, jobCancel, jobRetry, jobList, queueInfo, queuePurge
     case keyInfo, keyPause, keyResume, keyLimit
     case scheduleCreate, scheduleList, schedulePause, scheduleResume, scheduleDelete
@@ -103,6 +103,7 @@ public enum Endpoint: Sendable, CaseIterable {
         case .standbyInfo: Row("STANDBY.INFO", .none, .entryNode, "standby_info")
         case .standbyChange: Row("STANDBY.CHANGE", .none, .entryNode, "standby_change")
         case .standbyClose: Row("STANDBY.CLOSE", .none, .entryNode, "standby_close")
+        case .standbyUsers: Row("STANDBY.USERS", .none, .entryNode, "standby_users")
         case .jobInfo: Row("JOB.INFO", .streamAndMore, .leader, "job_info")
         case .jobCancel: Row("JOB.CANCEL", .streamAndMore, .leader, "job_cancel")
         case .jobRetry: Row("JOB.RETRY", .streamAndMore, .leader, "job_retry")
@@ -133,7 +134,7 @@ public enum Endpoint: Sendable, CaseIterable {
             .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate, .streamImport,
             .streamPromote, .standbyChange, .standbyClose, .jobCancel, .jobRetry, .queuePurge,
             .keyPause, .keyResume, .keyLimit, .scheduleCreate, .schedulePause, .scheduleResume,
-            .scheduleDelete:
+            .scheduleDelete, .standbyUsers:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,

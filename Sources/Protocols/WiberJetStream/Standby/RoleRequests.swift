@@ -121,6 +121,7 @@ extension AccountRole {
         Self(site: 0),
         [
             Field("state", \.state, .choice(words), .always),
+            Field("users", \.users, .choice(userWords)),
             Field("epoch", \.epoch, .unsigned, .always),
             Field("newest_epoch", \.newestEpoch, .unsigned),
             Field("version", \.version, .unsigned), Field("site", \.site, .unsigned),
@@ -132,6 +133,10 @@ extension AccountRole {
             Field("owes_notice", \.owesNotice, .flag), Field("has_standby", \.isFollowed, .flag),
         ]
     )
+
+    private static let userWords: KeyValuePairs<String, Users> = [
+        "own": .own, "missing": .missing, "partial": .partial, "complete": .complete,
+    ]
 
     private static let words: KeyValuePairs<String, State> = [
         "primary": .primary, "closed": .closed, "standby": .standby, "switching": .switching,

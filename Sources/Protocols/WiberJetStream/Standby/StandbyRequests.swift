@@ -73,6 +73,8 @@ public struct StreamNames: Equatable, Sendable {
     public var cursor: UInt64 = 0
     /// Whether the account has the same topics as at the request's cursor, and the unchanged ones are left out.
     public var isChanges = false
+    /// The stored users; `nil` if there is nothing to say about them.
+    public var users: UserSummary?
 
     /// The response's fields.
     public static let table = FieldTable(
@@ -82,6 +84,7 @@ public struct StreamNames: Equatable, Sendable {
             Field("wiber_identity", \.identity, .unsigned),
             Field("wiber_role", \.role, .optional(.object(AccountRole.table))),
             Field("wiber_may_close", \.mayClose, .flag),
+            Field("wiber_users", \.users, .optional(.object(UserSummary.table))),
             Field("wiber_versions", \.versions, .list(.unsigned)),
             Field("wiber_cursor", \.cursor, .unsigned), Field("wiber_changes", \.isChanges, .flag),
         ]

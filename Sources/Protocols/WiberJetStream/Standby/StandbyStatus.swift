@@ -27,6 +27,11 @@ public struct StandbyStatus: Equatable, Sendable {
             "This cluster has another topic of that name. To rename it and follow the primary's,"
             + " run `wiber standby start` with --replace."
 
+        /// The problem of `$STANDBY` if copying the primary's stored users would remove others.
+        public static let ownUsers =
+            "This cluster has stored users of its own in the account. To replace them with the"
+            + " primary's, back them up, and run `wiber standby start` with --replace."
+
         /// The problem of a topic whose primary has lost messages.
         public static let ahead =
             "The primary has lost messages that this standby has. Back up both clusters. Then promote"

@@ -63,7 +63,7 @@ package struct UserBackup {
             guard withheld > 0 else { continue }
             omissions.append(
                 "The backup lacks \(CountText(withheld, "stored user")) of account \(account). Only an"
-                    + " admin who has all rights of a user can save it."
+                    + " admin who has all rights of a user can save it, and the account must exist."
             )
         }
         try target.end()
@@ -81,7 +81,9 @@ package struct UserBackup {
                 query: ["after": name],
                 retrying: .whileBusy
             ).value
-        } catch ClientError.failed(let code, _) where code == .forbidden && name == nil {
+        } catch ClientError.failed(let code, _)
+            where (code == .forbidden || code == .noAccount) && name == nil
+        {
             return nil
         }
     }

@@ -8,7 +8,7 @@ extension ConfigurationParser {
     private static let remotesMax = 64
     private static let remote = Section(
         "a remote",
-        "name account urls \(Section.loginKeys) tls domain inbox_prefix",
+        "name account urls \(Section.loginKeys) tls domain inbox_prefix stored_users",
         hasSecrets: true
     )
 
@@ -52,6 +52,7 @@ extension ConfigurationParser {
                 case "tls": remote.tls = RemoteSettings.TLS(try value.remoteTLS())
                 case "domain": remote.domain = try value.nonEmptyString()
                 case "inbox_prefix": remote.inboxPrefix = try value.nonEmptyString()
+                case "stored_users": remote.storedUsers = try Self.storedUsers(value)
                 case _: return try keys.set(key, to: value)
                 }
                 return true
@@ -63,6 +64,18 @@ extension ConfigurationParser {
             remote.login = try keys.login()
             return name == nil ? nil : remote
         } ?? nil
+    }
+
+    private static func storedUsers(_ value: YAMLValue) throws(OptionError) -> RemoteRoute.Users {
+        let word = try value.nonEmptyString()
+        if word == "ignore" { return .ignored }
+        let role = Role.allCases.first { $0.name == word }
+        guard role != nil || word == "client" else {
+            throw OptionError(
+                "use the highest role to copy (client, reader, operator or admin), or ignore"
+            )
+        }
+        return .copied(upTo: role)
     }
 
     /// The error does not repeat the text, which may have a password.

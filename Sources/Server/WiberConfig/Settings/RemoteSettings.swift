@@ -36,11 +36,14 @@ package struct RemoteSettings: Equatable, Sendable {
     package var domain: String?
     /// The first tokens of the subjects on which replies arrive; `nil` for `_INBOX`.
     package var inboxPrefix: String?
+    /// The treatment of the remote's stored users by a standby.
+    package var storedUsers = RemoteRoute.Users.undecided
 
     /// The part of the settings that the shard needs.
     package var route: RemoteRoute {
         var route = RemoteRoute(name: ByteString(name))
         route.account = account
+        route.storedUsers = storedUsers
         if let domain { route.apiPrefix = "$JS.\(domain).API" }
         if let inboxPrefix { route.inboxPrefix = inboxPrefix }
         return route

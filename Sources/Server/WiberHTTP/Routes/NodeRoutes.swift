@@ -127,6 +127,7 @@ package struct NodeRoutes: Sendable {
         PayloadRoutes(host: host).add(to: router)
         SubjectRoutes(host: host, logins: logins).add(to: router)
         UserEditRoutes(host: host, logins: logins).add(to: router)
+        UserBackupRoutes(host: host, logins: logins).add(to: router)
         UserRoutes(host: host, remote: remote, node: node.name).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)

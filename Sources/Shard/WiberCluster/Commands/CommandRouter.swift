@@ -113,7 +113,7 @@ package final class CommandRouter {
             awaitsAllNodes: command.changesOnlyTopic,
             nextAttempt: shard.now
         )
-        if case .changeUsers = command { adminTasks[token]?.needsConfirmation = true }
+        adminTasks[token]?.needsConfirmation = command.needsConfirmation
         advance(token)
     }
 

@@ -29,6 +29,7 @@ package final class MetaStore {
     private(set) var isRehearsing = false
     /// The position of ``state`` in the log.
     package private(set) var cursor = MetaCursor()
+    package private(set) var userJournal = UserJournal()
     /// The last value of ``stateInLog``, with the log positions for which it is valid.
     private var cachedStateInLog: (applied: LogIndex, end: EntryID, state: MetaState)?
     /// Whether the meta leader must reconsider its proposals.
@@ -138,7 +139,9 @@ package final class MetaStore {
     /// Applies a committed entry of the meta log, and returns the resulting changes.
     package func apply(_ chunk: Chunk) -> [MetaChange] {
         mustDecide = true
+        let users = state.users
         let changes = cursor.apply(chunk, to: &state)
+        userJournal.note(changes ?? [], from: users, to: state)
         groups.setAwaitsCheckpoint(cursor.awaitsCheckpoint)
         guard let changes else {
             // Skipping the entry would make this node's metadata diverge from the other nodes'.

@@ -45,6 +45,7 @@ final class Supervisor: Job, OriginCopier {
         local,
         wakeCopier: links.wakeCopier
     )
+    private lazy var users = StandbyUsers(target, context, client, local)
     private var round = StandbyLedger.Round()
     private var roundStart = Instant.zero
     /// The start of the next round; `nil` during one.
@@ -143,7 +144,11 @@ final class Supervisor: Job, OriginCopier {
                 try check(page.names, after: primaryList.isPartial ? primaryList.names : [])
                 payload.lease.add(page.names.count * Self.bytesPerTopic)
                 try primaryList.add(page, payload.lease)
-                if primaryList.isPartial { list() } else { fetch() }
+                guard !primaryList.isPartial else { return list() }
+                users.follow(page.users ?? UserSummary(), of: primary.identity) {
+                    [unowned self] failure in
+                    if let failure { endRound(failure) } else { fetch() }
+                }
             } catch {
                 endRound(error)
             }
@@ -202,6 +207,7 @@ final class Supervisor: Job, OriginCopier {
         }
         if Mutant.switchoverSkipsLastData.isOn { return true }
         if closure?.version != primary.version { closure = (round.number, primary.version) }
+        guard users.problem == nil else { return false }
         return closure.map { topics.isComplete(through: $0.round) } ?? false
     }
 
@@ -301,7 +307,8 @@ final class Supervisor: Job, OriginCopier {
             }
         status.primaryIdentity = remote.identity
         status.mayClose = remote.mayClose
-        let laggards = topics.laggards
+        var laggards = topics.laggards
+        if let entry = users.laggard(isInContact: failure == nil) { laggards.insert(entry, at: 0) }
         (status.topicCount, status.behindCount) = (UInt64(topics.count), UInt64(laggards.count))
         status.topics = laggards.prefix(Self.laggardsMax).map { .init($0.name, $0.problem ?? "") }
         return status

@@ -53,6 +53,17 @@ final class APIDispatcher {
         {
             return true
         }
+        if admitted.origin.kind == .client,
+            let page = jetStream.users.response(
+                to: message,
+                in: space.name,
+                with: client.session.permit?.permissions
+            )
+        {
+            router.sessions.accessLog.audit(client.session, "copy users", outcome: "requested")
+            if let reply = message.reply { router.answerPrivately(page, to: reply, client) }
+            return true
+        }
         guard let endpoint = route(message, from: client, admitted.origin, jetStream) else {
             return false
         }

@@ -298,6 +298,15 @@ package final class NATSRouter {
         hub.delivered(subscription, id)
     }
 
+    /// Sends a response only to the requester, whatever other subscriptions match `reply`.
+    func answerPrivately(_ bytes: [UInt8], to reply: UnsafeRawBufferPointer, _ client: NATSClient) {
+        guard let id = subscription(of: client, to: reply) else { return }
+        bytes.withUnsafeBytes { payload in
+            var response = FanOut(NATSPublish(subject: reply, payload: payload), by: reply)
+            _ = deliver(&response, to: id, from: nil, nil)
+        }
+    }
+
     /// Returns the first of a client's plain subscriptions that matches `subject`.
     func subscription(of client: NATSClient, to subject: UnsafeRawBufferPointer) -> SubscriptionID?
     {

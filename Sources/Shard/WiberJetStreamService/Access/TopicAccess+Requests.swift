@@ -75,7 +75,8 @@ extension TopicAccess {
         case .accountInfo, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
-            .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk, .standbyInfo:
+            .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk, .standbyInfo,
+            .standbyUsers:
             break
         }
     }

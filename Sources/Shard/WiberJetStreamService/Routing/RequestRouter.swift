@@ -32,6 +32,7 @@ package final class RequestRouter {
     /// The longest request in bytes, whatever `max_payload` allows, because one turn parses it.
     private static let requestBytesMax = MessageSize.standard
 
+    package let users: UserExporter
     private let domain: [UInt8]
     private var lookupBytes = 0
     /// The result of the last lookup by name, because acknowledgements come in long series.
@@ -55,6 +56,7 @@ package final class RequestRouter {
         (snapshots, restores) = (streams.snapshots, streams.restores)
         directGets = lower.consumers.directGets
         standIns = StandInMirrors(lower)
+        users = UserExporter(lower)
         domain = Array(shard.configuration.jetStream.domain.utf8)
     }
 

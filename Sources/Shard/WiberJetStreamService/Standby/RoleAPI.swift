@@ -138,9 +138,13 @@ struct RoleAPI {
 extension Permissions {
     /// Whether the user may close its account, which no wildcard but `>` grants.
     var mayClose: Bool {
-        let subject = Endpoint.standbyClose.subject()
-        return mayPublish(toAll: Array(">".utf8))
-            || mayPublish(to: subject)
-                && publish.allow?.contains { $0.subject.elementsEqual(subject.utf8) } == true
+        mayPublish(toAll: Array(">".utf8)) || allowsExactly(.standbyClose)
+    }
+
+    /// Whether an `allow` rule names an endpoint without a wildcard.
+    func allowsExactly(_ endpoint: Endpoint) -> Bool {
+        let subject = endpoint.subject()
+        return mayPublish(to: subject)
+            && publish.allow?.contains { $0.subject.elementsEqual(subject.utf8) } == true
     }
 }

@@ -58,11 +58,12 @@ final class StreamAPI {
                 try catalog.list(
                     request,
                     StreamListRequest.table.decodeOptional(payload),
-                    mayClose: permissions?.mayClose != false
+                    for: permissions
                 )
             case .standbyInfo: roles.describe(request)
             case .standbyChange: try roles.change(request, RoleRequest.table.decode(payload))
             case .standbyClose: roles.learn(request, of: try AccountRole.table.decode(payload))
+            case .standbyUsers: throw UserExporter.forbidden
             case .streamPromote where roles.takesPromotion(request):
                 try roles.change(request, RoleRequest(.promote))
             case .streamRestore: try restores.begin(request, payload, with: permissions)

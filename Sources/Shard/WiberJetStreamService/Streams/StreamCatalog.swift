@@ -48,19 +48,23 @@ final class StreamCatalog {
     }
 
     /// Answers `STREAM.NAMES` or `STREAM.LIST`.
-    func list(_ request: APIRequest, _ query: StreamListRequest, mayClose: Bool) throws(APIError) {
+    func list(
+        _ request: APIRequest,
+        _ query: StreamListRequest,
+        for permissions: Permissions?
+    ) throws(APIError) {
         guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
         if query.wantsVersions, query.listsHidden, request.endpoint == .streamNames,
             meta.level >= .third
         {
-            return listVersions(request, query, mayClose: mayClose)
+            return listVersions(request, query, for: permissions)
         }
         respond(to: request) { [unowned self] json in
             let slots = sortedSlots(of: request.account, capturing: query.subject).filter { slot in
                 (query.listsHidden || !groups[slot].configuration.isHidden)
                     && query.after.utf8.lexicographicallyPrecedes(groups[slot].nameBytes)
             }
-            if query.listsHidden { writeRole(of: request.account, mayClose: mayClose, into: &json) }
+            if query.listsHidden { writeRole(of: request.account, for: permissions, into: &json) }
             let offset = min(max(0, Int(query.offset)), slots.count)
             let isNames = request.endpoint == .streamNames
             let limit = isNames ? Self.namesPerPage : Self.streamsPerPage
@@ -70,10 +74,14 @@ final class StreamCatalog {
         }
     }
 
-    private func listVersions(_ request: APIRequest, _ query: StreamListRequest, mayClose: Bool) {
+    private func listVersions(
+        _ request: APIRequest,
+        _ query: StreamListRequest,
+        for permissions: Permissions?
+    ) {
         versions.prepare(request.account) { [unowned self] replies in
             respond(to: request) { [unowned self] json in
-                writeRole(of: request.account, mayClose: mayClose, into: &json)
+                writeRole(of: request.account, for: permissions, into: &json)
                 let page = versions.page(
                     for: query,
                     in: request.account,
@@ -85,7 +93,11 @@ final class StreamCatalog {
         }
     }
 
-    private func writeRole(of account: AccountName, mayClose: Bool, into json: inout JSONWriter) {
+    private func writeRole(
+        of account: AccountName,
+        for permissions: Permissions?,
+        into json: inout JSONWriter
+    ) {
         let role = meta.state.role(of: account)
         // A standby of release 0.2 knows no roles, and must not take another standby for its primary.
         json.field(
@@ -93,7 +105,15 @@ final class StreamCatalog {
             role.state == .primary || role.state == .closed ? role.identity : 0
         )
         json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
-        json.field("wiber_may_close", mayClose && meta.level >= .third)
+        json.field("wiber_may_close", permissions?.mayClose != false && meta.level >= .third)
+        var users = UserSummary()
+        users.count = UInt64(meta.state.users.usage(of: account).count)
+        if meta.level >= .third, permissions?.allowsExactly(.standbyUsers) == true {
+            users.isReadable = true
+            users.version = meta.userJournal.version(of: account)
+        }
+        guard users != UserSummary() else { return }
+        json.object("wiber_users") { UserSummary.table.write(users, into: &$0) }
     }
 
     private func writeNames(_ page: ArraySlice<GroupSlot>, into json: inout JSONWriter) {

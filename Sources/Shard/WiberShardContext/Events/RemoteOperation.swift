@@ -1,8 +1,19 @@
+public import WiberAuth
 public import WiberBase
 public import WiberPeerProtocol
 
 /// The part of a remote's settings that the shard needs, which has no secrets (decision 93).
 public struct RemoteRoute: Hashable, Sendable {
+    /// The treatment of the remote's stored users by a standby (decision 130).
+    public enum Users: Hashable, Sendable {
+        /// They are not copied, and the standby is incomplete if there are any.
+        case undecided
+        /// Each cluster has its own users.
+        case ignored
+        /// Those without a role are copied, and those up to the given one.
+        case copied(upTo: Role?)
+    }
+
     /// The name by which mirrors and sources refer to the remote.
     public var name: ByteString
     /// The only account that may use the remote.
@@ -11,6 +22,8 @@ public struct RemoteRoute: Hashable, Sendable {
     public var apiPrefix = "$JS.API"
     /// The start of the subjects to which this cluster may subscribe, without a final dot.
     public var inboxPrefix = "_INBOX"
+    /// The treatment of the remote's stored users.
+    public var storedUsers = Users.undecided
 
     /// Creates a route for the global account.
     public init(name: ByteString) { self.name = name }

@@ -77,6 +77,8 @@ extension AccountRole {
         if !isKnown {
             try checkNew(other, on: remote, hasCopies: hasCopies)
             isDemoted = isDemoted || state == .primary && other.family == family
+            // Only a successor that had all users can tell that the others have been removed.
+            users = other.family == family && other.users == .complete ? .partial : .own
             enter(.standby)
         }
         newestEpoch = max(other.family == family ? newestEpoch : 0, other.epoch)
@@ -131,6 +133,7 @@ extension AccountRole {
         if isDemoted { renewIdentity() }
         enter(.primary)
         family = identity
+        users = .own
         epoch = 0
         newestEpoch = 0
         version += 1
@@ -235,6 +238,7 @@ extension AccountRole {
         guard !isSuperseded || other.epoch > newestEpoch else { return }
         enter(.closed)
         isSuperseded = true
+        users = .own
         isPlanned = other.isPlanned
         newestEpoch = max(newestEpoch, other.epoch)
         peer = other.site

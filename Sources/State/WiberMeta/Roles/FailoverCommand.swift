@@ -100,8 +100,10 @@ extension AccountRole {
     }
 
     /// Appends the state and the flags as 8 bits each, the numbers, the time and the two texts.
+    ///
+    /// The upper half of the state's byte has ``users``.
     func encode(into bytes: inout [UInt8]) {
-        bytes.append(state.rawValue)
+        bytes.append(state.rawValue | users.rawValue << 4)
         for path in Self.flags { bytes.append(self[keyPath: path] ? 1 : 0) }
         for path in Self.numbers { bytes.appendInteger(self[keyPath: path]) }
         bytes.appendInteger(promotedAt.rawValue)
@@ -112,10 +114,12 @@ extension AccountRole {
     init(_ reader: inout ByteReader) throws(CodecError) {
         self.init(site: 0)
         let number = try reader.integer(UInt8.self)
-        guard let known = State(rawValue: number) else {
+        guard let known = State(rawValue: number & 0x0f), let users = Users(rawValue: number >> 4)
+        else {
             throw .invalid(field: "role", value: UInt64(number))
         }
         state = known
+        self.users = users
         for path in Self.flags { self[keyPath: path] = try reader.flag() }
         for path in Self.numbers { self[keyPath: path] = try reader.integer() }
         promotedAt = try reader.identifier()

@@ -6,6 +6,7 @@ extension MetaState {
     ///
     /// Only growth is refused, so that an account can get back below a limit that was lowered.
     public func refusal(of command: UserCommand, limits: AccountLimits) -> CommandRefusal? {
+        if let text = refusal(byRoleOfUsers: command) { return CommandRefusal(.badState, text) }
         var changed = users
         if let refusal = changed.perform(command, revision: .max) { return refusal }
         let (old, new) = (users.usage(of: command.account), changed.usage(of: command.account))
@@ -24,8 +25,27 @@ extension MetaState {
         )
     }
 
+    /// Refuses a copy that is outdated, and a request that a standby would undo or miss.
+    private func refusal(byRoleOfUsers command: UserCommand) -> String? {
+        if let version = command.roleVersion {
+            let isCurrent =
+                version == roles[command.account]?.version && supervisor(of: command.account) != nil
+            return isCurrent ? nil : "Another command has changed the role of the account."
+        }
+        guard let role = roles[command.account] else { return nil }
+        if role.state == .closed {
+            // Clients can still read an old primary, so an admin must be able to lock them out.
+            return role.isSuperseded && command.onlyRemoves ? nil : Self.closedText
+        }
+        guard role.isFollowing, role.users.areCopies, supervisor(of: command.account) != nil
+        else { return nil }
+        return "This account is a standby, and has the stored users of its primary. Change them"
+            + " there, or promote or stop the standby first."
+    }
+
     /// Applies a command without regard to limits, which can differ between nodes.
     mutating func changeUsers(_ command: UserCommand, at index: LogIndex) -> [MetaChange] {
+        guard refusal(byRoleOfUsers: command) == nil else { return [] }
         var changed = users
         guard changed.perform(command, revision: index.rawValue) == nil else { return [] }
         let names = command.changes.map(\.name).filter {
@@ -34,6 +54,10 @@ extension MetaState {
         guard !names.isEmpty else { return [] }
         users = changed
         usersRevision = index.rawValue
+        // A standby that is started again must not undo this change unasked.
+        if command.roleVersion == nil, roles[command.account]?.isFollowing == true {
+            roles[command.account]?.users = .own
+        }
         return [.usersChanged(names)]
     }
 }

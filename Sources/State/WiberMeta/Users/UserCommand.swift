@@ -9,6 +9,7 @@ public import WiberBase
 ///     changes  a 32-bit count, and for each change:
 ///              1 (add) or 2 (replace), and the user
 ///              3 (remove), the name, and the revision in 64 bits
+///     role     64 bits, only in the command of a standby
 public struct UserCommand: Equatable, Sendable {
     /// The account of all the users.
     public var account: AccountName
@@ -18,6 +19,8 @@ public struct UserCommand: Equatable, Sendable {
     public var basis: LogIndex
     /// The changes, which are applied in order.
     public var changes: [UserChange]
+    /// The version of the role in which a standby has copied the changes; `nil` for a request.
+    public var roleVersion: UInt64?
 
     /// Creates a command.
     public init(_ changes: [UserChange], in account: AccountName, basis: LogIndex) {
@@ -57,6 +60,7 @@ public struct UserCommand: Equatable, Sendable {
         bytes.appendInteger(basis.rawValue)
         bytes.appendInteger(UInt32(changes.count))
         for change in changes { change.encode(into: &bytes) }
+        if let roleVersion { bytes.appendInteger(roleVersion) }
         return bytes
     }
 
@@ -66,6 +70,14 @@ public struct UserCommand: Equatable, Sendable {
         for _ in 0..<(try MetaCommand.count(&reader)) {
             command.changes.append(try UserChange.decode(&reader))
         }
+        if reader.remaining > 0 { command.roleVersion = try reader.integer(UInt64.self) }
         return command
+    }
+}
+
+extension MetaCommand {
+    /// Whether the sender waits for all nodes, which a standby cannot afford while one is down.
+    public var needsConfirmation: Bool {
+        if case .changeUsers(let command) = self { command.roleVersion == nil } else { false }
     }
 }

@@ -15,14 +15,18 @@ from wibertests.rig.paths import BINARY
 
 HOUR = 3600 * 10**9
 ACCOUNTS = ["shop", "audit"]
+SWITCHING = ["$JS.API.STANDBY.CLOSE", "$JS.API.STANDBY.USERS"]
 
 
 class Site:
     """A Wiber cluster. Each account has a user of its name, and `ops` oversees the cluster.
 
     `follows` is another site, and the prefix of the users' names with which this site logs in there. The users
-    `standby-` may copy their accounts, and the users `switch-` may also close them.
+    `standby-` may copy their accounts, and the users `switch-` may also close them, and copy their users.
     """
+
+    # Further keys of each remote.
+    remote_keys = ()
 
     def __init__(self, name, nodes=1, follows=None, settings="", keys=()):
         self.name = name
@@ -38,7 +42,7 @@ class Site:
     def configuration(self, follows):
         users = [{"user": name, "password": "pw", "role": "operator", "account": name} for name in ACCOUNTS]
         copying = ["$JS.API.STREAM.NAMES", "$JS.API.STREAM.EXPORT.*"]
-        for prefix, subjects in ("standby-", copying), ("switch-", [*copying, "$JS.API.STANDBY.CLOSE"]):
+        for prefix, subjects in ("standby-", copying), ("switch-", [*copying, *SWITCHING]):
             permissions = {"subscribe": "_INBOX.>", "publish": subjects}
             users += [
                 {"user": prefix + name, "password": "pw", "account": name, "permissions": permissions}
@@ -59,6 +63,7 @@ class Site:
                     "urls": site.urls,
                     "user": prefix + name,
                     "password": "pw",
+                    **dict(self.remote_keys),
                 }
                 for name in ACCOUNTS
             ]

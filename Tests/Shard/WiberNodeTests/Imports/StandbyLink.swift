@@ -1,4 +1,5 @@
 import Testing
+import WiberAuth
 import WiberBase
 import WiberJetStream
 import WiberShardContext
@@ -24,14 +25,15 @@ final class StandbyLink {
     /// The bytes at the start of the connection's input that have crossed the link.
     private var arrivedBytes = 0
 
-    init(nodes: Int, topics: [String]) {
+    init(nodes: Int, topics: [String], permissions: Permissions? = nil) {
         primary = .tenants(nodes: nodes)
+        if let permissions { primary.reloadTenants(permissions: permissions) { _ in } }
         // With the same seed, both clusters would have the same ID.
         standby = .tenants(nodes: nodes, seed: 2)
         route.account = .tenant("B")
         let owner = primary.tenant("B")
         for name in topics { primary.tenantStream(owner, name, #""num_replicas":\#(nodes)"#) }
-        connection = primary.tenant("B", subscribing: "_INBOX.*.*")
+        connection = primary.tenant(permissions == nil ? "B" : "bob", subscribing: "_INBOX.*.*")
         connection.rawInput = []
         observer = standby.tenant("B")
         for node in 0..<nodes { standby.handle(node, .remote(.reloaded([route]))) }
@@ -41,6 +43,11 @@ final class StandbyLink {
             "$JS.API.STREAM.CREATE.$STANDBY",
             NodeHarness.standbySettings
         )
+    }
+
+    func reload(storedUsers: RemoteRoute.Users) {
+        route.storedUsers = storedUsers
+        for node in standby.machines.indices { standby.handle(node, .remote(.reloaded([route]))) }
     }
 
     /// Asks for the status, while the link goes on.

@@ -1,0 +1,77 @@
+"""Stored users in a backup, and through a switchover and back."""
+
+import asyncio
+
+from wibertests.recovery.sites import Site, api, until
+
+SHOP = ["--account", "shop"]
+
+
+class CopyingSite(Site):
+    remote_keys = (("stored_users", "admin"),)
+
+    async def names(self):
+        listing = await self.run("user", "ls", *SHOP)
+        return {name for name in ["anna", "boss", "evelyn"] if name in listing}
+
+    async def reaches(self, text, *words):
+        async def probe():
+            return text in await self.run(*words, status=None)
+
+        await until(text, probe)
+
+
+async def back_up_and_restore(site):
+    assert "lacks 3 stored users" in await site.run("backup", "--all", "--to", "topics", user="shop")
+    assert "Backed up 3 stored users" in await site.run("backup", "--all", "--to", "all")
+    assert "Verified 3 stored users" in await site.run("backup", "--verify", "all")
+    other = CopyingSite("other")
+    await has_roles(other)
+    restore = ["restore", "all", "--all-accounts"]
+    assert "Left out 3 stored users" in await other.run(*restore)
+    await other.run("restore", "all", "--users", user="shop", status=1)
+    assert "would get access" in await other.run("restore", "all", "--users", "--admins", status=1)
+    assert not await other.names()
+    assert "--admins" in await other.run(*restore, "--users", status=1)
+    assert await other.names() == {"anna", "evelyn"}
+    assert "Left 2 existing users" in await other.run(*restore, "--users", "--admins")
+    assert await other.names() == {"anna", "boss", "evelyn"}
+    other.cluster.kill()
+
+
+async def has_roles(site):
+    """Waits for feature level 3."""
+    client = await site.connect("shop")
+
+    async def probe():
+        return (await api(client, "STANDBY.INFO")).get("stores_roles")
+
+    await until("feature level 3", probe)
+    await client.close()
+
+
+async def switch_to(site):
+    await site.reaches("following", "standby", "status", *SHOP)
+    await site.run("standby", "promote", "--planned", *SHOP)
+
+
+async def main():
+    east = CopyingSite("east")
+    await has_roles(east)
+    await api(await east.connect("shop"), "STREAM.CREATE.orders", {"name": "orders"})
+    for name, role in ("anna", "reader"), ("boss", "admin"), ("evelyn", "operator"):
+        await east.run("user", "add", name, "--role", role, *SHOP)
+    await back_up_and_restore(east)
+
+    west = CopyingSite("west", follows=(east, "switch-"))
+    await has_roles(west)
+    east.follow(west, "switch-")
+    await west.run("standby", "start", "east-shop")
+    await switch_to(west)
+    assert await west.names() == {"anna", "boss", "evelyn"}
+    await west.run("user", "rm", "evelyn", *SHOP)
+    await switch_to(east)
+    assert await east.names() == {"anna", "boss"}
+
+
+asyncio.run(main())

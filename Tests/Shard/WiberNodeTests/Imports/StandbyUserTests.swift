@@ -1,0 +1,148 @@
+import Testing
+import WiberAuth
+import WiberBase
+import WiberCluster
+import WiberJetStream
+import WiberMeta
+import WiberShardContext
+
+@testable import WiberNode
+
+@Suite("The stored users of a standby")
+struct StandbyUserTests {
+    private static let subject = "$JS.API.STANDBY.USERS"
+    private static let secret = String(repeating: "a", count: 53)
+
+    private func connect(_ setting: RemoteRoute.Users, isPermitted: Bool = true) -> StandbyLink {
+        let rules = Permissions(publish: .allowing(isPermitted ? [">", Self.subject] : [">"]))
+        let link = StandbyLink(nodes: 1, topics: ["s"], permissions: rules)
+        link.run(seconds: 2)
+        link.reload(storedUsers: setting)
+        return link
+    }
+
+    private func user(_ name: String, role: Role? = nil, in account: String = "B") -> StoredUser {
+        let hash = Secret("$2a$04$" + Self.secret)
+        return StoredUser(
+            name: name,
+            account: .tenant(account),
+            credentials: .passwords([hash]),
+            role: role
+        )
+    }
+
+    private func table(_ side: NodeHarness) -> StoredUsers {
+        side.machines[0].core?.cluster.meta.state.users ?? StoredUsers()
+    }
+
+    private func names(_ side: NodeHarness) -> [String] {
+        table(side).page(of: .tenant("B"), limit: 10_000).map(\.name.text)
+    }
+
+    private func change(_ side: NodeHarness, _ changes: [UserChange], in account: String = "B") {
+        for batch in UserChange.batches(changes) {
+            #expect(side.administer(.changeUsers(batch), in: account) == .done)
+        }
+    }
+
+    private func remove(_ name: ByteString, on side: NodeHarness) {
+        change(side, [.remove(name, revision: table(side)[name]?.revision ?? 0)])
+    }
+
+    /// Lets the standby catch up, and returns its problems.
+    private func settle(_ link: StandbyLink) throws -> String {
+        link.run(seconds: 5)
+        let status = try link.status()
+        return status.problem + status.topics.map(\.problem).joined()
+    }
+
+    private func changeRole(_ request: RoleRequest, _ link: StandbyLink) {
+        let payload = RoleRequest.table.encode(request)
+        _ = link.standby.administer(
+            .jetStream(subject: "STANDBY.CHANGE", payload: payload),
+            in: "B"
+        )
+    }
+
+    @Test func `changes follow, and the other users are not sent again`() throws {
+        let link = connect(.copied(upTo: .reader))
+        change(link.primary, (0..<600).map { UserChange.add(user("u\($0)")) })
+        #expect(try settle(link) == "")
+        #expect(names(link.standby).count == 600)
+        let start = link.carriedBytes
+        var edited = try #require(table(link.primary)["u1"])
+        edited.role = .reader
+        change(link.primary, [.replace(edited), .add(user("new"))])
+        remove("u2", on: link.primary)
+        #expect(try settle(link) == "")
+        #expect(names(link.standby) == names(link.primary))
+        #expect(table(link.standby)["u1"]?.role == .reader)
+        #expect(link.carriedBytes - start < table(link.primary).total.bytes / 2)
+    }
+
+    @Test func `the status names a missing setting or permission`() throws {
+        let link = connect(.undecided, isPermitted: false)
+        #expect(try settle(link) == "")
+        change(link.primary, [.add(user("ann"))])
+        #expect(try settle(link).contains("stored_users"))
+        link.reload(storedUsers: .copied(upTo: nil))
+        #expect(try settle(link).contains(Self.subject))
+        link.reload(storedUsers: .ignored)
+        #expect(try settle(link) == "")
+        #expect(names(link.standby).isEmpty)
+    }
+
+    @Test func `a primary gets no higher role, and no user of another account`() throws {
+        let link = connect(.copied(upTo: .reader))
+        change(link.standby, [.add(user("taken", in: "A"))], in: "A")
+        let users = [user("ann"), user("boss", role: .admin), user("taken")]
+        change(link.primary, users.map { UserChange.add($0) })
+        #expect(try settle(link).contains("boss"))
+        remove("taken", on: link.primary)
+        link.run(seconds: 2)
+        #expect(names(link.standby) == ["ann"])
+        #expect(table(link.standby)["taken"]?.account == .tenant("A"))
+    }
+
+    @Test func `a standby's own users give way only on request`() throws {
+        let link = connect(.undecided)
+        change(link.standby, (0..<600).map { UserChange.add(user("own\($0)")) })
+        change(link.primary, [.add(user("zoe"))])
+        link.reload(storedUsers: .copied(upTo: nil))
+        #expect(try settle(link) == StandbyStatus.Topic.ownUsers)
+        #expect(names(link.standby).count == 600)
+        var request = RoleRequest(.replace)
+        request.identity = try link.status().primaryIdentity
+        changeRole(request, link)
+        #expect(try settle(link) == "")
+        #expect(names(link.standby) == ["zoe"])
+    }
+
+    @Test func `a switchover has the last change, and only a primary takes changes`() throws {
+        let link = connect(.copied(upTo: nil))
+        let late = AdminCommand.changeUsers([.add(user("late"))])
+        change(link.primary, [.add(user("ann")), .add(user("eve"))])
+        #expect(try settle(link) == "")
+        #expect(link.standby.administer(late, in: "B")?.refusal != nil)
+        remove("eve", on: link.primary)
+        changeRole(RoleRequest(.switchOver), link)
+        link.run(seconds: 8)
+        #expect(link.primary.administer(late, in: "B")?.refusal != nil)
+        #expect(link.standby.administer(late, in: "B") == .done)
+        #expect(names(link.standby) == ["ann", "late"])
+    }
+
+    @Test(arguments: ["$JS.API.>", ">", "$JS.API.STANDBY.USERS"])
+    func `only the connection with the exact rule gets hashes`(rule: String) {
+        let harness = NodeHarness.tenants(nodes: 1)
+        harness.reloadTenants(permissions: Permissions(publish: .allowing([rule]))) { _ in }
+        change(harness, [.add(user("ann"))])
+        let clients = [harness.tenant("bob"), harness.tenant("B", subscribing: ">")]
+        for client in clients { client.rawInput = [] }
+        for client in clients { harness.tenantRequest(client, Self.subject, "{}") }
+        let hasHash = clients.map {
+            String(decoding: $0.rawInput ?? [], as: UTF8.self).contains(Self.secret)
+        }
+        #expect(hasHash == [rule == Self.subject, false])
+    }
+}

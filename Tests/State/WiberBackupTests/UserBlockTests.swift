@@ -1,0 +1,47 @@
+import Testing
+import WiberAuth
+import WiberBackup
+import WiberBase
+
+@Suite("Stored users in a backup")
+struct UserBlockTests {
+    private func block(_ names: String...) -> UserBlock {
+        UserBlock(names.map { StoredUser(name: $0, credentials: .nkey("U")) }, in: .global)
+    }
+
+    private func isComplete(_ blocks: [[UInt8]]) -> Bool {
+        var check = BackupCheck()
+        for bytes in blocks {
+            guard (try? check.take(Block.decode(bytes[...]))) != nil else { return false }
+        }
+        return check.isComplete
+    }
+
+    @Test func `no block of users can be missing unnoticed`() throws {
+        var writer = BlockWriter()
+        let first = writer.block(.users, block("a", "b").payload)
+        let second = writer.block(.users, block("c").payload)
+        let checksum = try Block.decode(second[...]).checksum
+        let contents = ContentsBlock(topics: [], usersChecksum: checksum).encoded
+        #expect(isComplete([first, second, contents]))
+        let others: [[[UInt8]]] = [[], [first], [second], [second, first]]
+        for blocks in others { #expect(!isComplete(blocks + [contents])) }
+    }
+
+    @Test func `a block has only valid, distinct names of its own account`() throws {
+        let shop = try #require(AccountName("shop"))
+        let forged = [block("a", "a"), block("a\n"), UserBlock(block("a").users, in: shop)]
+        for payload in forged.map(\.payload) {
+            #expect(throws: BackupError.self) { try UserBlock(payload: payload[...]) }
+        }
+    }
+
+    @Test func `a page keeps its fields`() throws {
+        var page = UserPage(block("a"))
+        page.nonce = 1
+        page.version = 2
+        page.isChanges = true
+        page.removed = ["b"]
+        #expect(try UserPage(encoded: page.encoded) == page)
+    }
+}

@@ -111,19 +111,29 @@ extension EndToEnd {
             throws
         {
             let quota = 512 << 20
-            let cluster = try Cluster(nodes: 1, more: "disk_quota: 512MiB\n")
+            let cluster = try Cluster(nodes: 1, more: "disk_quota: 768MiB\n")
             let node = cluster.nodes[0]
             try node.start()
             try node.waitUntilReady()
             let load = try Command.wiber(
                 [
-                    "bench", "lines", "load", "--messages", "8192", "--size", "65536", "--window",
+                    "bench", "lines", "load", "--messages", "16384", "--size", "65536", "--window",
                     "64",
                 ]
                     + ["--server", "nats://127.0.0.1:\(node.port)"],
                 within: .seconds(120)
             )
-            #expect(!load.isSuccess || load.output.contains("8192") || !load.errors.isEmpty)
+            #expect(load.errors.contains("disk_quota of \(768 << 20) bytes"), "\(load)")
+            // A message also takes space in the write-ahead log until it is flushed, so this refusal
+            // may end by itself. With the lower quota, the stored messages alone exceed the limit.
+            _ = try node.terminate()
+            try cluster.configure("disk_quota: 512MiB\n")
+            try node.startAndWait()
+            try eventually("the status names the node and the setting") {
+                let status = try wiber("cluster status", at: node).output
+                return status.contains("Node n1 has exhausted disk_quota.")
+                    && status.contains("Degraded: ") && status.contains("1 exhausted budget")
+            }
             let client = try node.client()
             let reply = try client.request("PUB load x")
             #expect(
@@ -137,11 +147,6 @@ extension EndToEnd {
             #expect(held > quota / 2, "\(held) bytes")
             let metrics = try HTTP.get("/metrics", port: node.httpPort).text
             #expect(metrics.contains(#"wiber_budget_limit{budget="disk_quota"} 402653184"#))
-            try eventually("the status names the node and the setting") {
-                let status = try wiber("cluster status", at: node).output
-                return status.contains("Node n1 has exhausted disk_quota.")
-                    && status.contains("Degraded: ") && status.contains("1 exhausted budget")
-            }
             #expect(try client.history("load", from: 1, limit: 1).messages.count == 1)
             let purged = try wiber("topic purge load --yes", at: node)
             #expect(purged.isSuccess, "\(purged.errors)")

@@ -148,7 +148,7 @@ final class FuzzedNode {
         case .remote(let channel, let operation): remote(channel, operation)
         case .adminDone(let token, let outcome):
             if token == lastCommand.token { lastCommand.outcome = outcome }
-        case .abort, .dial, .setReading, .stopListening,
+        case .abort, .dial, .setReading, .stopListening, .storedUsers,
             .runRecovery, .runArchive, .resolve, .trace, .stopped:
             break
         }

@@ -14,6 +14,8 @@ final class SharingPlan {
 
     private let region: Region?
     private var states: [Grant: State] = [:]
+    /// The host's copy of the stored users, by machine, which lasts as long as its process.
+    private var stored: [Int: (epoch: Int, users: StoredUsers)] = [:]
 
     init(_ region: Region?) { self.region = region }
 
@@ -58,6 +60,20 @@ final class SharingPlan {
         }
     }
 
+    func store(_ users: StoredUsers, on machine: Machine) {
+        stored[machine.index] = (machine.epoch, users)
+    }
+
+    /// The clients of stored users send the hash as their password, so that none is computed.
+    private func storedUser(for login: Login, on machine: Machine) -> User? {
+        guard let copy = stored[machine.index], copy.epoch == machine.epoch, let name = login.user,
+            let found = copy.users[name], let hash = login.password, found.passwords.contains(hash)
+        else { return nil }
+        var user = found.user
+        user.proof = .password(hash)
+        return user
+    }
+
     /// Stands in for the host, whose checks of credentials have tests of their own.
     func authenticate(
         _ login: Login,
@@ -65,8 +81,13 @@ final class SharingPlan {
         of machineIndex: Int,
         _ world: World
     ) {
-        let verdict = login.user.flatMap { policy[$0] }.map(Verdict.accepted) ?? .rejected
-        world.onMachine(machineIndex, after: world.random.draw(10_000...2_000_000)) { world, _ in
+        let found = storedUser(for: login, on: world.machines[machineIndex])
+        let user: User? = found ?? login.user.flatMap { policy[$0] }
+        let verdict = user.map(Verdict.accepted) ?? .rejected
+        // A removal can overtake a slow verdict.
+        let isSlow = found != nil && world.random.chance(perMille: 300)
+        let longest: UInt64 = isSlow ? 800_000_000 : 2_000_000
+        world.onMachine(machineIndex, after: world.random.draw(10_000...longest)) { world, _ in
             world.handle(machineIndex, .authenticated(connection, verdict))
         }
     }

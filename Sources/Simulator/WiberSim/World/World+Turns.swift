@@ -112,6 +112,7 @@ extension World {
             pendingRequests.removeValue(forKey: token)?(self, outcome)
         case .authenticate(let connection, let login):
             sharing?.authenticate(login, on: connection, of: machineIndex, self)
+        case .storedUsers(let users, _): sharing?.store(users, on: machines[machineIndex])
         case .resolve: break  // Simulated nodes have no operator.
         case .dialHub, .remote: break  // The wide link has performed them.
         case .stopListening: break  // No simulated fault asks for lame duck mode.

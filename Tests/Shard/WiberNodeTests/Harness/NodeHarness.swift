@@ -427,7 +427,7 @@ final class NodeHarness {
         case .remote(let channel, let operation):
             onRemote?(channel, operation)
             onRemoteOfNode?(nodeIndex, channel, operation)
-        case .stopListening, .resolve: break
+        case .stopListening, .resolve, .storedUsers: break
         case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:
             note(nodeIndex, "stopped")

@@ -667,7 +667,7 @@ targets += folder(
         executable("mutants", ["WiberBase", "WiberModelCheck", "WiberProcess", "WiberSim"]),
         tests(
             "WiberSimTests",
-            ["WiberBase", "WiberConsumer", "WiberJetStream", "WiberLog", "WiberSim"],
+            ["WiberAuth", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberLog", "WiberSim"],
             exclude: ["World/golden-traces.txt"]
         ),
         tests("WiberGuidesTests", ["WiberGuides"]),

@@ -142,6 +142,9 @@ extension Mutant {
             "invariant: Canceled jobs"
         case .keyRecordsForgotten: "invariant: Paused and limited keys"
         case .scheduleRunRepeated, .scheduleRunSkipped: "invariant: Scheduled runs"
+        case .usersAdmittedBeforeCatchUp, .silentNodeConfirmsRemoval, .removedUserStaysConnected,
+            .checkpointWithoutUsers:
+            "invariant: Stored users"
         case .expiryNotScheduled: "invariant: Idle topics"
         case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"
         }

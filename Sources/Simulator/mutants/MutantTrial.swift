@@ -172,6 +172,9 @@ extension Mutant {
             .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed, .keyRecordsForgotten,
             .scheduleRunRepeated, .scheduleRunSkipped:
             .nodes(.jobs)
+        case .usersAdmittedBeforeCatchUp, .silentNodeConfirmsRemoval, .removedUserStaysConnected,
+            .checkpointWithoutUsers:
+            .nodes(.users)
         default: .nodes(.swarm)
         }
     }

@@ -13,11 +13,16 @@ final class SharingPlan {
     static let reloadSpan: UInt64 = 800_000_000
 
     private let region: Region?
+    /// The permissions of the user with which a standby connects; `nil` for no rules.
+    private let standbyPermissions: Permissions?
     private var states: [Grant: State] = [:]
     /// The host's copy of the stored users, by machine, which lasts as long as its process.
     private var stored: [Int: (epoch: Int, users: StoredUsers)] = [:]
 
-    init(_ region: Region?) { self.region = region }
+    init(_ region: Region?, in scenario: Scenario) {
+        self.region = region
+        standbyPermissions = scenario == .users ? UserStandby.permissions : nil
+    }
 
     /// The configuration that a starting node reads.
     var policy: AccessPolicy {
@@ -25,7 +30,14 @@ final class SharingPlan {
         var users = Team.allCases.map { User(name: $0.user, proof: proof, account: $0.account) }
         let vault = StandbyChecker.account
         if region != nil {
-            users.append(User(name: vault.description, proof: proof, account: vault))
+            users.append(
+                User(
+                    name: vault.description,
+                    proof: proof,
+                    permissions: standbyPermissions,
+                    account: vault
+                )
+            )
         }
         var policy = AccessPolicy(
             users: users + [User(name: "guest", proof: .none)],

@@ -61,6 +61,7 @@ final class SafetyChecker {
     let mqtt = MQTTChecker()
     var regions = RegionChecker()
     weak var failover: FailoverChecker?
+    var users: UserChecker?
 
     /// Records a violation unless `condition` holds.
     ///
@@ -320,6 +321,7 @@ final class SafetyChecker {
             let difference = metadata.problem(with: chunk, &world.statistics)
             require(difference == nil, "metadata checkpoints", difference ?? "")
             failover?.committed(metadata.current, in: world)
+            users?.committed(metadata.current, in: world)
         } else if ended.contains(view.id) {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {

@@ -38,6 +38,9 @@ package final class NATSSession {
     private let inbox: String
     /// The user to log in as; `nil` for the guest.
     private var user: String?
+    var password = Team.password
+    /// Is called when the node reports an `Authorization Violation`.
+    var onUnauthorized: World.Action?
 
     init(name: String, of team: Team?, seed: UInt64) {
         client = SimClient(name: team.map { "\(name)\($0.rawValue)" } ?? name, seed: seed)
@@ -61,10 +64,17 @@ package final class NATSSession {
     package var isOpen: Bool { client.link != nil }
 
     /// Tries to connect to a random node, and forgets all subscriptions and requests.
-    package func connect(_ world: World) {
+    package func connect(_ world: World) { connect(world, to: nil) }
+
+    /// Tries to connect to a given machine, or to a random one for `nil`.
+    func connect(_ world: World, to machineIndex: Int?) {
         (input, subscriptions, requests) = ([], [:], [:])
-        client.reconnect(world)
-        let login = user.map { #","user":"\#($0)","pass":"\#(Team.password)""# } ?? ""
+        if let machineIndex {
+            client.connect(world, to: machineIndex)
+        } else {
+            client.reconnect(world)
+        }
+        let login = user.map { #","user":"\#($0)","pass":"\#(password)""# } ?? ""
         client.send(
             "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true\(login)}\r\n",
             world
@@ -147,6 +157,7 @@ package final class NATSSession {
         let words = input[start..<lineEnd - 1].split(separator: UInt8(ascii: " "))
             .map { String(decoding: $0, as: UTF8.self) }
         if words.first == "PING" { client.send("PONG\r\n", world) }
+        if words.starts(with: ["-ERR", "'Authorization"]) { onUnauthorized?(world) }
         let lengthCount = words.first == "HMSG" ? 2 : words.first == "MSG" ? 1 : 0
         guard lengthCount > 0 else { return lineEnd + 1 }
         let lengths = words.suffix(lengthCount).compactMap { Int($0) }

@@ -102,6 +102,7 @@ struct FaultInjector {
     private func victim(_ random: inout RandomSource, _ kind: Fault.Kind) -> Int? {
         let there = world.members.map(\.index)
         let drawn = there.isEmpty ? 0 : there[random.index(below: there.count)]
+        if kind == .wipe, !world.settings.mayWipe { return nil }
         if kind.isDamage {
             // A node that has never joined counts as lost, and the cluster tolerates only one loss.
             guard world.settings.scenario == .wipes || world.members.allSatisfy(\.hasFormed),

@@ -3,7 +3,7 @@ import WiberBase
 import WiberPeerProtocol
 import WiberShardContext
 
-/// The network between the two clusters of the scenarios `regions` and `failover`.
+/// The network between the two clusters of the scenarios `regions`, `failover` and `users`.
 ///
 /// It carries the edge's leaf node connections, and stands in for the clients of the remotes.
 /// Both share one delay and one rate in each direction.

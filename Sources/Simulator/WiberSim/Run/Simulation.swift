@@ -79,8 +79,9 @@ package enum Simulation {
         }
         let apps = settings.scenario.hasApps ? AppWorkload(in: world) : nil
         let failover = settings.scenario == .failover ? FailoverDrill(beside: world, options) : nil
+        let users = settings.scenario == .users ? UserWorkload(in: world, options) : nil
         let tenants =
-            apps == nil && failover == nil
+            apps == nil && !settings.scenario.hasTwin
             ? world.sharing.map { TenantWorkload($0, in: world) } : nil
         let fleet = settings.scenario.hasDevices ? Fleet(in: world) : nil
         let edge = settings.region == nil ? nil : EdgeSite(beside: world)
@@ -98,12 +99,14 @@ package enum Simulation {
         fleet?.finish(world)
         apps?.finish(world)
         index?.finish(world)
+        users?.finish(world)
         for queue in queues { queue.finish(world) }
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)
         world.checker.archive.finish(world)
         world.run(until: length)
         failover?.addSecondCluster()
+        users?.addSecondCluster(to: world)
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
         world.statistics.validatedSteps = world.references.steps
         world.statistics.refusals = world.machines.count { $0.refusal != nil }

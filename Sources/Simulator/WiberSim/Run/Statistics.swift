@@ -12,6 +12,7 @@ package struct Statistics: Sendable {
         package var events = 0
         package var gaps = 0
         package var jobs = Jobs()
+        package var users = Users()
     }
 
     /// The numbers of accepted MQTT connections, of acknowledged publishes, and of wills that arrived.
@@ -79,6 +80,19 @@ package struct Statistics: Sendable {
         package var retries = 0
         package var redrives = 0
         package var scheduledRuns = 0
+    }
+
+    /// The checked events of the scenario `users`.
+    package struct Users: Sendable {
+        /// The numbers of changes that all nodes have confirmed, and that only some have.
+        package var confirmed = 0
+        package var unconfirmed = 0
+        /// The numbers of admitted logins, of refused ones, and of connections that a removal closed.
+        package var admitted = 0
+        package var refused = 0
+        package var revoked = 0
+        /// The number of passwords that the standby has copied, and removed again.
+        package var copiedRemovals = 0
     }
 
     /// The numbers of simulator events, of node turns, and of injected faults.

@@ -82,6 +82,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case index
     /// Tenants publish, cancel and retry the jobs of queues, whose workers fail, stall and die.
     case jobs
+    /// An admin adds and removes stored users, while clients log in with current and old passwords.
+    case users
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -194,6 +196,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             ]
         case .index: Self.indexKinds
         case .jobs: Self.jobKinds
+        case .users: Self.userKinds
         case .removals:
             [
                 .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
@@ -222,6 +225,15 @@ package enum Scenario: String, CaseIterable, Sendable {
         .isolate, .oneWay, .split, .partial, .reset, .stall, .stall, .hungDisk, .cutAtInstall,
         .transfer, .transfer, .transfer, .move,
     ]
+
+    private static let userKinds: [Fault.Kind] = [
+        .kill, .kill, .powerCut, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause,
+        .isolate, .isolate, .isolate, .oneWay, .partial, .reset, .stall, .cutAtInstall, .wipe,
+        .loseNode, .loseNode,
+    ]
+
+    /// Whether a second cluster with the same accounts can be the standby of the first.
+    var hasTwin: Bool { self == .failover || self == .users }
 
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
@@ -258,7 +270,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             .relocations, .handovers:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
-            .regions, .http, .mixed, .index, .jobs:
+            .regions, .http, .mixed, .index, .jobs, .users:
             1_000_000_000
         case .failover: 2_500_000_000
         }
@@ -281,7 +293,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage: 500_000_000
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
-            .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs:
+            .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs, .users:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -351,6 +363,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .failover: settings.drawForFailover(&random)
         case .index: settings.drawForIndex(&random)
         case .jobs: settings.drawForJobs(&random)
+        case .users: settings.drawForUsers(&random)
         case .regions:
             settings.drawForFeatures(&random)
             settings.region = .hub
@@ -426,6 +439,12 @@ extension Settings {
         network.spike = 5_000_000...60_000_000
         drawForFeatures(&random)
         workload = Workload(clients: 1, pause: 500_000_000...2_000_000_000, burst: 1)
+    }
+
+    /// Keeps the topics nearly idle, because users are only in the meta log.
+    fileprivate mutating func drawForUsers(_ random: inout RandomSource) {
+        drawForJobs(&random)
+        if seed % 4 == 2 { (spares, sparesOnlyJoin) = (2, true) }
     }
 
     private mutating func drawRightClocks(_ random: inout RandomSource) {

@@ -137,6 +137,8 @@ package struct Settings {
     var usesReference = false
     /// Whether `drain` faults take effect.
     var mayDrain = true
+    /// Whether `wipe` faults take effect. A wiped node never again confirms a change of users.
+    var mayWipe: Bool { scenario != .users || seed.isMultiple(of: 4) }
     /// Whether nodes have tags, and topics have placement rules that use them.
     var hasTags = false
     /// Whether clients publish with event times and subscribe in event-time order.
@@ -198,10 +200,12 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        if seed % 3 == 1, ![.failover, .index, .jobs].contains(scenario) { drawForArchive() }
+        if seed % 3 == 1, ![.failover, .index, .jobs, .users].contains(scenario) {
+            drawForArchive()
+        }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
-        if scenario == .metadata || seed % 3 == 2 {
+        if scenario == .metadata || scenario == .users || seed % 3 == 2 {
             cleanup.checkpointBytes = 512 << Int(seed % 4)
             cleanup.trashDelay = .milliseconds(seed % 5 * 100)
         }
@@ -344,6 +348,7 @@ package struct Settings {
         }
         if scenario.hasApps { configuration.app = AppSettings() }
         if scenario == .failover { configuration.jetStream.remotes = [FailoverDrill.remote] }
+        if scenario == .users { configuration.jetStream.remotes = [UserStandby.remote] }
         region?.adjust(&configuration)
         return configuration
     }

@@ -41,13 +41,14 @@ extension World {
     func ask(
         _ machineIndex: Int,
         _ command: AdminCommand,
+        in account: AccountName = .global,
         then answered: @escaping (World, AdminOutcome) -> Void
     ) {
         requestCount += 1
         let token = requestCount + 7 << 32
         let epoch = machines[machineIndex].epoch
         pendingRequests[token] = answered
-        handle(machineIndex, .admin(token, command))
+        handle(machineIndex, .admin(token, command, in: account))
         wait(for: token, machineIndex, epoch, until: now + Self.requestTimeout)
     }
 

@@ -4,10 +4,10 @@ import WiberBase
 extension World {
     /// Gives each machine an old or a new release at random.
     ///
-    /// A standby, job queues and index files need the newest level, and most runs with consumers use
-    /// it to log outcomes. The others stay at level 1.
+    /// A standby, job queues, stored users and index files need the newest level. Most runs with
+    /// consumers use it to log outcomes. The others stay at level 1.
     func drawLevels() {
-        if settings.region != nil || [.failover, .jobs].contains(settings.scenario)
+        if settings.region != nil || [.failover, .jobs, .users].contains(settings.scenario)
             || settings.scenario.hasConsumers && random.chance(perMille: 800)
             || settings.hasTinyIndex
         {

@@ -20,7 +20,7 @@ package final class World {
     private var clock: UInt64 = 1_000_000_000
     /// The cluster whose clock and queue of events this one shares, if it is the second of two.
     private(set) unowned var leading: World?
-    /// The link between the clusters of the scenarios `regions` and `failover`.
+    /// The link between the clusters of the scenarios `regions`, `failover` and `users`.
     weak var wideLink: WideLink?
     package var machines: [Machine] = []
     package private(set) lazy var network = SimNetwork(self)
@@ -59,10 +59,10 @@ package final class World {
         history = ClientHistory(shortWindow: settings.shortWindow)
         if let hold = settings.keysHold { history.raiseHold("keys", to: hold) }
         self.settings = settings
-        // Both clusters of a failover have the accounts of an edge, which import nothing.
-        let region = settings.scenario == .failover ? Region.edge : settings.region
+        // A primary and its standby have the accounts of an edge, which import nothing.
+        let region = settings.scenario.hasTwin ? Region.edge : settings.region
         let hasAccounts = [.accounts, .http, .mixed].contains(settings.scenario) || region != nil
-        sharing = hasAccounts ? SharingPlan(region) : nil
+        sharing = hasAccounts ? SharingPlan(region, in: settings.scenario) : nil
         self.trace = trace
         archiveFaults = ArchiveFaults(random: RandomSource(seed: settings.seed &* 31 &+ 5))
         random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)

@@ -20,6 +20,15 @@ struct SimulationTests {
         return report.statistics
     }
 
+    @Test func `the users scenario has removals that close connections and reach a standby`() {
+        let counts = counts(of: .users)
+        let users = counts.features.users
+        #expect(users.confirmed > 2 && users.unconfirmed > 2)
+        #expect(users.admitted > 20 && users.refused > 5 && users.revoked > 3)
+        #expect(users.copiedRemovals > 0)
+        #expect(counts.metaCheckpoints > 0)
+    }
+
     @Test func `the mixed scenario carries messages between MQTT and HTTP, in both directions`() {
         let counts = counts(of: .mixed)
         #expect(counts.mqtt.events > 50)

@@ -21,8 +21,7 @@ final class UserClient {
         subject = "probe.\(machine.index).\(name)"
         session = NATSSession(name: name, user: password.user.text, seed: world.random.next())
         session.password = password.hash.revealed.text
-        // A node without any stored user cannot know that a login should wait for the metadata.
-        let isKnown = password.start <= checker.duty(of: machine) && !machine.storedUsers.isEmpty
+        let isKnown = password.start <= checker.duty(of: machine)
         session.onUnauthorized = { [unowned self] in rejected(isKnown: isKnown, $0) }
         session.connect(world, to: machine.index)
         session.subscribe(subject, world) { [unowned self] in received($0, $1) }

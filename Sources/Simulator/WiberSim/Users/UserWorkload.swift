@@ -89,9 +89,9 @@ final class UserWorkload {
     /// Checks that all nodes admit all users, and that a removal closes only its own connections.
     func finish(_ world: World) {
         let nodes = world.healthyMachines.filter { $0.isUp && !world.isForeign($0.index) }
-        guard world.checker.violation == nil, world.canElect(nodes.map(\.index)),
-            let sender = random.pick(nodes)
-        else { return }
+        guard world.checker.violation == nil, let sender = random.pick(nodes) else { return }
+        // The loss of a disk soon after the formation can leave the cluster without a quorum.
+        if world.machines.contains(where: \.isWiped), !world.canElect(nodes.map(\.index)) { return }
         if let standby { FaultInjector(world: standby.cluster).healAll() }
         let name: ByteString = "last"
         wait(world) {

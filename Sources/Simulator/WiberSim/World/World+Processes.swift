@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberDedup
 import WiberIndexFiles
@@ -39,6 +40,7 @@ extension World {
             checker.recovered(recovery, on: machine, self)
             var configuration = settings.configuration(of: machine)
             if let sharing { configuration.access = sharing.policy }
+            configuration.access.isCatchingUp = settings.scenario == .users
             machine.core = ShardCore(
                 configuration: configuration,
                 limits: settings.limits,

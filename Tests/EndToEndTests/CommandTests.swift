@@ -12,6 +12,8 @@ extension EndToEnd {
                 "pub", "notes", "hello there", "--server", servers[0],
             ])
             #expect(published.isSuccess, "\(published.errors)")
+            // The third node need not know the topic when the publish is acknowledged.
+            _ = try cluster.leader(of: "notes")
             let commands: [(arguments: [String], holds: String)] = [
                 (["ping"], "n1"), (["cluster", "status"], "n2"), (["topics"], "notes"),
                 (["stats", "notes"], "notes"), (["stats"], "notes"),

@@ -84,7 +84,7 @@ extension EndToEnd {
                 reply.hasPrefix("ERR QUOTA maximum messages exceeded: the quota of topic orders"),
                 "\(reply)"
             )
-            let socket = try NATSSocket(cluster.nodes[2])
+            let socket = try NATSSocket(cluster.nodes[2], connect: NATSSocket.withoutUpdates)
             try socket.send("SUB in 1\r\nPUB orders in 1\r\nx\r\n")
             #expect(try socket.line().hasPrefix("MSG in 1 "))
             let words =

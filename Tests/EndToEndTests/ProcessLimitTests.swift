@@ -57,10 +57,12 @@ extension EndToEnd {
             for _ in 0..<3 { try node.client().store("notes", Self.payload) }
             let files = FileManager.default
             let root = node.data.deletingLastPathComponent().path
-            let paths = try obtain("a segment") {
-                let paths = try files.subpathsOfDirectory(atPath: root)
-                return paths.contains { $0.contains("-notes/") } ? paths : nil
+            try eventually("a segment") {
+                try files.subpathsOfDirectory(atPath: root).contains { $0.contains("-notes/") }
             }
+            // A running node may rename a file after it was listed.
+            try node.kill()
+            let paths = try files.subpathsOfDirectory(atPath: root)
             #expect(paths.contains("n1/wiber.pid") && paths.contains("n1/logs/console.log"))
             for path in [""] + paths {
                 var status = stat()

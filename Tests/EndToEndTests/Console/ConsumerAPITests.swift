@@ -41,6 +41,10 @@ extension EndToEnd {
                 try eventually("\(node.id) lists all consumers") {
                     try names("/api/consumers", node) == ["a/x", "a/y", "c/z"]
                 }
+                // The list comes from the leaders, but a count comes from their last report.
+                try eventually("\(node.id) counts the consumers") {
+                    try get("/api/topics/a", node)["consumers"] as? Int == 2
+                }
             }
             return cluster
         }

@@ -22,9 +22,12 @@ extension EndToEnd {
                     try !cluster.nodes[0].isMoving(Load.topic)
                 }
             }
-            let holders = try cluster.nodes[0].topic(Load.topic).replicas.map(\.node)
             try eventually("former replicas delete their files") {
-                try cluster.nodes.filter { !holders.contains($0.id) }.allSatisfy { node in
+                // A node without a replica may still have a report from before the last move.
+                let holders = try cluster.leader(of: Load.topic).topic(Load.topic).replicas.map(
+                    \.node
+                )
+                return try cluster.nodes.filter { !holders.contains($0.id) }.allSatisfy { node in
                     let folder = cluster.folder.appending(path: "data/\(node.id)/topics")
                     let path = folder.path
                     return try FileManager.default.contentsOfDirectory(atPath: path).isEmpty

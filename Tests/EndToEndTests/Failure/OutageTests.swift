@@ -9,7 +9,7 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3)
             try Load.run("A frozen leader", on: cluster) { load in
                 let leader = try cluster.leader(of: Load.topic)
-                leader.process?.signal(SIGSTOP)
+                try leader.freeze()
                 defer { leader.process?.signal(SIGCONT) }
                 let other = try cluster.others(than: leader)[0].client()
                 let log = load.log

@@ -19,7 +19,7 @@ extension EndToEnd {
                     let leader = try cluster.leader(of: Load.topic)
                     let reader = try leader.client()
                     let writer = try leader.client()
-                    leader.process?.signal(SIGSTOP)
+                    try leader.freeze()
                     let read = try load.timeToStored(at: cluster.others(than: leader)[0])
                     try load.stay(.milliseconds(Int.random(in: 0...1_500)))
                     let late = load.log.addClient()

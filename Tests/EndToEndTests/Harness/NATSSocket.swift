@@ -2,12 +2,15 @@
 final class NATSSocket {
     static let connect =
         "CONNECT {\"verbose\":false,\"pedantic\":false,\"protocol\":1,\"headers\":true}\r\n"
+    /// A `CONNECT` after which the node sends no `INFO` when its links to other nodes change.
+    static let withoutUpdates =
+        "CONNECT {\"verbose\":false,\"pedantic\":false,\"headers\":true}\r\n"
 
     private let socket: Socket
     /// Bytes that were received but not yet consumed.
     private var rest: [UInt8] = []
     /// The node's first `INFO` line.
-    let info: String
+    private(set) var info = ""
 
     /// Connects, and waits for the first PONG.
     convenience init(_ node: Node, connect: String = NATSSocket.connect) throws {
@@ -17,11 +20,9 @@ final class NATSSocket {
     init(port: Int, at site: Site = .loopback, connect: String = NATSSocket.connect) throws {
         socket = try Socket(port: port, at: site)
         try socket.send(Array((connect + "PING\r\n").utf8))
-        var bytes: [UInt8] = []
-        while !String(decoding: bytes, as: UTF8.self).hasSuffix("PONG\r\n") {
-            try socket.receive(into: &bytes, within: .seconds(10))
-        }
-        info = String(decoding: bytes.prefix { $0 != 13 }, as: UTF8.self)
+        info = try line(within: .seconds(10))
+        // A PING or an INFO update may follow the PONG in the same read.
+        while try line(within: .seconds(10)) != "PONG" {}
     }
 
     func send(_ text: String) throws {

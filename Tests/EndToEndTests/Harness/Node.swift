@@ -84,6 +84,17 @@ final class Node {
         try process?.end(SIGKILL)
     }
 
+    /// Sends SIGSTOP, and waits for its effect.
+    ///
+    /// All threads keep running until the one that gets the signal is scheduled.
+    func freeze() throws {
+        process?.signal(SIGSTOP)
+        let status = "/proc/\(process?.pid ?? 0)/status"
+        try eventually("\(id) has stopped") {
+            try String(contentsOfFile: status, encoding: .utf8).contains("(stopped)")
+        }
+    }
+
     /// Simulates a power cut: kills the node, discards its unsynced data, and remounts its volume.
     func cutPower() throws {
         process?.signal(SIGKILL)

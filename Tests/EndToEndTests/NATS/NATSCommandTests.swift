@@ -106,11 +106,7 @@ extension EndToEnd {
             try lines.write(contentsOf: Data("one\n".utf8))
             try eventually("the first line is stored") { try printed().contains("sequence 1.") }
             #expect(try !node.run("history orders").output.contains("Nats-Msg-Id"))
-            node.process?.signal(SIGSTOP)
-            let status = "/proc/\(try #require(node.process).pid)/status"
-            try eventually("the node has stopped") {
-                try String(contentsOfFile: status, encoding: .utf8).contains("(stopped)")
-            }
+            try node.freeze()
             try lines.write(contentsOf: Data("two\n".utf8))
             try eventually("the second line waits in the node's socket") {
                 try unreadBytes(at: node) > "PING\r\n".utf8.count

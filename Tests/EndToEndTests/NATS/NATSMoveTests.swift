@@ -15,8 +15,16 @@ extension EndToEnd {
 
         private func url(_ node: Node) -> String { "127.0.0.1:\(node.port)" }
 
+        /// Waits until a node announces all nodes. A follower is ready before it has all links.
+        private func awaitLinks(of node: Node, in cluster: Cluster) throws {
+            try eventually("\(node.id) announces all nodes") {
+                try urls(NATSSocket(node).info) == cluster.nodes.map(url)
+            }
+        }
+
         @Test func `connect_urls drops a dead node, and lists it again after its restart`() throws {
             let cluster = try Cluster.started(nodes: 3)
+            try awaitLinks(of: cluster.nodes[0], in: cluster)
             let client = try NATSSocket(cluster.nodes[0])
             let silent = try NATSSocket(
                 cluster.nodes[0],
@@ -38,6 +46,7 @@ extension EndToEnd {
         @Test func `nodes that shut down cleanly leave connect_urls, even without a quorum`() throws
         {
             let cluster = try Cluster.started(nodes: 3)
+            try awaitLinks(of: cluster.nodes[0], in: cluster)
             for node in cluster.nodes.suffix(2) { try node.terminate() }
             try eventually("INFO names only the remaining node") {
                 try urls(NATSSocket(cluster.nodes[0]).info) == [url(cluster.nodes[0])]
@@ -55,10 +64,11 @@ extension EndToEnd {
             let cluster = try Cluster.started(
                 nodes: 3,
                 topics: topics,
-                more: "lame_duck: { duration: 3s, grace: 1s }\n"
+                more: "lame_duck: { duration: 10m, grace: 5m }\n"
             )
             let node = try cluster.leader(of: "orders")
             let others = cluster.others(than: node)
+            try awaitLinks(of: node, in: cluster)
             let clients = try (0..<10).map { _ in try NATSSocket(node) }
             let textClient = try node.client()
             #expect(try textClient.request("PUB orders before") == "OK 1")
@@ -76,6 +86,19 @@ extension EndToEnd {
                 try others.contains { try $0.topic("orders").leader == $0.id }
             }
             #expect(try textClient.request("PUB orders after") == "OK 2")
+
+            // The long grace period kept the clients connected. A short one shows its end.
+            #expect(try node.terminate() == .code(0))
+            try cluster.configure("lame_duck: { duration: 3s, grace: 1s }\n")
+            try node.startAndWait()
+            try expectDisconnects(from: node)
+        }
+
+        private func expectDisconnects(from node: Node) throws {
+            let clients = try (0..<10).map { _ in try NATSSocket(node) }
+            let textClient = try node.client()
+            #expect(try textClient.request("PING") == "PONG")
+            node.process?.signal(SIGUSR2)
             for client in clients { #expect(try client.isClosed(within: .seconds(10))) }
             do {
                 Issue.record("said: \(try textClient.readLine())")

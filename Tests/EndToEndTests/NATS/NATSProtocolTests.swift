@@ -16,7 +16,7 @@ extension EndToEnd {
             var bytes: [UInt8] = []
             do {
                 while !bytes.ends(with: "PONG\r\n") {
-                    try socket.receive(into: &bytes, within: .seconds(10))
+                    try socket.receiveWithoutPings(into: &bytes)
                 }
             } catch Socket.Failure.closed {}
             let said = String(decoding: bytes, as: UTF8.self)
@@ -87,12 +87,12 @@ extension EndToEnd {
             try plain.send(Array((connect + "SUB a 1\r\nPING\r\n").utf8))
             var bytes: [UInt8] = []
             while !bytes.ends(with: "PONG\r\n") {
-                try plain.receive(into: &bytes, within: .seconds(10))
+                try plain.receiveWithoutPings(into: &bytes)
             }
             bytes = []
             _ = try answer(Self.quiet + "HPUB a 12 13\r\nNATS/1.0\r\n\r\n!\r\n", from: node)
             while !bytes.ends(with: "!\r\n") {
-                try plain.receive(into: &bytes, within: .seconds(10))
+                try plain.receiveWithoutPings(into: &bytes)
             }
             #expect(String(decoding: bytes, as: UTF8.self) == "MSG a 1 1\r\n!\r\n")
             #expect(try answer(connect + "HPUB a 12 12\r\nNATS/1.0\r\n\r\n\r\n", from: node) == "")
@@ -124,11 +124,11 @@ extension EndToEnd {
             try client.send(Array((Self.quiet + "SUB notes 1\r\nPING\r\n").utf8))
             var bytes: [UInt8] = []
             while !bytes.ends(with: "PONG\r\n") {
-                try client.receive(into: &bytes, within: .seconds(10))
+                try client.receiveWithoutPings(into: &bytes)
             }
             #expect(try node.client().request("PUB notes hello") == "OK 2")
             while !bytes.ends(with: "MSG notes 1 5\r\nhello\r\n") {
-                try client.receive(into: &bytes, within: .seconds(10))
+                try client.receiveWithoutPings(into: &bytes)
             }
             #expect(try textClient.readLine().hasSuffix("hello"))
             try client.send(Array("PUB notes.x 2\r\nhi\r\n".utf8))
@@ -146,7 +146,7 @@ extension EndToEnd {
             try member.send(Array((text + "PING\r\n").utf8))
             var bytes: [UInt8] = []
             while !bytes.ends(with: "PONG\r\n") {
-                try member.receive(into: &bytes, within: .seconds(10))
+                try member.receiveWithoutPings(into: &bytes)
             }
             try eventually("the interest is known at another node") {
                 try HTTP.get("/metrics", port: cluster.nodes[0].httpPort).text
@@ -156,12 +156,8 @@ extension EndToEnd {
             let said = try answer(Self.quiet + "PUB jobs 2\r\nhi\r\n", from: cluster.nodes[0])
             #expect(said == "PONG\r\n")
             let all = (1...5_000).reduce(0) { $0 + "MSG jobs \($1) 2\r\nhi\r\n".utf8.count }
-            // Ignore the `PING` that the node sends shortly after the client's first one.
-            func heard() -> Int {
-                String(decoding: bytes, as: UTF8.self).replacing("PING\r\n", with: "").utf8.count
-            }
-            while heard() < all { try member.receive(into: &bytes, within: .seconds(10)) }
-            #expect(heard() == all)
+            while bytes.count < all { try member.receiveWithoutPings(into: &bytes) }
+            #expect(bytes.count == all)
             for node in cluster.nodes { #expect(node.isRunning) }
         }
 
@@ -184,7 +180,7 @@ extension EndToEnd {
         {
             let cluster = try Cluster.started(nodes: 3)
             let subscribers = try cluster.nodes.map { node in
-                try (0..<3).map { _ in try NATSSocket(node) }
+                try (0..<3).map { _ in try NATSSocket(node, connect: NATSSocket.withoutUpdates) }
             }.flatMap { $0 }
             for subscriber in subscribers {
                 try subscriber.send("SUB a 1\r\nSUB b q 2\r\nPING\r\n")
@@ -249,5 +245,14 @@ extension EndToEnd {
 extension [UInt8] {
     fileprivate func ends(with text: String) -> Bool {
         suffix(text.utf8.count).elementsEqual(text.utf8)
+    }
+}
+
+extension Socket {
+    /// Appends the next bytes, and removes the node's pings, which can come at any time.
+    fileprivate func receiveWithoutPings(into bytes: inout [UInt8]) throws {
+        try receive(into: &bytes, within: .seconds(10))
+        let ping = Array("PING\r\n".utf8)
+        while let range = bytes.firstRange(of: ping) { bytes.removeSubrange(range) }
     }
 }

@@ -44,7 +44,7 @@ extension EndToEnd {
             let (publisher, subscriber) = (try NATSSocket(node), try NATSSocket(frozen))
             try subscriber.send("SUB load 1\r\n")
             try wait(forSubscriptions: 1, at: node)
-            frozen.process?.signal(SIGSTOP)
+            try frozen.freeze()
             let message = "PUB load 1000000\r\n\(String(repeating: "x", count: 1_000_000))\r\n"
             for _ in 0..<40 { try publisher.send(message) }
             _ = try drain(publisher)

@@ -15,7 +15,7 @@ extension EndToEnd {
 
         private func url(_ node: Node) -> String { "127.0.0.1:\(node.port)" }
 
-        /// Waits until a node announces all nodes. A follower is ready before it has all links.
+        /// Waits until a node announces all nodes, because it can be ready without all links.
         private func awaitLinks(of node: Node, in cluster: Cluster) throws {
             try eventually("\(node.id) announces all nodes") {
                 try urls(NATSSocket(node).info) == cluster.nodes.map(url)

@@ -18,6 +18,7 @@ extension StoredUser {
     ///     text  account
     ///     8     revision
     ///     8     first revision
+    ///     8     ID
     ///     1     role: 0 none, 1 reader, 2 operator, 3 admin
     ///     1     0 and a list of hashes, or 1 and the text of an NKey
     ///     1     0, or 1 and the rules:
@@ -31,6 +32,7 @@ extension StoredUser {
         bytes.appendString(account)
         bytes.appendInteger(revision)
         bytes.appendInteger(firstRevision)
+        bytes.appendInteger(id)
         bytes.append(UInt8(Self.roles.firstIndex(of: role) ?? 0))
         switch credentials {
         case .passwords(let hashes):
@@ -62,6 +64,7 @@ extension StoredUser {
         var user = StoredUser(name: name, account: account, credentials: .passwords([]))
         user.revision = try reader.integer(UInt64.self)
         user.firstRevision = try reader.integer(UInt64.self)
+        user.id = try reader.integer(UInt64.self)
         let role = Int(try reader.integer(UInt8.self))
         guard role < roles.count else { throw .invalid(field: "role", value: UInt64(role)) }
         user.role = roles[role]

@@ -38,6 +38,8 @@ public struct StoredUser: Equatable, Sendable {
     public var revision: UInt64 = 0
     /// The revision that added the user, which tells it from a removed user of the same name.
     public var firstRevision: UInt64 = 0
+    /// A random number that ties MQTT sessions to the user, also after a restore or a failover.
+    public var id: UInt64 = 0
 
     /// Creates a user that is not stored yet.
     public init(

@@ -94,7 +94,9 @@ public struct StoredUsers: Equatable, Sendable {
     public mutating func put(_ user: StoredUser, revision: UInt64) {
         var user = user
         user.revision = revision
-        user.firstRevision = users[user.name]?.firstRevision ?? revision
+        user.firstRevision = revision
+        // A standby can get a removal and the next addition of that name as one edit.
+        if let old = users[user.name], old.id == user.id { user.firstRevision = old.firstRevision }
         insert(user)
     }
 

@@ -27,6 +27,7 @@ struct UserEditor: Sendable {
     func creating(_ request: UserCreation, _ credential: NewCredential) throws -> StoredUser {
         if let text = policy.storedUsersRefusal { throw APIFailure(.badState, text) }
         var user = StoredUser(name: request.name, account: account, credentials: credential.stored)
+        user.id = UInt64.random(in: .min ... .max)
         user.role = Role.allCases.first { $0.name == request.role?.rawValue }
         user.rules = try rules(request.presets, request.permissions, of: user.name)
         try check(user)

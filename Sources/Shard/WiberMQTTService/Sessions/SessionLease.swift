@@ -248,7 +248,7 @@ final class SessionLease {
             )
         else {
             let policy = context.sessions.policy
-            let awaitsUser = will.author?.storedSince != nil && policy.isCatchingUp
+            let awaitsUser = record.storedUserID != nil && policy.isCatchingUp
             guard policy.tokens.freshness == .current, !awaitsUser else {
                 return completion(
                     MQTTError(.serverBusy, "The node does not know the users yet.")

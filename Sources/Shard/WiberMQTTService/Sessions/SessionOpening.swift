@@ -16,6 +16,8 @@ final class SessionOpening {
 
     private let connect: Connect
     private let user: [UInt8]
+    private let storedUserID: UInt64?
+    private let hasJWT: Bool
     private let author: WillAuthor
     private let subject: [UInt8]
     private let space: MQTTSpace
@@ -37,14 +39,15 @@ final class SessionOpening {
         self.connect = connect
         let user = Self.owner(session.identity?.user, connect)
         self.user = user?.utf8 ?? []
-        author = WillAuthor(session.identity?.user, on: session.port, space.context.sessions.policy)
+        let policy = space.context.sessions.policy
+        let isStored = session.identity?.user?.storedSince != nil
+        storedUserID = isStored ? policy.stored[user ?? ""]?.id : nil
+        hasJWT = session.identity?.user?.token != nil
+        author = WillAuthor(session.identity?.user, on: session.port, policy)
         self.space = space
         self.isWanted = isWanted
         self.completion = completion
-        // A tenant chooses stored names, which must not reach the sessions of other kinds of users.
-        let isStored = session.identity?.user?.storedSince != nil
-        let key: ByteString? = isStored ? user.map { ByteString(bytes: [0] + $0.utf8) } : user
-        subject = SessionLease.subject(of: connect.clientID, user: key, space.context.shard)
+        subject = SessionLease.subject(of: connect.clientID, user: user, space.context.shard)
         deadline = space.store.deadline
         lease = SessionLease(subject, in: space)
     }
@@ -74,6 +77,7 @@ final class SessionOpening {
             case .failure(let error): fail(error)
             case .success(nil): claim(isResumed: false, wasInterrupted: false)
             case .success(let found?):
+                if let error = refusal(ofTaking: found) { return fail(error) }
                 guard let holder = found.holder, holder != evicted else { return takeOver(found) }
                 // The holder knows best whether the will is due, and what its client has received.
                 evicted = holder
@@ -82,9 +86,27 @@ final class SessionOpening {
         }
     }
 
+    /// A provider or a callout may issue the name of a stored user, but not give away its sessions.
+    private func refusal(ofTaking found: SessionRecord) -> MQTTError? {
+        guard hasJWT, let id = found.storedUserID else { return nil }
+        let policy = space.context.sessions.policy
+        guard !policy.isCatchingUp else {
+            return MQTTError(.serverBusy, "The node does not know the users yet.")
+        }
+        guard policy.stored[ByteString(bytes: user)]?.id == id else { return nil }
+        return MQTTError(.notAuthorized, "A stored user with the same name has this client ID.")
+    }
+
+    /// A session survives a move to or from the file, but never passes to another stored user.
+    private func mayResume(_ found: SessionRecord) -> Bool {
+        guard let id = found.storedUserID else { return true }
+        return !hasJWT && (storedUserID == nil || storedUserID == id)
+    }
+
     private func takeOver(_ found: SessionRecord) {
         lease.adopt(found)
-        let isResumed = !connect.isCleanStart && lease.record.expiresAt > space.context.time
+        let isResumed =
+            !connect.isCleanStart && mayResume(found) && lease.record.expiresAt > space.context.time
         let (isWillDue, wasInterrupted) = (
             lease.record.willTime <= space.context.time, found.endedAt == nil
         )
@@ -118,6 +140,7 @@ final class SessionOpening {
         (record.user, record.nodeName) = (
             user, Array(space.context.shard.configuration.nodeName.utf8)
         )
+        record.storedUserID = storedUserID
         record.will = connect.will.map {
             SessionRecord.Will(
                 publish: $0,

@@ -67,6 +67,8 @@ struct SessionRecord {
     var clientID: [UInt8] = []
     /// The name of the client's user, which is empty without authentication.
     var user: [UInt8] = []
+    /// The ID of that user if the cluster stores it, which needs feature level 3.
+    var storedUserID: UInt64?
     /// The name of the node that has the connection, or had the last one.
     var nodeName: [UInt8] = []
     /// Whether the session may have a consumer of its own.
@@ -143,6 +145,7 @@ struct SessionRecord {
         for subscription in kept { Self.encode(subscription, into: &bytes) }
         bytes.appendInteger(history.stamp)
         will?.author?.encode(into: &bytes)
+        if let storedUserID { bytes.appendInteger(storedUserID) }
         return bytes
     }
 
@@ -182,7 +185,10 @@ struct SessionRecord {
                 guard !onlyTimes else { return record }
                 try record.readRest(&reader)
                 if reader.remaining > 0 { record.history.stamp = try reader.integer() }
-                if reader.remaining > 0 { record.will?.author = try WillAuthor(&reader) }
+                if reader.remaining > 0, record.will != nil {
+                    record.will?.author = try WillAuthor(&reader)
+                }
+                if reader.remaining > 0 { record.storedUserID = try reader.integer(UInt64.self) }
                 return record
             } catch {
                 return nil

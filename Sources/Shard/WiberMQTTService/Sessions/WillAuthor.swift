@@ -8,12 +8,9 @@ struct WillAuthor {
     private var isWebSocket = false
     /// The part of the user's JWT that decides about publishes; `nil` for any other user.
     private var token: UserToken?
-    /// The first revision of a stored user; `nil` for any other user.
-    private(set) var storedSince: UInt64?
 
     init(_ user: User?, on port: ClientPort, _ access: AccessPolicy) {
         isWebSocket = port.isWebSocket
-        storedSince = user?.storedSince
         // Others can read the record, so it gets no claim that the rights do not depend on.
         token = user?.token.map(access.on(port).essentials)
     }
@@ -33,9 +30,9 @@ struct WillAuthor {
         let user: User?
         if let token = author?.token {
             user = try? policy.user(for: token)
-        } else if let since = author?.storedSince {
+        } else if let id = record.storedUserID {
             let stored = policy.storedUser(named: ByteString(bytes: record.user))
-            user = stored?.firstRevision == since && !policy.isCatchingUp ? stored?.user : nil
+            user = stored?.id == id && !policy.isCatchingUp ? stored?.user : nil
         } else {
             user = policy[ByteString(bytes: record.user)]
             // The record of release 0.1 has no JWT, which its node has checked at CONNECT.
@@ -50,15 +47,13 @@ struct WillAuthor {
 
     /// Appends flags, and for a JWT its time of issue, its names, its tags and its rules.
     ///
-    /// The token of an identity provider has pairs of a claim and a value in place of tags. A
-    /// stored user, which needs feature level 3, has only its first revision after the flags.
+    /// The token of an identity provider has pairs of a claim and a value in place of tags.
     func encode(into bytes: inout [UInt8]) {
-        let flags: [Bool?] = [
-            storedSince != nil, token?.claims != nil, isWebSocket, token != nil, token?.isBare,
+        let flags = [
+            token?.claims != nil, isWebSocket, token != nil, token?.isBare,
             token?.rights.hasPermissions,
         ]
         bytes.append(flags.reduce(0) { $0 << 1 | ($1 == true ? 1 : 0) })
-        if let storedSince { bytes.appendInteger(storedSince) }
         guard let token else { return }
         bytes.appendInteger(token.issuedAt)
         let names = [token.key, token.issuer, token.name, token.account.description]
@@ -77,7 +72,6 @@ struct WillAuthor {
     init(_ reader: inout ByteReader) throws(CodecError) {
         let flags: UInt8 = try reader.integer()
         isWebSocket = flags & 8 != 0
-        if flags & 32 != 0 { storedSince = try reader.integer(UInt64.self) }
         guard flags & 4 != 0 else { return }
         let issuedAt: Int64 = try reader.integer()
         let names = try Self.texts(&reader)

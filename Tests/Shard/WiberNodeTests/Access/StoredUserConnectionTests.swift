@@ -9,15 +9,20 @@ import WiberShardContext
 
 @Suite("The connections of stored users")
 struct StoredUserConnectionTests {
-    private let harness = NodeHarness.mqtt(nodes: 3)
+    private let harness = NodeHarness.mqtt(nodes: 3) {
+        $0.app = AppSettings()
+        $0.leaves = LeafSettings()
+        $0.leaves?.port = LeafSettings.defaultPort
+    }
 
     init() {
         harness.restrict(Permissions())
         add()
     }
 
-    private func add() {
-        let user = StoredUser(name: "ann", credentials: .passwords([NodeHarness.hash(of: "pw")]))
+    private func add(_ name: String = "ann", id: UInt64 = 1) {
+        var user = StoredUser(name: name, credentials: .passwords([NodeHarness.hash(of: "pw")]))
+        user.id = id
         harness.administer(at: 0, .changeUsers([.add(user)]))
     }
 
@@ -32,6 +37,72 @@ struct StoredUserConnectionTests {
         let user = try #require(harness.admittedUser("ann", at: 0))
         harness.administer(at: 0, .changeUsers([.remove("ann", revision: user.revision)]))
         harness.run(for: .milliseconds(100))
+    }
+
+    private func device(of user: String) -> Device {
+        let made = Device(user, harness)
+        made.user = user
+        return made
+    }
+
+    @Test func `a removal closes MQTT, leaf and HTTP connections, and drops the will`() throws {
+        let watcher = device(of: "root").connect(to: 0).subscribe("gone")
+        let sensor = device(of: "ann")
+        sensor.will = ("gone", 0)
+        sensor.connect(to: 1)
+        let leaf = harness.tenantLeaf("ann", at: 2)
+        harness.call(harness.logIn("root"), "STREAM.CREATE.feed", #"{"name":"feed"}"#)
+        harness.run(for: .seconds(2))
+        let browser = harness.connect(to: 0, port: .application)
+        browser.rawInput = []
+        let head = "GET /v1/topics/feed/events HTTP/1.1\r\nHost: localhost\r\n"
+        harness.say(browser, head + "Authorization: Basic YW5uOnB3\r\n")
+        #expect(harness.run { browser.rawInput?.starts(with: "HTTP/1.1 200".utf8) == true })
+        #expect(sensor.isConnected && !leaf.isClosed && !browser.isClosed)
+        try remove()
+        #expect(sensor.isClosed && leaf.isClosed && browser.isClosed)
+        harness.run(for: .seconds(2))
+        #expect(watcher.isConnected && watcher.messages.isEmpty)
+    }
+
+    @Test func `an MQTT session follows an edit, and does not pass to a new user`() throws {
+        let writer = device(of: "root").connect(to: 0)
+        let reader = device(of: "ann").connect(to: 0).subscribe("a").subscribe("b")
+        reader.disconnect()
+        writer.publish("a", "forbidden")
+        writer.publish("b", "permitted")
+        try edit { $0.rules = UserRules(subscribe: .init(allow: ["b"])) }
+        #expect(reader.connect(to: 1).connack?.isSessionPresent == true)
+        #expect(harness.run { reader.payloads == ["permitted"] })
+        try remove()
+        writer.publish("b", "for the old user")
+        add(id: 2)
+        #expect(reader.connect(to: 2).connack?.isSessionPresent == false)
+        writer.publish("b", "not subscribed")
+        #expect(reader.payloads == ["permitted"])
+    }
+
+    @Test func `a device keeps its MQTT session when it moves out of the file`() {
+        let reader = device(of: "bob").connect(to: 0).subscribe("a")
+        reader.disconnect()
+        let policy = AccessPolicy(users: [User(name: "root", proof: .password(Secret("pw")))])
+        for index in harness.machines.indices { harness.handle(index, .accessReloaded(policy)) }
+        device(of: "root").connect(to: 0).publish("a", "kept")
+        add("bob")
+        #expect(reader.connect(to: 1).connack?.isSessionPresent == true)
+        #expect(harness.run { reader.payloads == ["kept"] })
+    }
+
+    @Test func `operator mode admits and adds no stored user`() {
+        let client = harness.logIn("ann")
+        var policy = AccessPolicy(users: [])
+        policy.tokens.operatorMode = OperatorSettings()
+        for index in harness.machines.indices { harness.handle(index, .accessReloaded(policy)) }
+        let user = StoredUser(name: "eve", credentials: .passwords([NodeHarness.hash(of: "pw")]))
+        let outcome = harness.administer(at: 0, .changeUsers([.add(user)]))
+        #expect(String(describing: outcome).contains("In operator mode"))
+        #expect(harness.run { client.isClosed })
+        #expect(harness.admittedUser("ann", at: 0) == nil)
     }
 
     @Test func `a removal closes the user's connections on every node, and no others`() throws {

@@ -57,18 +57,21 @@ struct SessionRecordTests {
         #expect(!permits("status.a"))
     }
 
-    @Test func `a stored user's will ends with that user, even if its name returns`() throws {
-        let user = StoredUser(name: "ann", credentials: .nkey("UKEY"))
+    @Test func `a stored user's will passes to its copy, but not to a namesake`() throws {
+        var user = StoredUser(name: "ann", credentials: .nkey("UKEY"))
         var policy = AccessPolicy(users: [])
         policy.stored.put(user, revision: 1)
         var record = SessionRecord()
         record.user = user.name.utf8
+        record.storedUserID = user.id
         let author = WillAuthor(policy.user(named: "ann"), on: .mqtt, policy)
         record.will = .init(publish: Publish(topic: [97]), delay: 0, number: 1, author: author)
         let stored = try #require(SessionRecord.decode(record.encode()))
+        policy.stored = StoredUsers()
         policy.stored.put(user, revision: 2)
         #expect(WillAuthor.permits([97], stored, in: .global, policy))
         policy.stored.remove("ann")
+        user.id += 1
         policy.stored.put(user, revision: 4)
         #expect(!WillAuthor.permits([97], stored, in: .global, policy))
     }

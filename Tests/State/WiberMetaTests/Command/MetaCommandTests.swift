@@ -53,6 +53,7 @@ struct MetaCommandTests {
         user.role = .admin
         user.revision = 6
         user.firstRevision = 5
+        user.id = 9
         var responses = Permissions.Responses()
         responses.count = 2
         responses.lifetime.nanoseconds = 3

@@ -53,6 +53,22 @@ struct UserRequestTests {
         #expect(failure?.error.contains("SECRET") == false)
     }
 
+    @Test func `settings of the file that leave out a new user are reported`() async throws {
+        var file = policy()
+        #expect(file.warnings(about: device("a")).isEmpty)
+        var own = AccessPolicy(users: [])
+        own.admitsStoredUsers = false
+        file.setPolicy(own, on: .mqtt)
+        file.hasDefaultPermissions = true
+        let editor = try UserEditor(for: root, in: .global, under: file)
+        var request = UserCreation(name: "a")
+        let credential = try await NewCredential.of(request)
+        #expect(throws: APIFailure.self) { try editor.creating(request, credential) }
+        request.presets = ["device"]
+        let warnings = file.warnings(about: try editor.creating(request, credential))
+        #expect(warnings.count == 1 && warnings.joined().contains("MQTT port"))
+    }
+
     @Test func `rules add to a preset, and are shown with their placeholders`() async throws {
         let user = try await create(
             #"{"name":"a","presets":["device"],"permissions":{"publish":{"allow":["news"]}}}"#

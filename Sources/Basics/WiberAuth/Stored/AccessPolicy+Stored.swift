@@ -40,6 +40,27 @@ extension AccessPolicy {
         return nil
     }
 
+    /// The effects of the configuration on a new user that an admin may not expect, as sentences.
+    public func warnings(about user: StoredUser) -> [String] {
+        var found: [String] = []
+        if hasDefaultPermissions, user.rules == nil {
+            found.append("Stored users do not get `default_permissions`. Only the role applies.")
+        }
+        if tokens.callout?.exempts(account: user.account) == false {
+            found.append(
+                "The auth callout decides about this account's clients. Its stored users can use"
+                    + " only the console and the management API."
+            )
+        }
+        let kinds: [(ClientPort, String)] = [
+            (.webSocket, "WebSocket"), (.mqtt, "MQTT"), (.leaf, "leaf node"),
+        ]
+        for (port, name) in kinds where !on(port).admitsStoredUsers {
+            found.append("Stored users cannot log in on the \(name) port, which has its own users.")
+        }
+        return found
+    }
+
     /// Whether the configuration file gives a meaning to a name or an NKey, on any port.
     public func reserves(_ name: ByteString) -> Bool {
         isConfigured(name) || tokens.callout?.exemptUsers.contains(name) == true
@@ -54,6 +75,7 @@ extension AccessPolicy {
             return false
         }
         return storedUsersRefusal == nil && !reserves(claimed)
+            && StoredUser.problem(withName: claimed) == nil
     }
 
     /// The stored user with this name, if the configuration admits it to this port.

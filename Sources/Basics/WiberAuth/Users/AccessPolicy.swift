@@ -31,6 +31,8 @@ public struct AccessPolicy: Equatable, Sendable {
     public var isCatchingUp = false
     /// Whether stored users may log in, which they may not on a port that lists its own users.
     public var admitsStoredUsers = true
+    /// Whether the file has `default_permissions`, which stored users do not get.
+    public var hasDefaultPermissions = false
     private let lookup: UserIndex
     /// The users of the other ports, in a policy that ``on(_:)`` has returned with stored users.
     private var otherLookups: [UserIndex] = []

@@ -75,7 +75,9 @@ extension ConfigurationParser {
         if let anonymous, !users.contains(where: { $0.name == anonymous }) {
             reader.error(fields["no_auth_user"], "`no_auth_user` must name one of the `users`.")
         }
-        return AccessPolicy(users: users, anonymousUser: anonymous)
+        var policy = AccessPolicy(users: users, anonymousUser: anonymous)
+        policy.hasDefaultPermissions = standard != nil
+        return policy
     }
 
     /// Admits clients without credentials to some ports, as the `no_auth_user` of a section.

@@ -80,12 +80,15 @@ struct UserEditRoutes: Sendable {
             }
             await Task.yield()
         }
-        return try await submit(
+        var result = try await submit(
             users.map { UserChange.add($0) },
             zip(requests, credentials).map { Self.entry($0.0.name, $0.1) },
             action: "add user",
             targets: users.map { $0.auditText(since: nil) }
         )
+        let warnings: [String] = users.flatMap { editor.policy.warnings(about: $0) }
+        result.warnings = Set(warnings).sorted()
+        return result
     }
 
     private func edit(_ name: ByteString, _ request: UserEdit) async throws -> UserChangeResult {

@@ -7,7 +7,7 @@ struct UserEditor: Sendable {
     /// The settings of the topics that the request's presets name.
     var topics: [ByteString: TopicConfiguration] = [:]
 
-    private let policy: AccessPolicy
+    let policy: AccessPolicy
     private let account: AccountName
     /// `nil` without authentication, when users can only be removed.
     private let grant: UserGrant?
@@ -31,6 +31,7 @@ struct UserEditor: Sendable {
         user.role = Role.allCases.first { $0.name == request.role?.rawValue }
         user.rules = try rules(request.presets, request.permissions, of: user.name)
         try check(user)
+        try checkDefaults(of: user)
         return user
     }
 
@@ -56,6 +57,7 @@ struct UserEditor: Sendable {
             )
         }
         try check(user)
+        if old.role != nil || old.rules != nil { try checkDefaults(of: user) }
         return user
     }
 
@@ -98,6 +100,16 @@ struct UserEditor: Sendable {
         if let text = policy.conflict(with: user) {
             throw APIFailure(policy.reserves(user.name) ? .exists : .badState, text)
         }
+    }
+
+    /// An admin who relies on `default_permissions` must not open all subjects by accident.
+    private func checkDefaults(of user: StoredUser) throws {
+        guard policy.hasDefaultPermissions, user.role == nil, user.rules == nil else { return }
+        throw APIFailure(
+            .badArguments,
+            "Stored users do not get `default_permissions`, so \(user.name) could use all subjects."
+                + " Give it a preset or permissions. The subject '>' permits everything."
+        )
     }
 
     private static func credentials(

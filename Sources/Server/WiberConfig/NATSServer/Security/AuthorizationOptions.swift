@@ -143,6 +143,8 @@ struct AuthorizationOptions: Equatable, Sendable {
         policy.timeout = timeout
         policy.protectsData = !isOpen
         policy.admitsStoredUsers = !mapsCertificates && !mappedPorts.contains(port)
+        policy.hasDefaultPermissions =
+            defaultPermissions != nil || !accounts.defaultPermissions.isEmpty
         policy.accounts = table
         return policy
     }

@@ -30,11 +30,12 @@ public enum NATSWriter {
     public static func violation(
         subscribeTo subject: [UInt8],
         queue: [UInt8]?,
+        advice: String = "",
         into bytes: inout [UInt8]
     ) {
         let group = queue.map { " using queue " + $0.withUnsafeBytes(quoted) } ?? ""
         let name = subject.withUnsafeBytes(quoted)
-        error("Permissions Violation for Subscription to \(name)\(group)", into: &bytes)
+        error("Permissions Violation for Subscription to \(name)\(group)\(advice)", into: &bytes)
     }
 
     /// A subject in quotes, with its control characters and quotes escaped as in Go.

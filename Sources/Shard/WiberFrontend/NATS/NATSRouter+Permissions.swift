@@ -69,16 +69,28 @@ extension NATSRouter {
 
     private func report(_ interest: Interest, to client: NATSClient) {
         let subject = String(decoding: interest.subject, as: UTF8.self)
-        sessions.accessLog.denied(client.session, "subscribe \(subject)")
+        let advice = inboxAdvice(for: interest.subject, client.session)
+        sessions.accessLog.denied(client.session, "subscribe \(subject)\(advice)")
         guard client.codec == nil else { return }
         NATSWriter.violation(
             subscribeTo: interest.subject,
             queue: interest.queue,
+            advice: advice,
             into: &client.output.tail
         )
-        hub.pendingBytes += interest.subject.count + 64
+        hub.pendingBytes += interest.subject.count + advice.utf8.count + 64
         shard.work.charge(bytes: 16 * (interest.subject.count + 64))
         hub.touch(client)
+    }
+
+    /// Names the own inbox of a stored user. All other users get the exact error of nats-server.
+    private func inboxAdvice(for subject: [UInt8], _ session: Session) -> String {
+        guard let user = session.identity?.user, user.storedSince != nil,
+            subject.starts(with: "_INBOX.".utf8), let prefix = UserPreset.inboxPrefix(of: user.name)
+        else { return "" }
+        let own = Array("\(prefix).>".utf8)
+        let isAllowed = own.withUnsafeBytes { user.permissions.maySubscribe(to: $0, queue: nil) }
+        return isAllowed ? " (use the inbox prefix \(prefix))" : ""
     }
 
     /// Whether only this client subscribes to a subject, and no rule denies it publishing there.

@@ -125,6 +125,13 @@ struct StoredUserConnectionTests {
         #expect(old.isClosed && !new.isClosed)
     }
 
+    @Test func `the refusal of a standard inbox names the user's own prefix`() throws {
+        try edit { $0.rules = UserRules(subscribe: .init(allow: [UserPreset.inboxRule])) }
+        let client = harness.logIn("ann")
+        #expect(harness.say(client, "SUB _INBOX.a 1").contains("inbox prefix _INBOX_ann)"))
+        #expect(!harness.say(client, "SUB a 2").contains("inbox prefix"))
+    }
+
     @Test func `new rules apply to an open connection`() throws {
         let client = harness.logIn("ann", at: 2)
         try edit { $0.rules = UserRules(publish: .init(allow: ["u.{{name()}}"])) }

@@ -244,6 +244,14 @@ struct FindingKindTests {
         #expect(situation.kinds == kinds)
     }
 
+    @Test(arguments: [true, false], [true, false])
+    func `a live node that was not compared is not healthy`(isNew: Bool, hasUsers: Bool) {
+        var situation = Situation()
+        if !isNew { situation.settings.nodes = [ConfigurationStatus(node: "n2")] }
+        situation.settings.addGaps(among: ["n2"], usage: [:], hasUsers: hasUsers)
+        #expect(situation.diagnosis.status == (isNew || hasUsers ? "degraded" : "healthy"))
+    }
+
     @Test func `dead jobs and old missed runs leave a cluster healthy`() {
         var situation = Situation()
         let past = Timestamp(Self.now.rawValue - 3_600 * Self.second)

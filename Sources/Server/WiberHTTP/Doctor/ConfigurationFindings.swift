@@ -59,13 +59,14 @@ enum ConfigurationFindings {
     }
 
     private static func unchecked(_ node: String, _ cause: String) -> Finding {
-        let text = Finding.Text(
-            title: "The settings of \(node) were not compared",
+        warning(
+            .settingsUnchecked,
+            node,
+            "The settings and users of \(node) were not all compared",
             cause: cause,
             remedy:
                 "If this lasts, check that all nodes run the same release, and can reach each other's HTTP ports."
         )
-        return Finding(severity: .notice, kind: .settingsUnchecked, node: node) { text }
     }
 
     private static func warning(
@@ -77,5 +78,28 @@ enum ConfigurationFindings {
     ) -> Finding {
         let text = Finding.Text(title: title, cause: cause, remedy: remedy)
         return Finding(severity: .warning, kind: kind, node: node) { text }
+    }
+}
+
+extension ConfigurationReport {
+    /// Lists each live node whose settings or stored users the surveys have missed.
+    mutating func addGaps(among live: [String], usage: [String: UsageReport?], hasUsers: Bool) {
+        let reports: [String: UsageReport] = usage.compactMapValues { $0 }
+        // A node can also miss the removal of the last user.
+        let needsUsers = hasUsers || reports.values.contains { ($0.usersRevision ?? 0) > 0 }
+        let seen: [String] = nodes.map(\.node) + differences.flatMap { $0.others + [$0.node] }
+        for node in live {
+            if !seen.contains(node) {
+                addGap(node, "It has come up since the last comparison.")
+            } else if needsUsers, reports[node] == nil {
+                addGap(node, "It has not reported the state of its stored users.")
+            }
+        }
+    }
+
+    /// Lists a node as not compared, unless it is listed for another reason.
+    mutating func addGap(_ node: String, _ problem: String) {
+        guard !notCompared.contains(where: { $0.node == node }) else { return }
+        notCompared.append(NodeOutcome(node: node, problem: problem))
     }
 }

@@ -136,10 +136,8 @@ struct Diagnosis {
             details.append("all topics fully replicated")
         }
         // An expiry needs an operator even if nothing else happens, so it is never left out.
-        // Nor is a node that may run other settings.
-        let named: [Finding.Kind] = [.certificateExpiring, .settingsUnchecked]
         let counts = Finding.Kind.counts(
-            in: all.filter { $0.severity != .notice || named.contains($0.kind) }
+            in: all.filter { $0.severity != .notice || $0.kind == .certificateExpiring }
         )
         details += counts.compactMap { $0.kind.phrase($0.count) }
         if !silenced.isEmpty { details.append(Wording.count(silenced.count, "silenced finding")) }

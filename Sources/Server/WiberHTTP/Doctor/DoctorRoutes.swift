@@ -19,7 +19,7 @@ struct DoctorRoutes: Sendable {
     private let ownConsumers: Survey<ConsumerScan?>
     private let state: ConfigurationState
     private let settings: Survey<ConfigurationReport?>
-    /// The same survey for scrapes, which must not wait long for a hung node.
+    /// The same survey for scrapes, which get the last result and wait for no other node.
     private let scrapedSettings: Survey<ConfigurationReport?>
     private let backupAgeMax: UInt64?
     private let usage: Survey<[String: UsageReport?]>
@@ -37,7 +37,8 @@ struct DoctorRoutes: Sendable {
         self.host = host
         state = configuration.state
         settings = Survey { try? await configuration.report() }
-        scrapedSettings = Survey(patience: .milliseconds(600), reuse: .seconds(10)) {
+        scrapedSettings = Survey(patience: .zero, reuse: .seconds(10), fallbackTime: .seconds(900))
+        {
             try? await configuration.report()
         }
         self.backupAgeMax = backupAgeMax
@@ -73,7 +74,7 @@ struct DoctorRoutes: Sendable {
         var compared: ConfigurationReport = comparison.flatMap(\.value) ?? ConfigurationReport()
         // Each node exports its own state, so an alert ends with that node's reload.
         compared.nodes.removeAll { $0.node != state.node }
-        let census = await userCensus(of: nil)
+        let census = await userCensus(of: nil) ?? UserCensus()
         let scan = await ownConsumers.result()?.value
         let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: true) }
         let usage = try await host.inspect { $0.usageJSON() }
@@ -103,12 +104,20 @@ struct DoctorRoutes: Sendable {
         async let comparing = comparedSettings(isVisible: isOverseer)
         let reports = isOverseer ? await usage.result() : nil
         let scan = await scanning
-        let compared = await comparing
+        var compared = await comparing
         let census = await userCensus(of: account)
         // The snapshot comes last, so that no wait makes it old.
         let snapshot = try await host.scan {
             $0.healthSnapshot(of: account, withNodeDetails: isOverseer)
         }
+        if isOverseer {
+            compared?.addGaps(
+                among: snapshot.cluster.nodes.filter(\.isUp).map(\.id),
+                usage: reports?.value ?? [:],
+                hasUsers: census?.entries.isEmpty != true
+            )
+        }
+        if census == nil { compared?.addGap(state.node, "Its users are still being checked.") }
         let permissions = caller.user?.permissions ?? Permissions()
         let visible = Diagnosis.Consumers(
             scan: scan?.value,
@@ -122,14 +131,14 @@ struct DoctorRoutes: Sendable {
             visible,
             isOverseer ? reports.map { .known($0.value) } ?? .pending : .hidden,
             configuration: compared,
-            users: census,
+            users: census ?? UserCensus(),
             backupAgeMax: backupAgeMax
         )
         var report = diagnosis.report
         guard withChecklist else { return report }
         var setups: [String: UsageReport.Setup] =
             reports?.value.compactMapValues { $0?.setup } ?? [:]
-        let unrestricted: Int = census.entries.reduce(0) { $0 + $1.unrestricted }
+        let unrestricted: Int = (census?.entries ?? []).reduce(0) { $0 + $1.unrestricted }
         for node in setups.keys { setups[node]?.unrestrictedUsers &+= unrestricted }
         report.checklist =
             ProductionCheck(
@@ -147,10 +156,10 @@ struct DoctorRoutes: Sendable {
         return await settings.result(after: state.changed)?.value
     }
 
-    /// The stored users of one account, or of all.
-    private func userCensus(of account: AccountName?) async -> UserCensus {
+    /// The stored users of one account, or of all; `nil` while their survey runs.
+    private func userCensus(of account: AccountName?) async -> UserCensus? {
         guard !host.authenticator.policy.stored.isEmpty else { return UserCensus() }
-        var census = await users.result()?.value ?? UserCensus()
+        guard var census = await users.result()?.value else { return nil }
         census.entries.removeAll { account != nil && $0.account != account }
         return census
     }

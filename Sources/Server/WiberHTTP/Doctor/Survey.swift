@@ -13,11 +13,10 @@ final class Survey<Value: Sendable>: Sendable {
         fileprivate let expiry: ContinuousClock.Instant
     }
 
-    /// The time for which a result stands in for a newer one that is not ready.
-    private static var fallbackTime: Duration { .seconds(60) }
-
     private let patience: Duration
     private let reuse: Duration
+    /// The time for which a result stands in for a newer one that is not ready.
+    private let fallbackTime: Duration
     private let check: @Sendable () async -> Value
     private let state = Mutex<(last: Result?, isRunning: Bool)>((nil, false))
 
@@ -25,10 +24,12 @@ final class Survey<Value: Sendable>: Sendable {
     init(
         patience: Duration = .seconds(3),
         reuse: Duration = .seconds(1),
+        fallbackTime: Duration = .seconds(60),
         _ check: @escaping @Sendable () async -> Value
     ) {
         self.patience = patience
         self.reuse = reuse
+        self.fallbackTime = fallbackTime
         self.check = check
     }
 
@@ -53,11 +54,13 @@ final class Survey<Value: Sendable>: Sendable {
                 state.withLock { $0 = (result, false) }
             }
         }
-        let fallback = last.flatMap { start < $0.finished + Self.fallbackTime ? $0 : nil }
+        let fallback = last.flatMap { start < $0.finished + fallbackTime ? $0 : nil }
         let deadline = start + (fallback == nil ? patience : patience / 3)
         while true {
-            let newest = state.withLock { $0.last }
-            if newest?.started != last?.started { return newest }
+            if let newest = state.withLock({ $0.last }), newest.started != last?.started {
+                guard let change, newest.started < change else { return newest }
+                return await result(after: change)
+            }
             guard .now < deadline, (try? await Task.sleep(for: .milliseconds(5))) != nil else {
                 return fallback
             }

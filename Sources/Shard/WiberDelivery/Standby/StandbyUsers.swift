@@ -138,7 +138,8 @@ final class StandbyUsers {
                 return store(problem == nil ? .complete : .partial, done)
             }
             var new = Pass(goal: listed.version, start: shard.now)
-            new.request.since = isRetry ? 0 : version ?? 0
+            // A primary whose version went back cannot list the changes that it has lost.
+            if !isRetry, let version, version < listed.version { new.request.since = version }
             new.request.versionMin = listed.version
             if new.request.since > 0 { new.problem = problem }
             pass = new
@@ -165,6 +166,7 @@ final class StandbyUsers {
         shard.work.charge(formatted: bytes.count)
         guard case .copied(let highestRole) = source.setting,
             let page = try? UserPage(encoded: bytes), page.nonce == request.nonce,
+            page.version >= request.versionMin, request.since > 0 || !page.isChanges,
             page.isLast || page.lastName ?? "" > request.after
         else {
             return done(PrimaryFailure(.denied, "The primary has sent an invalid page of users."))

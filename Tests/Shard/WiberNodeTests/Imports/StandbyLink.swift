@@ -16,6 +16,8 @@ final class StandbyLink {
     var listsToLose = 0
     /// The topics of the requests for parts and outlines.
     var exports: [String] = []
+    /// Replaces the payload of each response.
+    var forge: ([UInt8]) -> [UInt8] = { $0 }
     private(set) var carriedBytes = 0
 
     private var route = RemoteRoute(name: "p")
@@ -25,11 +27,28 @@ final class StandbyLink {
     /// The bytes at the start of the connection's input that have crossed the link.
     private var arrivedBytes = 0
 
-    init(nodes: Int, topics: [String], permissions: Permissions? = nil) {
-        primary = .tenants(nodes: nodes)
-        if let permissions { primary.reloadTenants(permissions: permissions) { _ in } }
+    convenience init(nodes: Int, topics: [String], permissions: Permissions? = nil) {
         // With the same seed, both clusters would have the same ID.
-        standby = .tenants(nodes: nodes, seed: 2)
+        self.init(
+            from: .tenants(nodes: nodes),
+            to: .tenants(nodes: nodes, seed: 2),
+            topics: topics,
+            permissions: permissions
+        )
+    }
+
+    /// Joins two running clusters, and ends any link in the other direction.
+    init(
+        from primary: NodeHarness,
+        to standby: NodeHarness,
+        topics: [String] = [],
+        permissions: Permissions?
+    ) {
+        self.primary = primary
+        self.standby = standby
+        let nodes = primary.machines.count
+        primary.onRemoteOfNode = { _, _, _ in }
+        if let permissions { primary.reloadTenants(permissions: permissions) { _ in } }
         route.account = .tenant("B")
         let owner = primary.tenant("B")
         for name in topics { primary.tenantStream(owner, name, #""num_replicas":\#(nodes)"#) }
@@ -103,7 +122,7 @@ final class StandbyLink {
             subject: words[1],
             reply: "",
             headers: [],
-            payload: Array(bytes[(end + 1)...].prefix(size))
+            payload: forge(Array(bytes[(end + 1)...].prefix(size)))
         )
         standby.handle(
             sender.node,

@@ -1,5 +1,6 @@
 import Testing
 import WiberAuth
+import WiberBackup
 import WiberBase
 import WiberCluster
 import WiberJetStream
@@ -12,9 +13,10 @@ import WiberShardContext
 struct StandbyUserTests {
     private static let subject = "$JS.API.STANDBY.USERS"
     private static let secret = String(repeating: "a", count: 53)
+    private static var copying: Permissions { Permissions(publish: .allowing([">", subject])) }
 
     private func connect(_ setting: RemoteRoute.Users, isPermitted: Bool = true) -> StandbyLink {
-        let rules = Permissions(publish: .allowing(isPermitted ? [">", Self.subject] : [">"]))
+        let rules = isPermitted ? Self.copying : Permissions(publish: .allowing([">"]))
         let link = StandbyLink(nodes: 1, topics: ["s"], permissions: rules)
         link.run(seconds: 2)
         link.reload(storedUsers: setting)
@@ -132,6 +134,49 @@ struct StandbyUserTests {
         #expect(names(link.standby) == ["ann", "late"])
     }
 
+    @Test func `a user that the successor has removed stays removed on the way back`() throws {
+        let link = connect(.copied(upTo: nil))
+        defer { withExtendedLifetime(link) {} }
+        change(link.primary, [.add(user("ann")), .add(user("eve"))])
+        #expect(try settle(link) == "")
+        changeRole(RoleRequest(.switchOver), link)
+        link.run(seconds: 8)
+        remove("eve", on: link.standby)
+        change(link.standby, [.add(user("new"))])
+        let back = StandbyLink(from: link.standby, to: link.primary, permissions: Self.copying)
+        back.reload(storedUsers: .copied(upTo: nil))
+        back.run(seconds: 10)
+        #expect(try settle(back) == "")
+        changeRole(RoleRequest(.switchOver), back)
+        back.run(seconds: 8)
+        change(back.standby, [.add(user("zoe"))])
+        #expect(names(back.standby) == ["ann", "new", "zoe"])
+    }
+
+    @Test(arguments: ["nonce", "outdated", "changes", "endless", "truncated"])
+    func `a forged page adds no user, and the next true one is taken`(fault: String) throws {
+        let link = connect(.undecided)
+        change(link.primary, [.add(user("ann"))])
+        link.run(seconds: 2)
+        let block = UserBlock(fault == "endless" ? [] : [user("eve")], in: .tenant("B"))
+        link.forge = { (bytes: [UInt8]) -> [UInt8] in
+            guard var page = try? UserPage(encoded: bytes) else { return bytes }
+            page.block = block
+            if fault == "nonce" { page.nonce += 1 }
+            if fault == "outdated" { page.version = 0 }
+            page.isChanges = fault == "changes"
+            page.isLast = fault != "endless"
+            return Array(page.encoded.dropLast(fault == "truncated" ? 1 : 0))
+        }
+        link.reload(storedUsers: .copied(upTo: nil))
+        #expect(try settle(link).contains("invalid page"))
+        #expect(names(link.standby).isEmpty)
+        link.forge = { $0 }
+        link.run(seconds: 10)
+        #expect(try settle(link) == "")
+        #expect(names(link.standby) == ["ann"])
+    }
+
     @Test(arguments: ["$JS.API.>", ">", "$JS.API.STANDBY.USERS"])
     func `only the connection with the exact rule gets hashes`(rule: String) {
         let harness = NodeHarness.tenants(nodes: 1)
@@ -140,9 +185,29 @@ struct StandbyUserTests {
         let clients = [harness.tenant("bob"), harness.tenant("B", subscribing: ">")]
         for client in clients { client.rawInput = [] }
         for client in clients { harness.tenantRequest(client, Self.subject, "{}") }
-        let hasHash = clients.map {
-            String(decoding: $0.rawInput ?? [], as: UTF8.self).contains(Self.secret)
+        #expect(clients.map(hasHash) == [rule == Self.subject, false])
+    }
+
+    @Test func `the exact rule gets no hashes through a leaf or an import`() {
+        let harness = NodeHarness.tenantsWithAllPorts(permissions: Self.copying) {
+            $0.share(.service, "$JS.API.>", as: "A.>")
         }
-        #expect(hasHash == [rule == Self.subject, false])
+        change(harness, [.add(user("ann"))])
+        change(harness, [.add(user("amy", in: "A"))], in: "A")
+        let client = harness.tenant("bob")
+        #expect(harness.tenantRequest(client, "A.STANDBY.USERS", "{}").number(of: "code") == 403)
+        let leaf = harness.tenantLeaf("bob")
+        harness.say(leaf, "LS+ _INBOX.x")
+        for connection in [client, leaf] { connection.rawInput = [] }
+        for subject in [Self.subject, "A.STANDBY.USERS"] {
+            harness.sendFromLeaf(leaf, subject + " _INBOX.x", "{}")
+        }
+        #expect(!hasHash(client))
+        harness.tenantRequest(client, Self.subject, "{}")
+        #expect(hasHash(client) && !hasHash(leaf) && !leaf.isClosed)
+    }
+
+    private func hasHash(_ client: TestClient) -> Bool {
+        String(decoding: client.rawInput ?? [], as: UTF8.self).contains(Self.secret)
     }
 }

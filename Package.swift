@@ -164,7 +164,10 @@ targets += folder(
         ),
         tests("WiberMetaTests", ["TestDisk", "WiberAuth", "WiberBase", "WiberMeta"]),
         tests("WiberConsumerTests", ["TestDisk", "WiberBase", "WiberConsumer"]),
-        tests("WiberBackupTests", ["WiberAuth", "WiberBackup", "WiberBase", "WiberTopic"]),
+        tests(
+            "WiberBackupTests",
+            ["TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberTopic"]
+        ),
     ]
 )
 

@@ -1,3 +1,4 @@
+import TestDisk
 import Testing
 import WiberAuth
 import WiberBackup
@@ -36,12 +37,38 @@ struct UserBlockTests {
         }
     }
 
-    @Test func `a page keeps its fields`() throws {
-        var page = UserPage(block("a"))
+    @Test func `each kind of block has its recorded bytes`() throws {
+        let user = StoredUser(name: "a", account: .system, credentials: .nkey("U"))
+        let users = UserBlock([user], in: .system)
+        let blocks = try Recording.differences(of: "userBlock", [users]) { sample, bytes in
+            var writer = BlockWriter()
+            bytes += writer.block(.users, sample.payload)
+        } decode: {
+            try UserBlock(payload: Block.decode(rest(of: &$0)[...]).payload)
+        }
+        var page = UserPage(users)
         page.nonce = 1
         page.version = 2
         page.isChanges = true
+        page.isLast = false
         page.removed = ["b"]
-        #expect(try UserPage(encoded: page.encoded) == page)
+        let pages = try Recording.differences(of: "userPage", [page, UserPage(users)]) {
+            $1 += $0.encoded
+        } decode: {
+            try UserPage(encoded: rest(of: &$0))
+        }
+        let list = ContentsBlock(topics: [], usersChecksum: 7)
+        let contents = try Recording.differences(of: "userContents", [list]) {
+            $1 += $0.encoded
+        } decode: {
+            try ContentsBlock(Block.decode(rest(of: &$0)[...]))
+        }
+        for differences in [blocks, pages, contents] { #expect(differences == []) }
+    }
+
+    private func rest(of reader: inout ByteReader) throws -> [UInt8] {
+        var bytes: [UInt8] = []
+        while reader.remaining > 0 { bytes.append(try reader.integer(UInt8.self)) }
+        return bytes
     }
 }

@@ -168,13 +168,29 @@ struct FrozenMetaTests {
             role[keyPath: flag] = true
             return role
         }
-        let differences = try Recording.differences(of: "role", roles) {
+        var standby = AccountRole(site: 1)
+        standby.state = .standby
+        standby.users = .complete
+        let differences = try Recording.differences(of: "role", roles + [standby]) {
             $0.encode(into: &$1)
         } decode: {
             try AccountRole(&$0)
         }
         #expect(differences == [])
         #expect(try Recording.differences(of: "roleState", AccountRole.State.self) == [])
+        #expect(try Recording.differences(of: "roleUsers", AccountRole.Users.self) == [])
+    }
+
+    @Test func `a standby's change of users has its recorded bytes`() throws {
+        var command = UserCommand([.remove("old", revision: 4)], in: .system, basis: LogIndex(7))
+        command.roleVersion = 9
+        let samples = [MetaCommand.changeUsers(command)]
+        let differences = try Recording.differences(of: "copiedUsers", samples) {
+            $0.encode(into: &$1)
+        } decode: {
+            try MetaCommand.decode(&$0)
+        }
+        #expect(differences == [])
     }
 
     @Test func `a checkpoint with a role and the fence of a log have their recorded bytes`() throws

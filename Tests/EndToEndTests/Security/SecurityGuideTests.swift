@@ -6,6 +6,20 @@ extension EndToEnd {
     @Suite("The security guide and its commands")
     struct SecurityGuideTests {
         private static let password = "correct horse battery"
+        /// On a busy machine, a node can confirm a change of users or a reload too late.
+        private static let patientCommands = """
+            persist() {
+              local output
+              until output=$(wiber "$@" 2>&1 </dev/null); do
+                if ((SECONDS > 75)); then echo "$output" >&2; return 1; fi
+                sleep 0.1
+              done
+            }
+            patient_user() {
+              persist user rm nobody
+              wiber user "$@" || { [ $? = 2 ] && persist user rm nobody; }
+            }
+            """
 
         @Test func `two teams share a service as printed`() throws {
             let cluster = try Cluster(nodes: 3)
@@ -94,11 +108,8 @@ extension EndToEnd {
             let taken = cluster.nodes.flatMap { [$0.port, $0.rpcPort, $0.httpPort] }
             let mqttPorts = try FreePorts.take(taken.count + 3).filter { !taken.contains($0) }
             text.replace(/[ ]188([1-3])(?![0-9])/) { " \(mqttPorts[(Int($0.1) ?? 1) - 1])" }
-            // On a busy machine, a node can miss the deadline of a reload.
-            text.replace(
-                "\nwiber config reload\n",
-                with: "\nwiber config reload || wiber config reload\n"
-            )
+            text.replace("\nwiber config reload\n", with: "\npersist config reload\n")
+            text.replace(/(\n|[|] )wiber user (add|edit|rm)/) { "\($0.1)patient_user \($0.2)" }
             // A reader waits a second for a service, and the test waits until the service is there.
             text.replace("sleep 1", with: "until grep -q . service.log; do sleep 0.05; done")
             text.replace("\nauthorization:\n", with: "\nauth_timeout: 1m\nauthorization:\n")
@@ -113,6 +124,7 @@ extension EndToEnd {
                 trap 'export -p >variables' EXIT
                 exec <<<'\(Self.password)'
                 set -eo pipefail
+                \(Self.patientCommands)
                 \(script)
                 """
             )

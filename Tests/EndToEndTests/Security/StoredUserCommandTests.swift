@@ -110,7 +110,7 @@ extension EndToEnd {
                 try expectRefusal(of: "ada", by: node)
             }
             try wait(for: "wiber pub a x --core --nkey dee.nk")
-            #expect(try cluster.shell("grep -rlF -f ada -f bob data *.stderr").output.isEmpty)
+            #expect(try cluster.shell("grep -srlF -f ada -f bob data *.stderr").output.isEmpty)
         }
 
         /// Runs `wiber user` as the admin. On a busy machine, a node may confirm too late.

@@ -14,12 +14,6 @@ class CopyingSite(Site):
         listing = await self.run("user", "ls", *SHOP)
         return {name for name in ["anna", "boss", "evelyn"] if name in listing}
 
-    async def reaches(self, text, *words):
-        async def probe():
-            return text in await self.run(*words, status=None)
-
-        await until(text, probe)
-
 
 async def back_up_and_restore(site):
     assert "lacks 3 stored users" in await site.run("backup", "--all", "--to", "topics", user="shop")
@@ -50,8 +44,9 @@ async def has_roles(site):
     await client.close()
 
 
-async def switch_to(site):
-    await site.reaches("following", "standby", "status", *SHOP)
+async def switch_to(site, remote):
+    # The command returns once the standby is complete, also if it already follows.
+    await site.run("standby", "start", remote)
     await site.run("standby", "promote", "--planned", *SHOP)
 
 
@@ -66,11 +61,10 @@ async def main():
     west = CopyingSite("west", follows=(east, "switch-"))
     await has_roles(west)
     east.follow(west, "switch-")
-    await west.run("standby", "start", "east-shop")
-    await switch_to(west)
+    await switch_to(west, "east-shop")
     assert await west.names() == {"anna", "boss", "evelyn"}
     await west.run("user", "rm", "evelyn", *SHOP)
-    await switch_to(east)
+    await switch_to(east, "west-shop")
     assert await east.names() == {"anna", "boss"}
 
 

@@ -10,12 +10,14 @@ import pathlib
 import re
 import textwrap
 
+import nats
+
 from wibertests.mqtt.peers import Device
 from wibertests.recovery.features import FEATURES
 from wibertests.recovery.queue_features import Queues
 from wibertests.recovery.sites import ReferenceSite, Site, api, ask, messages, until
 from wibertests.recovery.snapshots import back_up, restore
-from wibertests.rig.checks import expect
+from wibertests.rig.checks import PATIENCE, expect
 from wibertests.rig.paths import ROOT
 
 PAGE = ROOT / "docs/reference/feature-table.md"
@@ -23,6 +25,27 @@ ARCHIVE = f"archive: {{ directory: {pathlib.Path('bucket').resolve()}, interval:
 TIERED = {"wiber.local_max_bytes": "1GiB"}
 CELLS = {feature: {} for feature in FEATURES}
 WORKS = ("Works", None)
+# Stored users belong to no topic, so their row has checks of its own.
+USER_CELLS = dict.fromkeys(["Snapshot", "Archive", "Tiering"], ("Topics only", None))
+USER_CELLS["From NATS"] = ("Wiber only", None)
+USER, PASSWORD = "till", "a-chosen-password"
+
+
+class StandbySite(Site):
+    remote_keys = (("stored_users", "reader"),)
+
+
+async def add_user(site):
+    pathlib.Path("password").write_text(PASSWORD)
+    await site.run("user", "add", USER, "--password-file", "password", "--account", "shop")
+
+
+async def check_user(column, site):
+    """Checks that the stored user logs in to the account with the topics."""
+    client = await nats.connect(site.urls, user=USER, password=PASSWORD, connect_timeout=PATIENCE)
+    await api(client, f"STREAM.INFO.{Queues.name}")
+    await client.close()
+    USER_CELLS[column] = WORKS
 
 
 async def observe(client, feature):
@@ -71,8 +94,9 @@ def sentence(output, feature, words):
 async def try_backup(primary, expected):
     await primary.run("backup", "--all", "--to", "backup")
     site = Site("restored", settings=ARCHIVE)
-    await site.run("restore", "backup", "--all-accounts")
+    await site.run("restore", "backup", "--all-accounts", "--users")
     await check("Backup", site, expected)
+    await check_user("Backup", site)
     await try_renamed_queue(site)
     return site
 
@@ -108,17 +132,19 @@ async def try_snapshots(primary, expected):
 
 async def try_standby():
     """Uses a primary of its own, because the switchover makes that a standby."""
-    primary = Site("switched")
+    primary = StandbySite("switched")
     client = await primary.connect("shop")
     expected = await fill(client, FEATURES)
     await client.close()
-    site = Site("standby", follows=(primary, "switch-"))
+    await add_user(primary)
+    site = StandbySite("standby", follows=(primary, "switch-"))
     primary.follow(site, "switch-")
     await site.run("standby", "start", "switched-shop")
     assert "Nothing was lost." in await site.run("standby", "promote", "--planned")
     assert "SAVED_" not in await primary.run("standby", "start", "standby-shop")
     primary.cluster.kill()
     await check("Standby", site, expected)
+    await check_user("Standby", site)
     return site
 
 
@@ -126,6 +152,9 @@ async def try_migration(column, origin, expected):
     site = Site(f"from-{origin.name}", follows=(origin, ""))
     command = [f"{origin.name}-shop", "--config", str(site.cluster.file)]
     plan = await site.run("migrate", "plan", *command, user="shop", status=1)
+    if column not in USER_CELLS:
+        [reason] = re.findall(r"A migration leaves out .* stored user.*", plan)
+        USER_CELLS[column] = ("Refused", reason)
     for feature in expected:
         if "$MQTT_sessions" in feature.names:
             [reason] = re.findall(r"MQTT: (.*--without mqtt-sessions.*)", plan)
@@ -178,8 +207,9 @@ async def try_archive():
 
 
 async def try_mqtt(primary):
-    """Publishes from a device into each feature's topic."""
-    client, device = await primary.connect("shop"), Device(primary, "device", login=("shop", "pw"))
+    """Publishes from a device with a stored user into each feature's topic."""
+    client, device = await primary.connect("shop"), Device(primary, "device", login=(USER, PASSWORD))
+    USER_CELLS["MQTT"] = WORKS
     for feature in FEATURES:
         CELLS[feature]["MQTT"] = WORKS
         if feature.subject is None:
@@ -200,7 +230,9 @@ def render():
     for feature, cells in CELLS.items():
         if not feature.is_in_nats:
             cells["From NATS"] = ("Wiber only", None)
-        row = [feature.__doc__]
+    rows = [(feature.__doc__, cells) for feature, cells in CELLS.items()]
+    for title, cells in [*rows, ("Stored users", USER_CELLS)]:
+        row = [title]
         for verdict, reason in (cells[column] for column in columns):
             reasons += [reason] if reason and reason not in reasons else []
             row.append(f"**{verdict}** ({reasons.index(reason) + 1})" if reason else verdict)
@@ -227,10 +259,12 @@ async def main():
     await finish(await try_standby())
     primary = Site("primary")
     expected = await fill(await primary.connect("shop"), FEATURES)
+    await add_user(primary)
     for move in try_backup, try_snapshots:
         await finish(await move(primary, expected))
     await finish(await try_migration("From Wiber", primary, expected))
     await check("Accounts", primary, expected)
+    await check_user("Accounts", primary)
     await try_mqtt(primary)
     await finish(primary)
 

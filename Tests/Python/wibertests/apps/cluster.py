@@ -72,7 +72,7 @@ def check_minority():
     persist([node], "PUT /v1/buckets/kv/keys/k", "old")
     stream, others = Events(node.app, EVENTS), [other for other in cluster.nodes if other is not node]
     for other in others:
-        other.process.send_signal(signal.SIGSTOP)
+        other.freeze()
     lines = ["POST /v1/publish/jobs", "GET /v1/buckets/kv/keys/k", "POST /v1/publish/unknown"]
     clients = [HTTPClient(node.app) for _ in lines]
     for client, line in zip(clients, lines):

@@ -205,7 +205,7 @@ async def hazards():
         expect((await ask(await west.connect("limited"), f"STREAM.{verb}.$STANDBY"))["error"]["code"], 403)
 
     # The standby's connection ends on one of these servers, while the other two can take writes.
-    east.cluster.first.process.send_signal(signal.SIGSTOP)
+    east.cluster.first.freeze()
     assert "Nothing was promoted" in await west.run("standby", "promote", status=1)
     east.cluster.first.process.send_signal(signal.SIGCONT)
     await await_state(west, "following")

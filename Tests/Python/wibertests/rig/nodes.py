@@ -86,6 +86,12 @@ class Node:
         if self.process:
             self.stop(signal.SIGKILL)
 
+    def freeze(self):
+        """Suspends the process. Its threads keep running until one of them has taken the signal, so this waits."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        self.assert_running()
+
     def restart(self):
         self.kill()
         self.start().await_ready()

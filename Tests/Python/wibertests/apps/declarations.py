@@ -159,8 +159,11 @@ def check_interest():
     apply(cluster, f"topics: [{', '.join(entries + [f'{{ name: t{number} }}' for number in range(10)])}]", "--shrink")
     until(lambda: cluster.api("GET", "/api/topics/copy")["last_sequence"] == 5, "the copy")
     for topic in ("kept", "copy"):
-        pulled = HTTPClient(cluster.first.app).ok(f"POST /v1/topics/{topic}/consumers/w/pull?wait=1s").json["messages"]
-        expect([len(pulled), cluster.api("GET", f"/api/topics/{topic}")["retention"]["policy"]], [5, "interest"])
+        # A pull of a batch may end with only some of the messages.
+        for sequence in range(1, 6):
+            reply = HTTPClient(cluster.first.app).ok(f"POST /v1/topics/{topic}/consumers/w/next")
+            expect(reply.headers["Wiber-Sequence"], str(sequence))
+        expect(cluster.api("GET", f"/api/topics/{topic}")["retention"]["policy"], "interest")
     queue = "topics: [{ name: jobs, retention: { policy: work-queue }, consumers: [{ name: v1 }] }]"
     apply(cluster, queue)
     for old, new, reason in (

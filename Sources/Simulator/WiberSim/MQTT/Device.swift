@@ -232,7 +232,13 @@ final class Device {
     private func take(_ packet: DevicePacket, _ world: World) {
         let (id, qos, payload) = packet.message(hasProperties: profile.isVersion5)
         if qos < 2 || unreleased.insert(id).inserted {
-            world.checker.mqtt.received(payload, isRetained: packet.flags & 1 != 0, by: self, world)
+            world.checker.mqtt.received(
+                payload,
+                isRetained: packet.flags & 1 != 0,
+                by: self,
+                from: node,
+                world
+            )
         }
         if qos > 0 {
             send(DevicePacket(qos == 1 ? .puback : .pubrec, DevicePacket.bytes(id)), world)

@@ -38,6 +38,8 @@ final class MQTTChecker {
         var isRequired = true
         /// The devices that got it, and the topics that have committed it.
         var holders: Set<String> = []
+        /// The machines that have delivered it as a core message, by the name of the device.
+        var coreSenders: [String: Set<Int?>] = [:]
         /// The devices that had a confirmed end of their subscription before it was sent.
         var barred: Set<String> = []
 
@@ -175,9 +177,9 @@ final class MQTTChecker {
         )
     }
 
-    /// Returns a reading for an HTTP client, which each subscribed device gets at most once.
+    /// Returns a reading for an HTTP client, which a device gets at most once from each node.
     func willPost() -> Message {
-        // The client never repeats a request, so the rules of QoS 2 against repeats apply.
+        // The client never repeats a request, so the rules of QoS 2 apply to its topic.
         let message = Message(messages.count, of: AppSensor.name, on: .readings, qos: 2, padding: 0)
         message.isRequired = false
         return add(message)
@@ -269,7 +271,13 @@ final class MQTTChecker {
     // MARK: Deliveries
 
     /// Checks a message that a device passes to its application.
-    func received(_ payload: [UInt8], isRetained: Bool, by device: Device, _ world: World) {
+    func received(
+        _ payload: [UInt8],
+        isRetained: Bool,
+        by device: Device,
+        from node: Int?,
+        _ world: World
+    ) {
         let (session, name) = (session(of: device), device.name)
         guard let message = message(with: payload) else {
             return world.checker.require(
@@ -281,7 +289,12 @@ final class MQTTChecker {
         if message.channel.isRetained { session.retained[message.topic] = message }
         guard !isRetained else { return }
         world.statistics.deliveries += 1
-        if message.publisher == AppSensor.name { world.statistics.mqtt.deliveriesFromHTTP += 1 }
+        var mayRepeat = message.qos < 2
+        if message.publisher == AppSensor.name {
+            world.statistics.mqtt.deliveriesFromHTTP += 1
+            // A device that moves can reach another node before that node's copy does.
+            mayRepeat = message.coreSenders[name, default: []].insert(node).inserted
+        }
         world.checker.require(
             !message.barred.contains(name),
             "MQTT subscriptions",
@@ -290,7 +303,7 @@ final class MQTTChecker {
         let isNew = message.holders.insert(name).inserted
         guard message.channel != .jobs else { return jobs.removeAll { $0 === message } }
         world.checker.require(
-            isNew || message.qos < 2,
+            isNew || mayRepeat,
             "exactly once",
             "\(name) got \(message.label) twice"
         )

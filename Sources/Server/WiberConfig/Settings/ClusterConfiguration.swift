@@ -70,6 +70,9 @@ package struct ClusterConfiguration: Sendable {
     /// Warnings about the file, each formatted as `file:line:column: …`.
     package var warnings: [String] = []
 
+    /// Creates the settings of a node without a configuration file.
+    package init() {}
+
     /// The single node that runs without a configuration.
     package static func single(port: Int = 4_222) -> ClusterConfiguration {
         var configuration = ClusterConfiguration()

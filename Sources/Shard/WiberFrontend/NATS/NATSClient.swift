@@ -69,6 +69,8 @@ final class NATSClient {
         since = now
         lastHeard = now
         lastSent = now
+        // The socket may have filled before its protocol was known. Only this client learns of the end.
+        unwritableSince = session.unwritableSince.take()
         ping = PingState(first: now + min(.seconds(2), pingInterval))
     }
 

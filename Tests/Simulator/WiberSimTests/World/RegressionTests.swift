@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 1,
+            scenario: .users,
+            name: "a client whose socket was full during its login was closed as a slow reader"
+        ),
+        Regression(
             seed: 1_798_857_049_002,
             scenario: .mixed,
             name: "a device moved to a node whose copy of a core message was still on its way"

@@ -18,6 +18,8 @@ package struct BacklogLimit {
     private static let sharesOfStorage: UInt64 = 10
 
     private var bytes: UInt64?
+    /// The disk's size or quota, which falls only once the whole topic is within the new limit.
+    private var diskSize: UInt64?
     private var nextRefresh = Instant.zero
     private var nextWarning = Instant.zero
 
@@ -28,7 +30,14 @@ package struct BacklogLimit {
             nextRefresh = context.shard.now + .seconds(1)
             let text = groups[slot].configuration.stream.metadata[Self.metadataKey]
             if text == Self.automatic {
-                let storage = lower.cluster.quotas.sizeLimit(slot) ?? lower.storage.disk.size
+                // A reload that lowers the quota must not delete messages that were acknowledged.
+                let size = lower.storage.disk.size
+                if size == nil { diskSize = nil }
+                let queued = groups.withTopic(slot) { $0.liveBytes }
+                if let size, size > diskSize ?? 0 || queued <= size / Self.sharesOfStorage {
+                    diskSize = size
+                }
+                let storage = lower.cluster.quotas.sizeLimit(slot) ?? diskSize
                 bytes = storage.map { $0 / Self.sharesOfStorage }
             } else {
                 bytes = text.flatMap { UInt64($0.text) }

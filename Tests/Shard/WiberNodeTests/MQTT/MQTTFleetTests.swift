@@ -149,6 +149,28 @@ struct MQTTFleetTests {
         #expect(watcher.payloads == ["device"])
     }
 
+    @Test func `a lower disk quota limits the queues only once they are within it`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 1 << 30)))
+        let absent = Device("absent", harness).connect(to: 0).subscribe("a")
+        absent.disconnect()
+        let sender = harness.device("sender")
+        func send() {
+            harness.run(for: .seconds(2))
+            for _ in 0..<30 { sender.publish("a", String(repeating: "x", count: 30_000)) }
+        }
+        send()
+        harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 8_000_000)))
+        send()
+        absent.connect(to: 0)
+        #expect(harness.run { absent.payloads.count == 60 })
+        harness.run(for: .seconds(5))
+        absent.disconnect()
+        send()
+        harness.run(for: .seconds(1))
+        #expect((dropped(harness, at: 0) ?? 0) > 0)
+    }
+
     @Test func `by default, an absent device cannot fill its account`() {
         let harness = NodeHarness.mqtt(nodes: 1)
         harness.reloadTenants { $0["A"]?.jetStream?.all.diskBytes = 40_000 }

@@ -30,7 +30,7 @@ struct ConfigurationDriftTests {
     @Test func `the sections are those of the reference`() throws {
         let expected = [
             "accounts", "archive", "auto_create_topics", "clock", "jetstream", "limits", "mappings",
-            "mqtt", "mqtt users", "remotes", "users",
+            "mqtt", "mqtt users", "remotes", "tls.verify", "users",
         ]
         #expect(try digests("").keys.sorted() == expected)
     }
@@ -50,6 +50,19 @@ struct ConfigurationDriftTests {
     ])
     func `a difference is named by its section`(text: String, section: String) throws {
         #expect(try differences("", text) == [section])
+    }
+
+    @Test func `a port that requires no certificate differs from one that does`() {
+        var file = ClusterConfiguration.single()
+        let lenient = SettingsDigest.sections(of: file, ports: [.mqtt])
+        var port = TLSSettings.Port(certificateFile: "n1.pem", keyFile: "n1.key")
+        (file.tls.clients, file.tls.mqtt) = (port, port)
+        #expect(SettingsDigest.sections(of: file, ports: [.mqtt]) == lenient)
+        port.requiresCertificate = true
+        (file.tls.clients, file.tls.mqtt) = (port, port)
+        let strict = SettingsDigest.sections(of: file, ports: [.mqtt])
+        let changed = strict.keys.filter { strict[$0] != lenient[$0] }.sorted()
+        #expect(changed == ["mqtt users", "tls.verify"])
     }
 
     @Test func `order, stated defaults and the settings of a machine do not count`() throws {

@@ -69,13 +69,30 @@ struct SettingsDigest {
         for port in ports {
             let policy = settings.access.on(port).withoutPorts
             let own: AccessPolicy? = policy == settings.access.withoutPorts ? nil : policy
-            sections["\(port) users".lowercased()] = hasher.digest(own as Any)
+            sections["\(port) users".lowercased()] = hasher.digest(
+                (own, requiresCertificate(on: port, settings.tls))
+            )
         }
+        sections["tls.verify"] = hasher.digest(requiresCertificate(on: .standard, settings.tls))
         if !ports.contains(.mqtt) { sections["mqtt"] = nil }
         if !settings.jetStream.isEnabled {
             (sections["jetstream"], sections["archive"]) = (nil, nil)
         }
         return sections
+    }
+
+    /// The one TLS setting that decides which clients can log in.
+    private static func requiresCertificate(on port: ClientPort, _ tls: TLSSettings) -> Bool {
+        let name: TLSSettings.PortName =
+            switch port {
+            case .standard: .clients
+            case .webSocket, .mqttWebSocket, .leafWebSocket: .webSocket
+            case .mqtt: .mqtt
+            case .leaf: .leaf
+            case .application: .app
+            }
+        let isOptional = port == .standard && tls.allowsPlainClients
+        return tls[name]?.requiresCertificate == true && !isOptional
     }
 
     /// Whether two files of one node agree, apart from the list of nodes and its consequences.

@@ -77,10 +77,12 @@ struct ConfigurationRoutes: Sendable {
             return await group.reduce(into: []) { $0.append($1) }
         }
         outcomes.append(try await reloadHere())
-        return ReloadReport(
-            reloads: outcomes.sorted { $0.node < $1.node },
-            configuration: try await compare(with: others, timeout: Self.reloadTimeout)
-        )
+        // A hung node would take the whole time limit a second time.
+        let silent = outcomes.filter { $0.problem?.hasPrefix(Self.problem(nil)) == true }
+        let answering = others.filter { name in !silent.contains { $0.node == name } }
+        var report = try await compare(with: answering, timeout: Self.reloadTimeout)
+        for name in silent.map(\.node).sorted() { report.addGap(name, Self.problem(nil)) }
+        return ReloadReport(reloads: outcomes.sorted { $0.node < $1.node }, configuration: report)
     }
 
     private func reloadHere() async throws -> NodeOutcome {

@@ -65,7 +65,7 @@ enum ConfigurationFindings {
             "The settings and users of \(node) were not all compared",
             cause: cause,
             remedy:
-                "If this lasts, check that all nodes run the same release, and can reach each other's HTTP ports."
+                "If this lasts, check that all nodes run the same release, and can reach each other's HTTP ports. Each node needs one that listens on more than localhost."
         )
     }
 

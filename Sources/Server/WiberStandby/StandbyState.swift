@@ -69,6 +69,9 @@ package struct StandbyState: Sendable {
                 "Comparing account \(account) with its primary: \(CountText(report.unsettledCount, "topic"))"
                 + " left. Each needs a leader in this cluster."
         }
+        if status.topics.first?.name == TopicConfiguration.supervisorName {
+            return "Copying the stored users of account \(account)."
+        }
         return "Copying account \(account): \(CountText(status.behindCount)) of"
             + " \(CountText(status.topicCount, "topic")) left."
     }

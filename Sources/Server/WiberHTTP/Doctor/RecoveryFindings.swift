@@ -143,7 +143,16 @@ enum RecoveryFindings {
         let loss =
             lag.map { "A failover would lose the last \(Wording.duration(milliseconds: $0))." }
             ?? "It has never been complete."
-        guard lag ?? .max >= stoppedLag else { return [] }
+        let isRecent = lag ?? .max < stoppedLag
+        // The topics stay current while users are refused, so the lag does not show that.
+        let users = status.topics.first { $0.name == TopicConfiguration.supervisorName }
+        if let users, !users.problem.isEmpty, isRecent || status.problem.isEmpty {
+            let (cause, advice) = Wording.split(users.problem)
+            let title = "does not have the stored users of \(status.remote)"
+            let effect = isRecent ? cause : "\(cause) \(loss)"
+            return finding(.warning, .standbyStopped, title, effect, advice)
+        }
+        guard !isRecent else { return [] }
         if !status.problem.isEmpty {
             let title = "has stopped following \(status.remote)"
             let (cause, advice) = Wording.split(status.problem)

@@ -107,6 +107,8 @@ struct UserEditRoutes: Sendable {
     private func remove(_ name: ByteString) async throws -> UserChangeResult {
         let editor = try await currentEditor(presets: [])
         let old = try editor.existing(name)
+        let account = Caller.current.account
+        let isSuperseded = try await host.inspect { AppliedUsers.areSuperseded(in: account, $0) }
         // The name of another account's user gets the same reply as a free one.
         var result = try await submit(
             [UserChange.remove(name, revision: old?.revision ?? 0)],
@@ -114,6 +116,12 @@ struct UserEditRoutes: Sendable {
             action: "remove user",
             targets: old == nil ? [] : [name.text]
         )
+        if isSuperseded {
+            result.warnings.append(
+                "Another cluster has taken over this account. Remove the user there too, or it can"
+                    + " log in there, and returns here when this cluster becomes the standby."
+            )
+        }
         if editor.isInFile(name) || editor.isInFile(ByteString(old?.nkey ?? name.text)) {
             result.warnings.append(
                 "The configuration file has a user with the same name or NKey, which can still"

@@ -1,4 +1,5 @@
 public import WiberAuth
+public import WiberBase
 import WiberCluster
 import WiberMeta
 import WiberShardContext
@@ -17,5 +18,11 @@ public struct AppliedUsers: Sendable {
         table = core.cluster.meta.state.users
         revision = core.cluster.meta.state.usersRevision
         isReplicated = !core.shard.configuration.isMesh
+    }
+
+    /// Whether another cluster has taken over the account, so that its users will replace these.
+    public static func areSuperseded(in account: AccountName, _ core: ShardCore) -> Bool {
+        let role = core.cluster.meta.state.role(of: account)
+        return role.state == .closed && role.isSuperseded
     }
 }

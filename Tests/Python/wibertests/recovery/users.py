@@ -50,6 +50,20 @@ async def switch_to(site, remote):
     await site.run("standby", "promote", "--planned", *SHOP)
 
 
+async def fail_over_without_an_admin(east, west):
+    await west.run("standby", "start", "east-shop")
+    west.remote_keys = (("stored_users", "reader"),)
+    west.follow(east, "switch-")
+
+    async def prints(text, site, *words):
+        return text in " ".join((await site.run(*words, status=None)).split())
+
+    await until("a finding", lambda: prints("does not have the stored users", west, "doctor"))
+    east.follow(None)
+    await west.run("standby", "promote", "--force", *SHOP, status=None)
+    await until("a warning", lambda: prints("Remove the user there too", east, "user", "rm", "anna", *SHOP))
+
+
 async def main():
     east = CopyingSite("east")
     await has_roles(east)
@@ -66,6 +80,7 @@ async def main():
     await west.run("user", "rm", "evelyn", *SHOP)
     await switch_to(east, "west-shop")
     assert await east.names() == {"anna", "boss"}
+    await fail_over_without_an_admin(east, west)
 
 
 asyncio.run(main())

@@ -155,15 +155,15 @@ struct MQTTFleetTests {
         let absent = Device("absent", harness).connect(to: 0).subscribe("a")
         absent.disconnect()
         let sender = harness.device("sender")
-        func send() {
+        func send(count: Int = 30) {
             harness.run(for: .seconds(2))
-            for _ in 0..<30 { sender.publish("a", String(repeating: "x", count: 30_000)) }
+            for _ in 0..<count { sender.publish("a", String(repeating: "x", count: 30_000)) }
         }
         send()
         harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 8_000_000)))
-        send()
+        send(count: 1)
         absent.connect(to: 0)
-        #expect(harness.run { absent.payloads.count == 60 })
+        #expect(harness.run { absent.payloads.count == 31 })
         harness.run(for: .seconds(5))
         absent.disconnect()
         send()

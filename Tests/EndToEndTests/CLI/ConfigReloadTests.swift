@@ -27,6 +27,9 @@ extension EndToEnd {
             try cluster.configure("auto_create_topics: false\n")
             try expect("config reload", succeeds: false, "Restart it to apply: auto_create_topics.")
 
+            try cluster.configure("max_paylod: 100\n")
+            try expect("config reload", succeeds: false, "`wiber config check` on the file.\nn2:")
+
             try cluster.configure("")
             try cluster.nodes[2].kill()
             try expect("config reload", succeeds: false, "n3: failed. Its HTTP port does not")

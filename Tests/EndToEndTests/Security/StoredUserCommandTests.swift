@@ -113,6 +113,22 @@ extension EndToEnd {
             #expect(try cluster.shell("grep -srlF -f ada -f bob data *.stderr").output.isEmpty)
         }
 
+        @Test func `the commands explain their results and common mistakes`() throws {
+            try change("add a.b --preset device --allow-pub x --allow-pub y")
+            try wait(for: "wiber user info a.b --token ops", toPrint: "devices.a//b.>")
+            try wait(for: "wiber user ls --token ops | xargs", toPrint: "and 1 more;")
+            try change("edit a.b --allow-pub x 2>result")
+            let result = try cluster.succeed("cat result")
+            #expect(result.contains("replace all") && result.contains("_INBOX_a//b"), "\(result)")
+
+            try cluster.expectFailure("wiber user add bob --password x", saying: "--password-file")
+            try cluster.expectFailure(
+                "(seq 300; echo aa:bb) | wiber user add --from - --token ops",
+                saying: "Line 301: Invalid user name"
+            )
+            try wait(for: "! wiber user info 1 --token ops", toPrint: "no user 1")
+        }
+
         /// Runs `wiber user` as the admin. On a busy machine, a node may confirm too late.
         private func change(_ arguments: String) throws {
             let command = try cluster.shell("wiber user \(arguments) --token ops")

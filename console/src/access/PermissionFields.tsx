@@ -1,6 +1,7 @@
 import { useState } from "react";
 import { UserEdit, UserEntry } from "../api/generated";
 import { Choice, Field, Select, TextInput } from "../components/Inputs";
+import { withName } from "./placeholders";
 
 const kinds = {
   unchanged: ["Unchanged", undefined],
@@ -35,12 +36,19 @@ function useRules(direction: "publish" | "subscribe", user?: UserEntry) {
 }
 
 /** The fields for a user's permissions, and their part of the request. The server writes the rules of a preset. */
-export function usePermissionFields(user?: UserEntry) {
-  const [kind, setKind] = useState<Kind>(user ? "unchanged" : "publisher");
+export function usePermissionFields(name: string, suggested: Kind, user?: UserEntry) {
+  const [chosen, setKind] = useState<Kind>();
+  const kind = chosen ?? suggested;
   const [topic, setTopic] = useState("");
   const [consumer, setConsumer] = useState("");
   const [responses, setResponses] = useState(user?.permissions?.responses ?? false);
   const [publish, subscribe] = [useRules("publish", user), useRules("subscribe", user)];
+
+  // Entering a topic accepts the suggestion, so that choosing a role afterward cannot widen the permissions.
+  function enterTopic(text: string) {
+    setKind(kind);
+    setTopic(text);
+  }
 
   const isPreset = !["unchanged", "custom", "standard"].includes(kind);
   const target = topic.trim() + (kind === "worker" && consumer.trim() ? `/${consumer.trim()}` : "");
@@ -59,7 +67,7 @@ export function usePermissionFields(user?: UserEntry) {
         <Field
           label="Topic or queue" hint={kind === "device" ? "Without one, it publishes below devices.NAME." : undefined}
         >
-          <TextInput required={kind !== "device"} value={topic} onChange={setTopic} />
+          <TextInput required={kind !== "device"} value={topic} onChange={enterTopic} />
         </Field>
       )}
       {kind === "worker" && (
@@ -68,7 +76,9 @@ export function usePermissionFields(user?: UserEntry) {
         </Field>
       )}
       {isPreset && (
-        <p className="wide muted">The user's NATS clients need the inbox prefix <code>_INBOX_NAME</code>.</p>
+        <p className="wide muted">
+          The user's NATS clients need the inbox prefix <code>{withName("_INBOX_{{name()}}", name || "NAME")}</code>.
+        </p>
       )}
       {kind === "custom" && (
         <>

@@ -64,7 +64,8 @@ export function AddUser({ report, onClose }: Omit<UserDialogProps, "user">) {
   const [name, setName] = useState("");
   const [account, setAccount] = useState(chosenAccount ?? login?.account ?? "$G");
   const [role, setRole] = useState<UserEditRole>("none");
-  const [credential, permissions] = [useCredentialFields(), usePermissionFields()];
+  const credential = useCredentialFields();
+  const permissions = usePermissionFields(name.trim(), role === "none" ? "publisher" : "standard");
   async function submit() {
     const user: UserCreation = {
       name: name.trim(), role: role === "none" ? undefined : role, ...credential.request, ...permissions.request,
@@ -87,7 +88,7 @@ export function AddUser({ report, onClose }: Omit<UserDialogProps, "user">) {
 export function EditUser({ user, report, onClose }: UserDialogProps) {
   const oldRole = user.role ?? "none";
   const [role, setRole] = useState<UserEditRole>(oldRole);
-  const permissions = usePermissionFields(user);
+  const permissions = usePermissionFields(user.name, "unchanged", user);
   const changes = { ...(role !== oldRole && { role }), ...permissions.request };
   return (
     <FormDialog

@@ -9,6 +9,7 @@ import { Segmented, TextInput, useDebounced } from "../components/Inputs";
 import { lastPageOffset, Pager, Panel } from "../components/Layout";
 import { Empty, Loaded, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
+import { withName } from "./placeholders";
 import { Unreachable } from "./Unreachable";
 import { AddUser, EditUser, EndRotation, RemoveUser, RotateCredential, UserDialogProps } from "./UserDialogs";
 import { useOutcomes } from "./UserOutcome";
@@ -33,9 +34,10 @@ function ruleText({ allow, deny }: UserEntryRules): string {
   return deny.length ? `${allowed}, except ${deny.join(", ")}` : allowed;
 }
 
-function permissionLines({ permissions }: UserEntry): string[] {
+function permissionLines({ permissions, name, source }: UserEntry): string[] {
   if (!permissions) return [];
-  const lines = [`Publish: ${ruleText(permissions.publish)}`, `Subscribe: ${ruleText(permissions.subscribe)}`];
+  const lines = [`Publish: ${ruleText(permissions.publish)}`, `Subscribe: ${ruleText(permissions.subscribe)}`]
+    .map((line) => source === "stored" ? withName(line, name) : line);
   return permissions.responses ? [...lines, "May reply to requests"] : lines;
 }
 
@@ -136,7 +138,7 @@ export function Users() {
           value={scope} onChange={setScope}
         />
       )}
-      <TextInput type="search" aria-label="Search users" placeholder="Name" value={text} onChange={setText} />
+      <TextInput type="search" aria-label="Search users" placeholder="Search users" value={text} onChange={setText} />
       {canManage && (
         <DialogButton label="Add user" className="primary">
           {(close) => <AddUser report={report} onClose={close} />}

@@ -115,7 +115,12 @@ public struct UserPreset: Equatable, Sendable {
 
     /// Returns the inbox prefix for a user's NATS clients; `nil` if no subject can have the name.
     public static func inboxPrefix(of user: some UTF8Text) -> String? {
-        RuleTemplate(inbox)?.filled(user: Array(user.utf8), clientID: nil, isDeny: false)?
+        filled(inbox, for: user)
+    }
+
+    /// Puts a user's name into a rule; `nil` if the name is unusable or the rule needs a client ID.
+    public static func filled(_ rule: String, for user: some UTF8Text) -> String? {
+        RuleTemplate(rule)?.filled(user: Array(user.utf8), clientID: nil, isDeny: false)?
             .description
     }
 
@@ -161,7 +166,10 @@ public struct UserPreset: Equatable, Sendable {
 
     private func workerSubjects(in topic: TopicConfiguration) throws(Refusal) -> [String] {
         guard let consumer = consumer ?? (topic.isJobQueue ? JobQueue.consumerName : nil) else {
-            throw Refusal("Topic \(topic.name) is not a queue, so its worker needs a consumer.")
+            throw Refusal(
+                "Topic \(topic.name) is not a queue, so its worker needs a consumer."
+                    + " Name one, as in worker:\(topic.name)/CONSUMER."
+            )
         }
         guard TopicConfiguration.isValidName(consumer.utf8) else {
             throw Refusal("Invalid consumer name: \(TopicConfiguration.nameRule).")

@@ -12,6 +12,7 @@ struct ClientOptions: ParsableArguments {
 
     var server: Servers { get throws { try serverOptions.resolve() } }
     var output: OutputFormat { outputOptions.format }
+    var hasUnnamedLogin: Bool { serverOptions.hasUnnamedLogin }
 
     /// The servers for a command that honours `--account`, which only HTTP requests can.
     var serverWithAccount: Servers { get throws { try serverOptions.resolveWithAccount() } }

@@ -25,6 +25,12 @@ struct ServerOptions: ParsableArguments {
     private var security: SecurityOptions
     private let cache = Cache()
 
+    /// Whether the command line has `--password` or `--nkey`, but no `--user`.
+    var hasUnnamedLogin: Bool {
+        let options = security.values.compactMapValues(\.self)
+        return options[.user] == nil && (options[.password] != nil || options[.nkey] != nil)
+    }
+
     /// The servers for a command that can act only in its user's account.
     func resolve() throws -> Servers {
         let servers = try resolveWithAccount()

@@ -42,7 +42,9 @@ extension ConfigCommand {
                 lines.append(
                     outcome.problem.map { "\(node): failed. \($0)" } ?? "\(node): reloaded"
                 )
-                for status in state.nodes where status.node == node && !status.needsRestart.isEmpty
+                // A node that has refused its files would not start with them either.
+                for status in state.nodes
+                where status.node == node && !status.needsRestart.isEmpty && outcome.problem == nil
                 {
                     lines.append("  Restart it to apply: \(list(status.needsRestart)).")
                 }

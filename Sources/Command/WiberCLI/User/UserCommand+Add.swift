@@ -68,13 +68,23 @@ extension UserCommand {
         private func add(_ name: String) async throws {
             var user = settings.creation(of: name)
             user.password = try settings.readPassword()
-            let api = try ManagementClient(servers: client.serverWithAccount)
-            let result = try await api.call(API.access.addUser, body: user).value
-            var summary = "Added user \(name)."
-            if settings.presets != nil, let prefix = UserPreset.inboxPrefix(of: name) {
-                summary += " Its NATS clients need the inbox prefix \(prefix)."
+            do {
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let result = try await api.call(API.access.addUser, body: user).value
+                let summary = "Added user \(name)." + settings.inboxNote(for: name)
+                try result.report(summary + reminder, output: client.output)
+            } catch let error as ClientError where client.hasUnnamedLogin && !settings.hasCredential
+            {
+                let failure = error.failure
+                let hasNoLogin = (try? client.serverWithAccount) == nil
+                guard hasNoLogin || failure.code == .unauthorized || failure.code == .forbidden
+                else { throw error }
+                throw ClientError.failed(
+                    failure.code,
+                    "\(failure.error) The options --password and --nkey are your own login."
+                        + " For the new user, use --password-file or --public-key."
+                )
             }
-            try result.report(summary + reminder, output: client.output)
         }
 
         private var reminder: String {
@@ -159,6 +169,9 @@ extension UserCommand {
                         "Line \(index + 1) must have a name without spaces, and optionally a tab"
                             + " and a public NKey."
                     )
+                }
+                if let problem = StoredUser.problem(withName: ByteString(fields[0])) {
+                    throw failure("Line \(index + 1): \(problem)")
                 }
                 guard names.insert(ByteString(fields[0])).inserted else {
                     throw failure("Line \(index + 1) repeats a name. Remove it.")

@@ -113,15 +113,25 @@ extension UserListing {
     }
 }
 
-extension UserEntry.Rules {
-    fileprivate var text: String {
-        let allowed = allow.map { $0.isEmpty ? "nothing" : $0.joined(separator: ", ") }
-        return (allowed ?? "all")
-            + (deny.isEmpty ? "" : " except " + deny.joined(separator: ", "))
-    }
-}
-
 extension UserEntry {
+    private static let listedRulesMax = 3
+
+    private func text(of rules: Rules?, limit: Int = .max) -> String {
+        guard let rules else { return "all" }
+        func list(_ all: [String]) -> String {
+            let shown: String = all.prefix(limit).map { filled($0) }.joined(separator: ", ")
+            return all.count > limit ? "\(shown) and \(all.count - limit) more" : shown
+        }
+        let allowed: String = rules.allow.map { $0.isEmpty ? "nothing" : list($0) } ?? "all"
+        return rules.deny.isEmpty ? allowed : "\(allowed) except \(list(rules.deny))"
+    }
+
+    /// Puts a stored user's name into a rule. Other rules appear as their author wrote them.
+    private func filled(_ rule: String) -> String {
+        guard revision != nil else { return rule }
+        return UserPreset.filled(rule, for: name) ?? rule
+    }
+
     private var credentialText: String { rotating == true ? "two passwords" : credential }
 
     fileprivate var details: [DetailSection.Row] {
@@ -129,8 +139,8 @@ extension UserEntry {
         var rows: [DetailSection.Row] = [("Account", account), ("Source", source?.wrappedValue)]
         rows.append(("Credential", credentialText))
         rows.append(("Role", role?.wrappedValue ?? "none"))
-        rows.append(("Publish", permissions?.publish.text ?? "all"))
-        rows.append(("Subscribe", permissions?.subscribe.text ?? "all"))
+        rows.append(("Publish", text(of: permissions?.publish)))
+        rows.append(("Subscribe", text(of: permissions?.subscribe)))
         if permissions?.responses == true { rows.append(("Replies", "permitted")) }
         if hasInbox { rows.append(("Inbox prefix", UserPreset.inboxPrefix(of: name))) }
         rows.append(("Connections", Units.count(UInt64(clamping: connections))))
@@ -138,8 +148,10 @@ extension UserEntry {
     }
 
     fileprivate var row: [String] {
+        let publish = text(of: permissions?.publish, limit: Self.listedRulesMax)
+        let subscribe = text(of: permissions?.subscribe, limit: Self.listedRulesMax)
         let grants = permissions.map {
-            "publish \($0.publish.text); subscribe \($0.subscribe.text)"
+            "publish \(publish); subscribe \(subscribe)"
                 + ($0.responses ? "; reply to requests" : "")
         }
         let shown: String = label.map { "\($0) (\(name))" } ?? (name.isEmpty ? "(anonymous)" : name)

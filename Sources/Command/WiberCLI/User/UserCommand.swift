@@ -89,6 +89,10 @@ struct UserCommand: ParsableCommand {
                 let result = try await api.call(API.access.editUser, name, body: edit).value
                 var summary =
                     result.changed ? "Changed user \(name)." : "User \(name) is unchanged."
+                if result.changed, settings.permissions != nil {
+                    summary += " The new permissions replace all earlier ones."
+                    summary += settings.inboxNote(for: name)
+                }
                 if keepOldPassword {
                     summary += " Both passwords are valid until you use --drop-old-password."
                 }

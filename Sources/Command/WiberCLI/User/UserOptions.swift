@@ -57,6 +57,14 @@ struct UserOptions: ParsableArguments {
         )
     }
 
+    /// Returns a sentence for the result, if the options give the user an inbox of its own.
+    func inboxNote(for name: String) -> String {
+        guard presets != nil || hasGrants && allowSub.isEmpty,
+            let prefix = UserPreset.inboxPrefix(of: name)
+        else { return "" }
+        return " Its NATS clients need the inbox prefix \(prefix)."
+    }
+
     func validate() throws {
         guard passwordFile == nil || publicKey == nil else {
             throw ValidationError("Use either --password-file or --public-key, not both.")

@@ -60,7 +60,7 @@ package enum HandshakeProblem: Error {
         case .certificateRefused: "Set tls.certificateFile and tls.keyFile."
         case .incompatibleTLS: "Check its log. It may require a client certificate."
         case .missingCredentials: "Set the credentials in the client's options."
-        case .wrongCredentials: "Check them against the users in the server's configuration."
+        case .wrongCredentials: "Check that they are current, and that the user still exists."
         }
     }
 

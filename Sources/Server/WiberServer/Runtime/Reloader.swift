@@ -107,7 +107,9 @@ struct Reloader: Sendable {
         } catch {
             record(path, AuditRecord.failed)
             // The details may quote the file, which can hold secrets.
-            problem = "The configuration file is invalid. The node's log has the details."
+            problem =
+                "The configuration file is invalid. See the node's log, or run"
+                + " `wiber config check` on the file."
             let problems = "\(error)".split(separator: "\n").prefix(10)
             logger.error(
                 "configuration not reloaded: the file is invalid, and the old settings stay in force",

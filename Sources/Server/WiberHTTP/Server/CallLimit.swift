@@ -14,7 +14,8 @@ package final class CallLimit: Sendable {
 
     /// Returns the response that `body` makes, or 429 if too many calls are running.
     package func respond(_ body: () async throws -> Response) async rethrows -> Response {
-        let account = Caller.current.account
+        // An admin who visits an account does not compete for that account's places.
+        let account = Caller.current.user?.account ?? Caller.current.account
         guard enter(account) else {
             return .failure(.overloaded, "Too many requests are in progress. Try again.")
         }

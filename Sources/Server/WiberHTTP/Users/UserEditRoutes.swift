@@ -19,6 +19,8 @@ struct UserEditRoutes: Sendable {
     private let hashingCalls = CallLimit(8)
     private let plainCalls = CallLimit(64)
     private let removals = CallLimit(64)
+    /// Keeps a tenant below its share of the shard, which an admin of the cluster also needs.
+    private let tenantRemovals = CallLimit(16)
 
     init(host: ShardHost, logins: Logins) {
         self.host = host
@@ -57,7 +59,8 @@ struct UserEditRoutes: Sendable {
             }
         }
         router.respond(to: API.access.removeUser) { call in
-            try await removals.respond { .json(try await remove(ByteString(call.name)).json) }
+            let limit = Caller.current.overseesCluster ? removals : tenantRemovals
+            return try await limit.respond { .json(try await remove(ByteString(call.name)).json) }
         }
     }
 
@@ -109,9 +112,12 @@ struct UserEditRoutes: Sendable {
         let old = try editor.existing(name)
         let account = Caller.current.account
         let isSuperseded = try await host.inspect { AppliedUsers.areSuperseded(in: account, $0) }
+        // A user must not escape by editing itself. Only a restricted caller depends on its rules.
+        let isRestricted = Caller.current.user?.permissions.isUnrestricted == false
+        let revision: UInt64? = old.map { isRestricted ? $0.revision : UserChange.anyRevision }
         // The name of another account's user gets the same reply as a free one.
         var result = try await submit(
-            [UserChange.remove(name, revision: old?.revision ?? 0)],
+            [UserChange.remove(name, revision: revision ?? 0)],
             [Self.entry(name.text, nil)],
             action: "remove user",
             targets: old == nil ? [] : [name.text]

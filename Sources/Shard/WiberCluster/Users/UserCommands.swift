@@ -15,7 +15,7 @@ package final class UserCommands {
     private let checks: UserChecks
 
     /// The commands that one of several accounts may have in progress, and the same for removals.
-    private static let share = (changes: 24, removals: 32)
+    private static let share = (changes: 24, removals: 40)
 
     private var pendingCounts: [AccountName: Int] = [:]
     private var unconfirmedCount: UInt64 = 0
@@ -70,7 +70,8 @@ package final class UserCommands {
     }
 
     private func hasPlace(for command: UserCommand) -> Bool {
-        let share = command.onlyRemoves ? Self.share.removals : Self.share.changes
+        let isRemoval = command.onlyRemoves && !command.changes.isEmpty
+        let share = isRemoval ? Self.share.removals : Self.share.changes
         let limit = shard.accounts.hasTenants ? share : CommandRouter.tasksMax
         return pendingCounts[command.account, default: 0] < limit
             && commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax

@@ -80,7 +80,10 @@ extension StoredUsers {
                 guard own?.revision == new.revision else { return .userChanged(new.name) }
             case .remove(let name, let expected):
                 guard let own else { continue }
-                guard own.revision == expected else { return .userChanged(name) }
+                let ignoresEdits =
+                    expected == UserChange.anyRevision
+                    && own.firstRevision <= command.basis.rawValue
+                guard ignoresEdits || own.revision == expected else { return .userChanged(name) }
                 remove(name)
             }
             guard var new = change.user else { continue }

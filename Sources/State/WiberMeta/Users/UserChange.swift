@@ -10,6 +10,8 @@ public enum UserChange: Equatable, Sendable {
     /// Removes the user with this revision, and also succeeds if the account has no such name.
     case remove(ByteString, revision: UInt64)
 
+    /// Lets a removal match any revision of a user that existed at the command's basis.
+    public static let anyRevision = UInt64.max
     /// The most changes in one command.
     public static let countMax = 256
     /// The total size of the changes in one command, in bytes.

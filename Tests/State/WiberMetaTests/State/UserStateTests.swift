@@ -30,6 +30,18 @@ struct UserStateTests {
         }
     }
 
+    @Test func `a removal of any revision ignores edits, but spares a newer user`() throws {
+        var state = withAnn()
+        let ann = try #require(state.users["ann"])
+        let removal = UserCommand.of([.remove("ann", revision: UserChange.anyRevision)], basis: 2)
+        _ = state.apply(.changeUsers(.of([.replace(ann)])), at: LogIndex(3))
+        #expect(state.users["ann"]?.revision == 3)
+        _ = state.apply(.changeUsers(removal), at: LogIndex(4))
+        #expect(state.users.isEmpty)
+        _ = state.apply(.changeUsers(.of([.adding("ann")])), at: LogIndex(5))
+        #expect(state.refusal(of: removal, limits: AccountLimits())?.code == .conflict)
+    }
+
     @Test func `an account cannot change the user of another`() throws {
         var state = withAnn()
         var taken = try #require(state.users["ann"])

@@ -1,0 +1,28 @@
+import Hummingbird
+import Testing
+import WiberAuth
+import WiberBase
+
+@testable import WiberHTTP
+
+@Suite("Limits on calls in progress")
+struct CallLimitTests {
+    /// Starts a call for a user of each account in turn, and counts those that run at once.
+    private func admitted(_ accounts: [AccountName], _ limit: CallLimit) async -> Int {
+        guard let account = accounts.first else { return 0 }
+        let user = User(name: "ann", proof: .token(Secret("t")), role: .admin, account: account)
+        return await Caller.$current.withValue(Caller(user: user, address: "", nil)) {
+            var count = 0
+            _ = await limit.respond {
+                count = await admitted(Array(accounts.dropFirst()), limit) + 1
+                return Response.failure(.notFound, "")
+            }
+            return count
+        }
+    }
+
+    @Test func `a call takes a place of its user's account, wherever it acts`() async {
+        #expect(await admitted([.system, .system, .system, .system], CallLimit(4)) == 3)
+        #expect(await admitted([.system, .system, .system, .global], CallLimit(4)) == 4)
+    }
+}

@@ -50,7 +50,6 @@ struct AccountConfigurationTests {
     @Test(arguments: [
         ("system_account: c", "must name one of"), ("system_account: $G", "other than $G"),
         ("authorization: { users: [{ user: u, account: c }] }", "Unknown account 'c'"),
-        ("authorization: { users: [{ user: u, account: a, role: admin }] }", "role: operator"),
         ("remotes: [{ name: r, urls: [h], account: c }]", "Unknown account 'c'"),
         ("topics: [{ name: t, account: c }]", "Unknown account 'c'"),
         ("topics: [{ name: t, account: $SYS }]", "has no JetStream"),

@@ -9,17 +9,9 @@ enum AccessParser {
         of entry: UserOptions,
         with fields: [String: Node],
         account: AccountName?,
-        permissions standard: Permissions?,
-        _ parser: inout ConfigurationParser
+        permissions standard: Permissions?
     ) -> (account: AccountName, role: Role?, permissions: Permissions?) {
         let account = fields["account"] == nil ? account ?? .global : entry.account
-        if entry.role == .admin, !account.isGlobal, account != parser.accounts.system {
-            parser.reader.error(
-                fields["role"],
-                "An admin manages the whole cluster, so it cannot be in the account \(account). Use"
-                    + " `role: operator`, or move the user to the system account."
-            )
-        }
         var standard = standard
         if entry.role == .reader, standard?.publish == SubjectRules() {
             standard?.publish = Permissions.readOnly.publish

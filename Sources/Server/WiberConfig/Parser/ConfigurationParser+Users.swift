@@ -141,8 +141,7 @@ extension ConfigurationParser {
             of: entry,
             with: fields,
             account: listed?.account,
-            permissions: listed?.permissions ?? standard,
-            &self
+            permissions: listed?.permissions ?? standard
         )
         if fields["user"] == nil { reader.error(node, "The user has no name. Add `user: NAME`.") }
         guard let name = entry.name else { return nil }

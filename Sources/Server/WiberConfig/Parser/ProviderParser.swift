@@ -123,8 +123,7 @@ struct ProviderParser {
             of: entry,
             with: fields,
             account: nil,
-            permissions: standard,
-            &parser
+            permissions: standard
         )
         guard let claims = fields["claims"] else { return rule }
         // A misplaced line must not turn a rule into one for everybody.

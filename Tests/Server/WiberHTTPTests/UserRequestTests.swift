@@ -53,6 +53,12 @@ struct UserRequestTests {
         #expect(failure?.error.contains("SECRET") == false)
     }
 
+    @Test func `a search finds its text anywhere in a name`() {
+        let window = UserListPage.Window(search: "aab")
+        let names: [ByteString] = ["aab", "aaab", "aabx", "abaa", "aa", ""]
+        #expect(names.map { window.matches($0) } == [true, true, true, false, false, false])
+    }
+
     @Test func `settings of the file that leave out a new user are reported`() async throws {
         var file = policy()
         #expect(file.warnings(about: device("a")).isEmpty)

@@ -82,9 +82,10 @@ public struct StoredUsers: Equatable, Sendable {
     /// Visits the names of an account's users in order, until `body` returns `false`.
     public func visitNames(of account: AccountName, _ body: (ByteString) -> Bool) {
         let start = Self.key(account, "")
-        namesByAccount.visit(after: start) { key, name in
-            guard key.starts(with: start) else { return false }
-            return body(name)
+        var remaining = usage(of: account).count
+        namesByAccount.visit(after: start) { _, name in
+            remaining -= 1
+            return remaining >= 0 && body(name)
         }
     }
 

@@ -1,5 +1,6 @@
 package import Hummingbird
 import Synchronization
+import WiberAuth
 import WiberBase
 
 /// Bounds the HTTP requests that wait for another server at the same time.

@@ -18,8 +18,17 @@ struct UserListPage: Sendable {
         }
 
         func matches(_ name: ByteString) -> Bool {
-            search.isEmpty
-                || name.utf8.indices.contains { name.utf8[$0...].starts(with: search.utf8) }
+            // A search visits every name, and `starts(with:)` is not specialized for these bytes.
+            let (text, wanted) = (name.utf8, search.utf8)
+            var (start, length) = (0, 0)
+            while length < wanted.count, start + wanted.count <= text.count {
+                if text[start + length] == wanted[length] {
+                    length += 1
+                } else {
+                    (start, length) = (start + 1, 0)
+                }
+            }
+            return length == wanted.count
         }
 
         func contains(_ user: User) -> Bool {

@@ -27,7 +27,10 @@ struct PureTargetTests {
         PureTarget("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
         PureTarget("WiberIndexFiles", ["WiberBase", "WiberLog", "WiberSubject"]),
         PureTarget("WiberMeta", ["WiberAuth", "WiberBase", "WiberSubject"]),
-        PureTarget("WiberBackup", ["WiberBase", "WiberLog", "WiberTopic", "WiberMeta"]),
+        PureTarget(
+            "WiberBackup",
+            ["WiberAuth", "WiberBase", "WiberLog", "WiberTopic", "WiberMeta"]
+        ),
         PureTarget("WiberJSON", ["WiberBase"]),
         PureTarget("WiberPeerProtocol", ["WiberAuth", "WiberBase", "WiberTime"]),
         PureTarget(

@@ -744,7 +744,8 @@ targets += folder(
         tests(
             "WiberCLITests",
             [
-                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberClientProtocols", "WiberConfig",
+                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberCLI", "WiberClientProtocols",
+                "WiberConfig",
                 "WiberConsumer", "WiberJSON", "WiberJetStream", "WiberManagementAPI", "WiberMeta",
                 "WiberNode", "WiberNodeClient", "WiberPeerProtocol", "WiberProcess",
                 "WiberSettings", "WiberShardContext", "ArgumentParser",

@@ -14,18 +14,38 @@ extension UserCommand {
         on api: ManagementClient,
         query filter: [String: String?] = [:]
     ) async throws -> UserListing {
-        var listing = try await api.call(API.access.users, query: filter).value
-        var count = listing.users.count
-        while count == pageLength {
+        try await joinPages { offset in
             var query = filter
-            query["offset"] = String(listing.users.count)
-            let page = try await api.call(API.access.users, query: query).value
-            listing.users += page.users
+            query["offset"] = String(offset)
+            return try await api.call(API.access.users, query: query).value
+        }
+    }
+
+    /// Joins pages that overlap, so that a removal in between cannot hide another user.
+    static func joinPages(
+        _ fetch: (_ offset: Int) async throws -> UserListing
+    ) async rethrows -> UserListing {
+        // A user of the file can have the name of a stored one.
+        func key(_ user: UserEntry) -> String {
+            "\(user.revision == nil) \(user.account) \(user.name)"
+        }
+        let step = pageLength - 20
+        var listing = try await fetch(0)
+        guard listing.users.count == pageLength else { return listing }
+        var seen = Set(listing.users.map(key))
+        var offset = step
+        while true {
+            let page = try await fetch(offset)
+            guard offset == 0 || page.users.contains(where: { seen.contains(key($0)) }) else {
+                offset -= step
+                continue
+            }
+            listing.users += page.users.filter { seen.insert(key($0)).inserted }
             listing.unreachable = Set(listing.unreachable + page.unreachable).sorted()
             if page.stale == true { listing.stale = true }
-            count = page.users.count
+            guard page.users.count == pageLength else { return listing }
+            offset += step
         }
-        return listing
     }
 
     struct Info: AsyncParsableCommand {

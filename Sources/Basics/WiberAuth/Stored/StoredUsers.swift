@@ -79,6 +79,28 @@ public struct StoredUsers: Equatable, Sendable {
         return found
     }
 
+    /// Counts an account's names that contain `text`, and returns those at `positions` among them.
+    public func names(
+        of account: AccountName,
+        containing text: ByteString,
+        at positions: Range<Int>
+    ) -> (names: [ByteString], total: Int) {
+        var names: [ByteString] = []
+        var position = 0
+        visitNames(of: account) { name in
+            guard Self.name(name, contains: text) else { return true }
+            if positions.contains(position) { names.append(name) }
+            position += 1
+            return position < positions.upperBound || !text.isEmpty
+        }
+        return (names, text.isEmpty ? usage(of: account).count : position)
+    }
+
+    /// Whether a search for `text` finds a name; an empty text finds all.
+    public static func name(_ name: ByteString, contains text: ByteString) -> Bool {
+        text.isEmpty || name.utf8.indices.contains { name.utf8[$0...].starts(with: text.utf8) }
+    }
+
     /// Visits the names of an account's users in order, until `body` returns `false`.
     public func visitNames(of account: AccountName, _ body: (ByteString) -> Bool) {
         let start = Self.key(account, "")

@@ -17,19 +17,7 @@ struct UserListPage: Sendable {
             "\(account) \(name)"
         }
 
-        func matches(_ name: ByteString) -> Bool {
-            // A search visits every name, and `starts(with:)` is not specialized for these bytes.
-            let (text, wanted) = (name.utf8, search.utf8)
-            var (start, length) = (0, 0)
-            while length < wanted.count, start + wanted.count <= text.count {
-                if text[start + length] == wanted[length] {
-                    length += 1
-                } else {
-                    (start, length) = (start + 1, 0)
-                }
-            }
-            return length == wanted.count
-        }
+        func matches(_ name: ByteString) -> Bool { StoredUsers.name(name, contains: search) }
 
         func contains(_ user: User) -> Bool {
             let key = Self.key(user.account, user.name)
@@ -90,17 +78,13 @@ struct UserListPage: Sendable {
     }
 
     private mutating func addStored(of account: AccountName, _ policy: AccessPolicy) {
-        let end = total + policy.stored.usage(of: account).count
-        policy.stored.visitNames(of: account) { name in
-            guard window.matches(name) else { return true }
-            if range.contains(total), let user = policy.stored[name] {
-                entries.append(UserEntry(stored: user, under: policy))
-                window.last = Window.key(account, name)
-                if window.first.isEmpty { window.first = window.last }
-            }
-            total += 1
-            return total < range.upperBound || !window.search.isEmpty
+        let positions = range.lowerBound - total..<range.upperBound - total
+        let found = policy.stored.names(of: account, containing: window.search, at: positions)
+        for user in found.names.compactMap({ policy.stored[$0] }) {
+            entries.append(UserEntry(stored: user, under: policy))
+            window.last = Window.key(account, user.name)
+            if window.first.isEmpty { window.first = window.last }
         }
-        if window.search.isEmpty { total = end }
+        total += found.total
     }
 }

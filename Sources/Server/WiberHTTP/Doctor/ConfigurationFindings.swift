@@ -51,8 +51,9 @@ enum ConfigurationFindings {
                 .restartPending,
                 "Node \(status.node) needs a restart to apply its configuration",
                 cause: "A reload cannot change \(Wording.list(status.needsRestart)).",
-                remedy:
-                    "Restart one node at a time, or undo the change and run `wiber config reload`."
+                remedy: status.refusal == nil
+                    ? "Restart one node at a time, or undo the change and run `wiber config reload`."
+                    : "Correct the refused reload first, because the node may not start with its files."
             )
         }
         return found

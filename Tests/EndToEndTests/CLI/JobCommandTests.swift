@@ -23,7 +23,7 @@ extension EndToEnd {
         @Test func `an operator finds, retries and cancels jobs, and manages a key`() throws {
             try expect(
                 "queue add mail --key subject:2 --attempts 1 --ack-wait 1h",
-                prints: #""$JS.API.STREAM.NAMES", "$JS.API.STREAM.INFO.mail""#
+                prints: "wiber user add worker --preset worker:mail"
             )
             try expect("pub mail.acme.send x --id a", prints: "Stored job a in queue mail.")
             try cluster.succeed("wiber consumer next mail workers --nak --timeout 45s")

@@ -235,7 +235,9 @@ extension EndToEnd {
             try eventually("the login") { try HTTP.get("/api/logs", port: http).status == 401 }
             try dropIn.write(account, to: "n.conf")
             server.signal(SIGHUP)
-            try eventually("the warning") { try dropIn.read("1.err").contains("old users stay") }
+            try eventually("the warning") {
+                try dropIn.read("1.err").contains("old users and accounts stay")
+            }
             #expect(throws: (any Error).self) { try NATSSocket(port: port) }
             try server.end(SIGTERM)
         }
@@ -267,7 +269,9 @@ extension EndToEnd {
 
             try dropIn.write("", to: "n.conf")
             server.signal(SIGHUP)
-            try eventually("the warning") { try dropIn.read("1.err").contains("old users stay") }
+            try eventually("the warning") {
+                try dropIn.read("1.err").contains("old users and accounts stay")
+            }
             #expect(throws: (any Error).self) { try NATSSocket(port: port) }
             #expect(try server.end(SIGTERM) == .code(0))
             #expect(try !dropIn.read("1.err").contains("-secret"))

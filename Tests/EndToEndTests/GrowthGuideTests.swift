@@ -13,12 +13,12 @@ extension EndToEnd {
             }
             try reader.run("wiber topic add scratch --replicas 1 --server nats://10.0.0.1:4222")
 
-            let grown = try reader.follow("grow-a-single-node.md")
+            let grown = try reader.follow("grow-a-single-node.md", savingOn: 1...3)
             #expect(grown.contains("3 topics have too few replicas"), "\(grown)")
             #expect(try reader.replicas(of: "orders") == ["n1", "n2", "n3"])
             #expect(try reader.replicas(of: "scratch").count == 1)
 
-            try reader.follow("add-a-node.md")
+            try reader.follow("add-a-node.md", savingOn: 4...4)
             let all = try ["orders", "events", "audit", "scratch"].flatMap(reader.replicas)
             #expect(all.count == 10)
             #expect(all.count { $0 == "n4" } == 2, "\(all)")
@@ -34,7 +34,7 @@ extension EndToEnd {
 
 /// Follows a page as printed, on one machine: 10.0.0.N becomes 127.0.0.N, and 4222 a free port.
 ///
-/// Each machine has a folder of its own. A `yaml` block is saved as `cluster.yaml` on all of them.
+/// Each machine has a folder of its own. A `yaml` block is saved as `cluster.yaml`.
 private final class GuideReader {
     private let folder = Leftovers.newFolder()
     private let port: Int
@@ -60,13 +60,13 @@ private final class GuideReader {
 
     /// Carries out the page's blocks in order, and returns the output of its commands.
     @discardableResult
-    func follow(_ page: String) throws -> String {
+    func follow(_ page: String, savingOn machines: ClosedRange<Int>) throws -> String {
         let path = Settings.projectRoot.appending(path: "docs/how-to/\(page)")
         var output = ""
         for block in try String(contentsOf: path, encoding: .utf8).components(separatedBy: "```") {
             if block.hasPrefix("yaml\n") {
                 let yaml = Data(localized(String(block.dropFirst(5))).utf8)
-                for number in 1...4 {
+                for number in machines {
                     try yaml.write(to: machine(number).appending(path: "cluster.yaml"))
                 }
             }

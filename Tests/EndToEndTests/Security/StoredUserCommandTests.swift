@@ -129,7 +129,9 @@ extension EndToEnd {
             try wait(for: "! wiber user info 1 --token ops", toPrint: "no user 1")
         }
 
-        /// Runs `wiber user` as the admin. On a busy machine, a node may confirm too late.
+        /// Runs `wiber user` as the admin.
+        ///
+        /// On a busy machine, a node may confirm too late.
         private func change(_ arguments: String) throws {
             let command = try cluster.shell("wiber user \(arguments) --token ops")
             try #require(command.isSuccess || command.exit == .code(2), "\(command.output)")

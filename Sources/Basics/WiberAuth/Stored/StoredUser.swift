@@ -32,7 +32,9 @@ public struct StoredUser: Equatable, Sendable {
     public var credentials: Credentials
     /// The access to the HTTP API and the console; `nil` for none.
     public var role: Role?
-    /// The permissions; `nil` for those of the role. `default_permissions` never apply.
+    /// The permissions; `nil` for those of the role.
+    ///
+    /// `default_permissions` never apply.
     public var rules: UserRules?
     /// The number of the user's last change; 0 until the user is stored.
     public var revision: UInt64 = 0

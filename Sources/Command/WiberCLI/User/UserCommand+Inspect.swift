@@ -146,7 +146,9 @@ extension UserEntry {
         return rules.deny.isEmpty ? allowed : "\(allowed) except \(list(rules.deny))"
     }
 
-    /// Puts a stored user's name into a rule. Other rules appear as their author wrote them.
+    /// Puts a stored user's name into a rule.
+    ///
+    /// Other rules appear as their author wrote them.
     private func filled(_ rule: String) -> String {
         guard revision != nil else { return rule }
         return UserPreset.filled(rule, for: name) ?? rule

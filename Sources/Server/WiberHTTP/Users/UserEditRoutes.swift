@@ -137,7 +137,9 @@ struct UserEditRoutes: Sendable {
         return result
     }
 
-    /// Catches up with the meta leader. Slow work comes before this, so that the result is fresh.
+    /// Catches up with the meta leader.
+    ///
+    /// Slow work comes before this, so that the result is fresh.
     private func currentEditor(presets: [String]) async throws -> UserEditor {
         guard presets.count <= Self.presetsMax else {
             throw APIFailure(.tooLong, "A request can have at most \(Self.presetsMax) presets.")

@@ -34,7 +34,9 @@ struct UserListPage: Sendable {
     private let range: Range<Int>
     private var configured: [ByteString: User] = [:]
 
-    /// Lists the users of one account, or of all. Only a search visits all stored names.
+    /// Lists the users of one account, or of all.
+    ///
+    /// Only a search visits all stored names.
     init(_ policy: AccessPolicy, in account: AccountName?, search: String, range: Range<Int>) {
         self.range = range.prefix(Self.entriesMax)
         window.search = ByteString(search)

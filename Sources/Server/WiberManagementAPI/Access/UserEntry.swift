@@ -8,7 +8,9 @@ package struct UserEntry: Document {
         case password, token, nkey, certificate, jwt, callout, oidc, none
     }
 
-    /// The place that defines a user. A `shadowed` user is stored, but the file keeps it out.
+    /// The place that defines a user.
+    ///
+    /// A `shadowed` user is stored, but the file keeps it out.
     package enum Source: String, NamedCases { case file, stored, shadowed }
 
     /// The subjects that a user may publish or subscribe to.

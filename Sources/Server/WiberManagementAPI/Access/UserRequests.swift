@@ -35,7 +35,9 @@ package struct UserCreation: RequestDocument {
     /// A public NKey.
     package var nkey: String?
     package var role: RoleName?
-    /// Each has the form `KIND:TARGET`. ``permissions`` adds to their rules.
+    /// Each has the form `KIND:TARGET`.
+    ///
+    /// ``permissions`` adds to their rules.
     package var presets: [String]?
     package var permissions: UserPermissions?
 

@@ -11,7 +11,9 @@ import WiberShardContext
 ///
 /// It runs in each round before the topics, so the lag and a switchover cover the users too.
 final class StandbyUsers {
-    /// Gets the failure that must end the round. A lasting obstacle is a ``problem`` instead.
+    /// Gets the failure that must end the round.
+    ///
+    /// A lasting obstacle is a ``problem`` instead.
     typealias Completion = (PrimaryFailure?) -> Void
 
     /// One walk through the primary's users, which goes on in the next round after a failure.

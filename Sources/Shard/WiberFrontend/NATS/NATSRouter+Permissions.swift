@@ -83,7 +83,9 @@ extension NATSRouter {
         hub.touch(client)
     }
 
-    /// Names the own inbox of a stored user. All other users get the exact error of nats-server.
+    /// Names the own inbox of a stored user.
+    ///
+    /// All other users get the exact error of nats-server.
     private func inboxAdvice(for subject: [UInt8], _ session: Session) -> String {
         guard let user = session.identity?.user, user.storedSince != nil,
             subject.starts(with: "_INBOX.".utf8), let prefix = UserPreset.inboxPrefix(of: user.name)

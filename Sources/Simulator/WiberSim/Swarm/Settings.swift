@@ -137,7 +137,9 @@ package struct Settings {
     var usesReference = false
     /// Whether `drain` faults take effect.
     var mayDrain = true
-    /// Whether `wipe` faults take effect. A wiped node never again confirms a change of users.
+    /// Whether `wipe` faults take effect.
+    ///
+    /// A wiped node never again confirms a change of users.
     var mayWipe: Bool { scenario != .users || seed.isMultiple(of: 4) }
     /// Whether nodes have tags, and topics have placement rules that use them.
     var hasTags = false

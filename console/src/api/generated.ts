@@ -5,10 +5,15 @@
 export type Path =
   | ["account"]
   | ["accounts"]
+  | ["backups", "user-counts"]
+  | ["backups", "users"]
   | ["backups"]
   | ["buckets"]
   | ["cluster", "balance"]
   | ["cluster"]
+  | ["config", "part", "reload"]
+  | ["config", "part"]
+  | ["config", "reload"]
   | ["connected"]
   | ["console"]
   | ["consumer-settings"]
@@ -279,6 +284,37 @@ export interface ClusterReportNode {
 }
 
 export type ClusterReportNodeState = "alive" | "suspect" | "dead";
+
+export interface ConfigurationPart {
+  version: string;
+  status: ConfigurationStatus;
+  proofs: ConfigurationPartProof[];
+}
+
+export interface ConfigurationPartProof {
+  section: string;
+  own: string;
+  echoed: string;
+}
+
+export interface ConfigurationReport {
+  nodes: ConfigurationStatus[];
+  differences: ConfigurationReportDifference[];
+  not_compared: NodeOutcome[];
+}
+
+export interface ConfigurationReportDifference {
+  node: string;
+  sections: string[];
+  others: string[];
+}
+
+export interface ConfigurationStatus {
+  node: string;
+  refusal?: string;
+  needs_restart: string[];
+  is_edited: boolean;
+}
 
 export interface ConnectionPage {
   server_id: string;
@@ -910,6 +946,11 @@ export interface NewOrigin {
   transforms?: Record<string, string>[];
 }
 
+export interface NodeOutcome {
+  node: string;
+  problem?: string;
+}
+
 export interface NodeRequest {
   id?: string;
   host?: string;
@@ -1095,6 +1136,12 @@ export interface RedriveSelection {
   before_seq?: number;
 }
 
+export interface ReloadReport {
+  complete: boolean;
+  reloads: NodeOutcome[];
+  configuration: ConfigurationReport;
+}
+
 export interface RemoteList {
   remotes: RemoteReport[];
 }
@@ -1135,6 +1182,13 @@ export interface ResetRequest {
   position?: string;
 }
 
+export interface RestoredUsers {
+  restored: number;
+  existing: number;
+  refused: string[];
+  unconfirmed: string[];
+}
+
 export interface RoleChange {
   action: RoleChangeAction;
   force?: boolean;
@@ -1160,6 +1214,12 @@ export interface RouteIndexEntry {
 
 export interface SandboxRequest {
   guide: string;
+}
+
+export interface SavedUsers {
+  block: string;
+  withheld: number;
+  next?: string;
 }
 
 export interface ScheduleConfig {
@@ -1316,6 +1376,7 @@ export interface StandbyRoleState {
   skipped?: number;
   remote?: string;
   note?: string;
+  users?: string;
   superseded?: boolean;
   planned?: boolean;
   owes_notice?: boolean;
@@ -1343,6 +1404,15 @@ export interface StoredMessage {
   headers_base64?: string;
   data?: string;
   data_base64?: string;
+}
+
+export interface StoredUserCount {
+  account: string;
+  count: number;
+}
+
+export interface StoredUserCounts {
+  accounts: StoredUserCount[];
 }
 
 export interface TerminateRequest {
@@ -1767,4 +1837,10 @@ export interface UserPermissions {
 export interface UserPermissionsRules {
   allow?: string[];
   deny?: string[];
+}
+
+export interface UserRestore {
+  block: string;
+  admins?: boolean;
+  other_account?: boolean;
 }

@@ -62,6 +62,10 @@ final class ConnectionHandler: ChannelInboundHandler {
     private let meter: BacklogMeter?
     /// `nil` unless the other end is a leaf node or a hub.
     private var progress: SendProgress?
+    /// `nil` if all output must pass through the pipeline.
+    private var direct: DirectWriter?
+    /// The only write since the last flush, which the channel has not seen.
+    private var held: [UInt8]?
 
     init(
         host: any SocketOwner,
@@ -80,6 +84,8 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         channel = context.channel
+        let isPlain = gate == nil && webSocket == nil && origin != .hub
+        if isPlain, progress == nil { direct = DirectWriter(context.channel) }
         // The shard hears of a node only once its certificate is verified.
         if origin == .client || gate == nil && !awaitsGreeting { host.opened(self) }
         if let inProcess { identified(.inProcess(inProcess.user)) }
@@ -197,19 +203,38 @@ final class ConnectionHandler: ChannelInboundHandler {
     func heldInputChanged(by bytes: Int) { meter?.hold(bytes) }
 
     /// Writes without a flush.
-    func write(_ buffer: ByteBuffer) {
-        guard !isClosing, let channel else { return }
+    func write(_ bytes: [UInt8]) {
+        guard !isClosing else { return }
+        if isUnflushed {
+            queueHeld()
+            queue(bytes[...])
+        } else {
+            held = bytes
+        }
+    }
+
+    private func queueHeld() {
+        if let bytes = held.take() { queue(bytes[...]) }
+    }
+
+    private func queue(_ bytes: ArraySlice<UInt8>) {
+        queue(ByteBuffer(bytes: bytes))
+        meter?.add(bytes.count)
+    }
+
+    private func queue(_ buffer: ByteBuffer) {
+        guard let channel else { return }
+        direct?.didQueue()
         channel.write(buffer, promise: nil)
-        meter?.add(buffer.readableBytes)
         progress?.didWrite(buffer.readableBytes, to: channel)
     }
 
     /// Writes a buffer that other connections get too, without a flush.
     func write(_ shared: SharedBuffer) {
-        guard !isClosing, let channel else { return }
-        channel.write(shared.buffer, promise: nil)
+        guard !isClosing else { return }
+        queueHeld()
+        queue(shared.buffer)
         meter?.add(shared)
-        progress?.didWrite(shared.buffer.readableBytes, to: channel)
     }
 
     /// Notes the buffer into which the socket has read.
@@ -225,16 +250,24 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// Writes and flushes through `buffer`, which can be reused unless the socket is full.
     func writeAndFlush(_ bytes: [UInt8], by buffer: inout ByteBuffer) {
         guard !isClosing, let channel else { return }
-        buffer.clear(minimumCapacity: bytes.count)
-        buffer.writeBytes(bytes)
-        channel.writeAndFlush(buffer, promise: nil)
+        queueHeld()
+        let rest = bytes.dropFirst(direct?.send(bytes) ?? 0)
+        guard !rest.isEmpty else { return }
+        buffer.clear(minimumCapacity: rest.count)
+        buffer.writeBytes(rest)
+        queue(buffer)
+        channel.flush()
         meter?.add(buffer.capacity)
-        progress?.didWrite(bytes.count, to: channel)
         meter?.flushed(channel)
     }
 
     func flush() {
         isUnflushed = false
+        if let bytes = held.take() {
+            let sent = direct?.send(bytes) ?? 0
+            guard sent < bytes.count else { return }
+            queue(bytes[sent...])
+        }
         guard let channel else { return }
         channel.flush()
         meter?.flushed(channel)
@@ -245,6 +278,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// A client that is dropped for being slow gets a reset at once.
     func close(_ reason: String) {
         guard !isClosing, let channel else { return }
+        queueHeld()
         isClosing = true
         webSocket?.close(reason)
         channel.flush()

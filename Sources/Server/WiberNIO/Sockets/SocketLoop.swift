@@ -90,7 +90,7 @@ final class SocketLoop: @unchecked Sendable {
         if Self.largeWriteSizes.contains(bytes.count) {
             return handler.writeAndFlush(bytes, by: &scratch)
         }
-        handler.write(ByteBuffer(bytes: bytes))
+        handler.write(bytes)
         markUnflushed(handler)
     }
 

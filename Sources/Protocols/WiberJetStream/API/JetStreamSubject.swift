@@ -33,21 +33,21 @@ public struct JetStreamSubject {
         guard Self.isJetStream(subject) else { return nil }
         var tokens = UnsafeRawBufferPointer(rebasing: subject[4...])
         let first = Self.take(&tokens)
-        if Self.isEqual(first, "ACK") {
+        if first.isWord("ACK") {
             endpoint = .acknowledge
             // The form with 11 or more tokens has a domain and an account before the stream.
             if tokens.count(where: { $0 == Self.dot }) >= 8 {
                 _ = (Self.take(&tokens), Self.take(&tokens))
             }
-        } else if Self.isEqual(first, "FC") {
+        } else if first.isWord("FC") {
             endpoint = .flowControl
-        } else if Self.isEqual(first, "SNAPSHOT"), !tokens.starts(with: "API.".utf8) {
+        } else if first.isWord("SNAPSHOT"), !tokens.starts(with: "API.".utf8) {
             let second = Self.take(&tokens)
-            guard Self.isEqual(second, "ACK") || Self.isEqual(second, "RESTORE") else { return nil }
-            endpoint = Self.isEqual(second, "ACK") ? .snapshotAck : .restoreChunk
+            guard second.isWord("ACK") || second.isWord("RESTORE") else { return nil }
+            endpoint = second.isWord("ACK") ? .snapshotAck : .restoreChunk
         } else {
-            if !Self.isEqual(first, "API") {
-                guard Self.isEqual(Self.take(&tokens), "API") else { return nil }
+            if !first.isWord("API") {
+                guard Self.take(&tokens).isWord("API") else { return nil }
                 domain = first
             }
             guard let found = Self.takeEndpoint(&tokens) else { return nil }
@@ -90,14 +90,14 @@ public struct JetStreamSubject {
     }
 
     /// Removes and returns the first token, which is empty if there is none.
+    @inline(__always)
     private static func take(_ tokens: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        let end = tokens.firstIndex(of: dot) ?? tokens.count
-        defer { tokens = UnsafeRawBufferPointer(rebasing: tokens.dropFirst(end + 1)) }
-        return UnsafeRawBufferPointer(rebasing: tokens[..<end])
-    }
-
-    private static func isEqual(_ token: UnsafeRawBufferPointer, _ word: StaticString) -> Bool {
-        token.count == word.utf8CodeUnitCount
-            && token.indices.allSatisfy { token[$0] == word.utf8Start[$0] }
+        guard let start = tokens.baseAddress else { return tokens }
+        let count = tokens.count
+        var end = 0
+        while end < count, tokens[end] != dot { end &+= 1 }
+        let next = min(end &+ 1, count)
+        tokens = UnsafeRawBufferPointer(start: start + next, count: count &- next)
+        return UnsafeRawBufferPointer(start: start, count: end)
     }
 }

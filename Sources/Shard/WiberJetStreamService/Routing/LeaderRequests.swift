@@ -54,6 +54,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     /// The requests that wait, by slot.
     private var queues: [GroupSlot: Queue] = [:]
     private var budget: SharedBudget
+    private var pullParser = PullParser()
     /// The queues with ready requests for which a turn had no budget, next first.
     private let yielded = FairQueue<(slot: GroupSlot, queue: Queue)>()
 
@@ -357,7 +358,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             guard let number = FlowControlSubject.parse(subject.rest) else { return }
             consumer.confirmFlow(number, storedThrough: Sourcing.lastStored(in: request.payload))
         } else if let reply {
-            switch PullRequest.parse(request.payload) {
+            switch pullParser.parse(request.payload) {
             case .success(let request): consumer.pull(request, inbox: reply)
             case .failure(let error): output[consumer.account].send(error.status, to: reply)
             }

@@ -39,9 +39,7 @@ package final class RememberedPulls {
 
     /// Remembers a pull request that is about to be sent to the topic's leader.
     func remember(_ reply: UnsafeRawBufferPointer, inbox: UInt64, _ slot: GroupSlot) {
-        checkTerm(slot)
-        let pulls = topics[slot] ?? Pulls(term: term(slot))
-        topics[slot] = pulls
+        let pulls = currentPulls(slot)
         pulls.replies[inbox] = Array(reply)
         guard pulls.replies.count >= pulls.pruneAt else { return }
         for (inbox, reply) in pulls.replies.sorted(by: { $0.key < $1.key })
@@ -85,6 +83,14 @@ package final class RememberedPulls {
     func sweep() {
         let remote = topics.keys.filter { groups[$0].memberID == nil }
         for slot in remote.sorted() { checkTerm(slot) }
+    }
+
+    private func currentPulls(_ slot: GroupSlot) -> Pulls {
+        if let pulls = topics[slot], pulls.term == term(slot) { return pulls }
+        checkTerm(slot)
+        let pulls = topics[slot] ?? Pulls(term: term(slot))
+        topics[slot] = pulls
+        return pulls
     }
 
     private func term(_ slot: GroupSlot) -> Term {

@@ -31,24 +31,23 @@ final class APIDispatcher {
         guard Self.mayTake(admitted.subject), let (message, client) = admitted.request else {
             return false
         }
-        let (space, link) = (admitted.space, admitted.origin.link?.value)
-        if router.system?.take(
-            message,
-            in: space.name,
-            from: client.session,
-            importer: link?.importer
-        ) == true {
+        let (space, link) = (admitted.space, admitted.origin.link)
+        let router = router
+        guard JetStreamSubject.isJetStream(message.subject) else {
+            let importer = link?.value.importer
+            guard let system = router.system,
+                system.take(message, in: space.name, from: client.session, importer: importer)
+            else { return false }
             _ = router.route(admitted.forObservers)
             return true
         }
-        guard JetStreamSubject.isJetStream(message.subject), let jetStream,
-            router.isOwnRequest(message.subject, in: space, jetStream),
+        guard let jetStream, router.isOwnRequest(message.subject, in: space, jetStream),
             link != nil || !router.isForOtherCluster(message.subject, from: client)
         else { return false }
         guard space.hasJetStream else {
             return !importsJetStream(space) && jetStream.refuseDisabled(message, in: space.name)
         }
-        if let link, !["\(Endpoint.apiRoot)>", "$JS.>", ">"].contains(link.export.subject),
+        if let link, !["\(Endpoint.apiRoot)>", "$JS.>", ">"].contains(link.value.export.subject),
             jetStream.refuseBeyondExport(message, in: space.name)
         {
             return true

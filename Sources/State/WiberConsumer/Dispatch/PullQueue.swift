@@ -4,7 +4,8 @@ import WiberBase
 ///
 /// They are served in turn, one message each.
 struct PullQueue {
-    struct Pull {
+    /// A request, which is a class so that reading one field does not copy the others.
+    final class Pull {
         let inbox: [UInt8]
         var request: PullRequest
         /// The topic's next sequence when the request arrived, including uncommitted messages.
@@ -28,7 +29,7 @@ struct PullQueue {
         }
 
         /// Counts a delivery of `size` bytes, and returns what is left.
-        mutating func take(
+        func take(
             size: Int,
             at now: Instant
         ) -> (ConsumerStatus.Remainder, hasByteLimit: Bool) {
@@ -119,9 +120,12 @@ struct PullQueue {
     mutating func findReachable(_ host: any DispatchHost, run: UInt64) -> Reach {
         var congested = 0
         while congested < pulls.count {
-            if pulls[0].checkedIn == run { return .open }
-            switch host.reach(of: pulls[0].inbox, .anyone) {
-            case .open: pulls[0].checkedIn = run
+            let pull = pulls[0]
+            if pull.checkedIn == run { return .open }
+            switch host.reach(of: pull.inbox, .anyone) {
+            case .open:
+                pull.checkedIn = run
+                return .open
             case .none: removeCurrent()
             case .congested:
                 (congested, steps) = (congested + 1, steps + 1)

@@ -31,17 +31,18 @@ final class APIDispatcher {
         guard Self.mayTake(admitted.subject), let (message, client) = admitted.request else {
             return false
         }
-        let (space, link) = (admitted.space, admitted.origin.link)
-        let router = router
-        guard JetStreamSubject.isJetStream(message.subject) else {
-            let importer = link?.value.importer
-            guard let system = router.system,
-                system.take(message, in: space.name, from: client.session, importer: importer)
-            else { return false }
+        let (router, space, link) = (self.router, admitted.space, admitted.origin.link)
+        if router.system?.take(
+            message,
+            in: space.name,
+            from: client.session,
+            importer: link?.value.importer
+        ) == true {
             _ = router.route(admitted.forObservers)
             return true
         }
-        guard let jetStream, router.isOwnRequest(message.subject, in: space, jetStream),
+        guard JetStreamSubject.isJetStream(message.subject), let jetStream,
+            router.isOwnRequest(message.subject, in: space, jetStream),
             link != nil || !router.isForOtherCluster(message.subject, from: client)
         else { return false }
         guard space.hasJetStream else {

@@ -76,7 +76,10 @@ struct PublishBatch {
 
     /// Adds a publish, which the caller must then ``assign(_:to:ticket:)`` to its client.
     mutating func append(_ body: MessageBody) {
-        bodies.appendInteger(UInt32(body.encodedLength))
+        let length = body.encodedLength
+        // Each field of the first body would otherwise grow the array.
+        if bodies.isEmpty { bodies.reserveCapacity(4 + length) }
+        bodies.appendInteger(UInt32(length))
         body.encode(into: &bodies)
         count += 1
     }

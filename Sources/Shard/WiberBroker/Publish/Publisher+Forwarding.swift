@@ -31,7 +31,7 @@ extension Publisher {
             !shard.isStopping,
             // This limit is higher than the one for clients, because later batches could overtake a
             // refused one.
-            states[slot].outboxBytes + shard.limits.outboxCharge(forward.bodies.count)
+            outboxes[slot].byteCount + shard.limits.outboxCharge(forward.bodies.count)
                 <= shard.limits.outboxBytesMax,
             forward.count > 0, forward.count <= ChunkHeader.countMax
         else {
@@ -43,8 +43,7 @@ extension Publisher {
         batch.target = .peer(node, request: forward.request)
         batch.isRequests = forward.isRequests
         if !batch.isRequests { counters.publishes += UInt64(forward.count) }
-        states[slot].outboxBytes += batch.byteCount
-        states[slot].outbox.append(batch)
+        outboxes[slot].append(batch)
         groups.markDirty(slot)
     }
 
@@ -53,16 +52,14 @@ extension Publisher {
     /// Sends a batch to the group's leader.
     func forward(_ slot: GroupSlot, _ batch: PublishBatch, to peerIndex: PeerIndex) {
         let request = shard.token()
-        let term = forwardTerm(slot)
+        let (term, node) = (forwardTerm(slot), peers[peerIndex].id)
         forwards[request] = OutstandingForward(
             group: groups[slot].id,
-            node: peers[peerIndex].id,
+            node: node,
             batch: batch,
             sentAt: shard.now
         )
-        states[slot].outstandingForwards += 1
-        states[slot].forwardedBytes += batch.byteCount
-        states[slot].forwardTarget = (peers[peerIndex].id, term)
+        outboxes[slot].didForward(byteCount: batch.byteCount, to: node, term: term)
         if batch.isRequests {
             requestHandler?.willForwardRequests()
         } else {
@@ -81,25 +78,24 @@ extension Publisher {
 
     /// Handles the leader's reply to a forwarded batch, and ignores a reply that comes too late.
     package func receive(_ reply: ForwardReply, from node: NodeID) {
-        guard let forward = forwards[reply.request], forward.node == node else { return }
-        removeForward(reply.request)
+        guard let index = forwards.index(forKey: reply.request), forwards.values[index].node == node
+        else { return }
+        let forward = forwards.remove(at: index).value
+        let slot = didRemove(forward)
         switch reply.status {
         case .stored where forward.batch.isRequests: break
         case .diskFull where forward.batch.isRequests:
-            if let slot = groups.slotOfGroup[forward.group] {
-                refuse(requests: forward.batch, slot)
-            }
+            if let slot { refuse(requests: forward.batch, slot) }
         case .stored:
             let total = reply.runs.reduce(0) { $0 + UInt64($1.count) }
             guard total == UInt64(forward.batch.count),
-                case .clients(let runs) = forward.batch.target,
-                let slot = groups.slotOfGroup[forward.group]
+                case .clients(let runs) = forward.batch.target, let slot
             else { return failUnknown(forward) }
             commits.answer(runs, reply.runs, of: slot)
         case .notLeader: retry(forward)
         case .diskFull:
             guard case .clients(let runs) = forward.batch.target else { return }
-            commits.fail(runs, .diskFull, reply.text, groups.slotOfGroup[forward.group])
+            commits.fail(runs, .diskFull, reply.text, slot)
         case .unknown: failUnknown(forward)
         }
     }
@@ -115,7 +111,7 @@ extension Publisher {
     /// A former leader is unlikely to reply in time. Pass `.zero` to fail all of the group's
     /// batches.
     package func failForwards(of group: GroupID, exceptTo leader: NodeID) {
-        guard let slot = groups.slotOfGroup[group], states[slot].outstandingForwards > 0 else {
+        guard let slot = groups.slotOfGroup[group], outboxes[slot].outstandingForwards > 0 else {
             return
         }
         failForwards(repeatsRequests: leader != .zero) { $0.group == group && $0.node != leader }
@@ -129,7 +125,7 @@ extension Publisher {
 
     /// Tries the next replica if this node has none and cannot reach the presumed leader.
     func tryAnotherReplica(_ slot: GroupSlot) {
-        guard groups[slot].raft == nil, states[slot].outstandingForwards == 0,
+        guard groups[slot].raft == nil, outboxes[slot].outstandingForwards == 0,
             let hint = groups[slot].leaderHint
         else { return }
         if let peerIndex = peers.index(of: hint), peers[peerIndex].canReply { return }
@@ -143,24 +139,26 @@ extension Publisher {
         var repeated: [GroupSlot: [PublishBatch]] = [:]
         for request in forwards.keys.sorted() {
             guard let forward = forwards[request], isLost(forward) else { continue }
-            removeForward(request)
+            forwards[request] = nil
+            didRemove(forward)
             failUnknown(forward)
             guard repeatsRequests, let slot = groups.slotOfGroup[forward.group],
                 let batch = repetition(of: forward.batch),
-                states[slot].outboxBytes + batch.byteCount <= shard.limits.outboxBytes
+                outboxes[slot].byteCount + batch.byteCount <= shard.limits.outboxBytes
             else { continue }
-            states[slot].outboxBytes += batch.byteCount
+            outboxes[slot].byteCount += batch.byteCount
             repeated[slot, default: []].append(batch)
         }
         for (slot, batches) in repeated.sorted(by: { $0.key < $1.key }) { restore(batches, slot) }
     }
 
-    private func removeForward(_ request: UInt64) {
-        guard let forward = forwards.removeValue(forKey: request) else { return }
-        guard let slot = groups.slotOfGroup[forward.group] else { return }
-        states[slot].outstandingForwards -= 1
-        states[slot].forwardedBytes -= forward.batch.byteCount
-        if !states[slot].outbox.isEmpty { groups.markDirty(slot) }
+    /// Lets the batches behind a forwarded one proceed, and returns its topic unless that is deleted.
+    @discardableResult
+    private func didRemove(_ forward: OutstandingForward) -> GroupSlot? {
+        guard let slot = groups.slotOfGroup[forward.group] else { return nil }
+        outboxes[slot].didEndForward(byteCount: forward.batch.byteCount)
+        if hasQueued(slot) { groups.markDirty(slot) }
+        return slot
     }
 
     private func failUnknown(_ forward: OutstandingForward) {
@@ -176,23 +174,23 @@ extension Publisher {
     /// Returns a refused batch to its original position in the outbox, with its original deadline.
     private func retry(_ forward: OutstandingForward) {
         guard let slot = groups.slotOfGroup[forward.group] else { return failUnknown(forward) }
-        if groups[slot].raft == nil, let target = states[slot].forwardTarget {
+        if groups[slot].raft == nil, let target = outboxes[slot].forwardTarget {
             groups.setLeaderHint(nextReplica(slot, forward.node), slot)
-            states[slot].refusedTerm = max(states[slot].refusedTerm, target.term)
+            outboxes[slot].refusedTerm = max(outboxes[slot].refusedTerm, target.term)
         }
         var batch = forward.batch
         batch.wasSent = true
-        states[slot].outboxBytes += batch.byteCount
+        outboxes[slot].byteCount += batch.byteCount
         restore([batch], slot)
     }
 
     /// Returns batches, whose bytes are already counted, to their original positions in the outbox.
     private func restore(_ batches: [PublishBatch], _ slot: GroupSlot) {
         var waiting = batches
-        while let batch = states[slot].outbox.popFirst() { waiting.append(batch) }
+        while let batch = outboxes[slot].batches.popFirst() { waiting.append(batch) }
         waiting.sort { $0.order < $1.order }
-        for batch in waiting { states[slot].outbox.append(batch) }
-        states[slot].forwardTarget = nil  // Wait for the outstanding replies first.
+        for batch in waiting { outboxes[slot].batches.append(batch) }
+        outboxes[slot].forwardTarget = nil  // Wait for the outstanding replies first.
         groups.retryLater(slot)
     }
 

@@ -27,8 +27,7 @@ extension Publisher {
     ///
     /// It arrives at most once, unless the ``RequestHandler`` has a repetition for it.
     package func submit(request: LeaderRequest, _ slot: GroupSlot) {
-        let state = states[slot]
-        if state.outbox.isEmpty, state.outstandingForwards == 0, mayPerformRequests(slot) {
+        if outboxes[slot].isIdle, mayPerformRequests(slot) {
             requestHandler?.perform(request, slot)
         } else {
             enqueue(request: request, slot)
@@ -82,11 +81,10 @@ extension Publisher {
             requestHandler?.perform(request, slot)
         }
         guard rest.count > 0 else { return }
-        let state = states[slot]
         var batches = [rest]
-        while let later = state.outbox.popFirst() { batches.append(later) }
-        for waiting in batches { state.outbox.append(waiting) }
-        state.outboxBytes += rest.byteCount
+        while let later = outboxes[slot].batches.popFirst() { batches.append(later) }
+        for waiting in batches { outboxes[slot].batches.append(waiting) }
+        outboxes[slot].byteCount += rest.byteCount
         shard.work.charge(bytes: rest.byteCount + (rest.count + batches.count) * WorkMeter.step)
     }
 
@@ -118,12 +116,10 @@ extension Publisher {
 
     /// Adds a body to the outbox, or returns `false` if the outbox is full.
     private func enqueueUntracked(_ body: MessageBody, isRequest: Bool, _ slot: GroupSlot) -> Bool {
-        let (state, length) = (states[slot], body.encodedLength)
-        guard state.outboxBytes + shard.limits.outboxCharge(length) <= shard.limits.outboxBytes
-        else { return false }
-        let newest = openBatch(slot, forRequests: isRequest)
-        state.outbox[newest].append(body, connection: .nobody, ticket: 0)
-        state.outboxBytes += length
+        let charge = shard.limits.outboxCharge(body.encodedLength)
+        guard outboxes[slot].byteCount + charge <= shard.limits.outboxBytes else { return false }
+        openBatch(slot, forRequests: isRequest)
+        outboxes[slot].updateNewest { $0.append(body, connection: .nobody, ticket: 0) }
         groups.markDirty(slot)
         return true
     }

@@ -38,8 +38,7 @@ package final class Publisher: TopicComponent {
         + " state. The message was not stored. Try again when more nodes are up. "
         + RecoveryAdvice.lostMajority
 
-    /// The state of each group, indexed by slot.
-    private(set) var states = TypedArray<GroupSlot, State>()
+    var outboxes = TypedArray<GroupSlot, Outbox>()
     /// The forwarded batches that have no reply yet, by request token.
     var forwards: [UInt64: OutstandingForward] = [:]
     /// The groups whose open chunk is finished once the log thread is free.
@@ -47,23 +46,6 @@ package final class Publisher: TopicComponent {
     var counters = Counters()
     /// The buffers of the last run.
     private var spareRun = PublishRun()
-
-    final class State {
-        /// The batches that wait for the leader, oldest first.
-        var outbox = RingBuffer<PublishBatch>()
-        var outboxBytes = 0
-        /// The number of forwarded batches that have no reply yet.
-        ///
-        /// Until it is zero, no batch goes to another leader. This keeps each connection's
-        /// publishes in order.
-        var outstandingForwards = 0
-        /// The total size of those batches.
-        var forwardedBytes = 0
-        /// The leader that received those batches.
-        var forwardTarget: (node: NodeID, term: Term)?
-        /// The newest reported term in which a batch was refused, on a node without a replica.
-        var refusedTerm = Term.zero
-    }
 
     struct Counters {
         var publishes: UInt64 = 0
@@ -106,9 +88,8 @@ package final class Publisher: TopicComponent {
         withRun { run in
             fill(&run)
             counters.publishes += UInt64(run.count)
-            let state = states[slot]
-            guard state.outbox.isEmpty, state.outstandingForwards == 0, admission.mayAdmit(slot),
-                !run.hasTooManyWildcards, admission.admit(&run, slot, mayWait: true)
+            guard outboxes[slot].isIdle, admission.mayAdmit(slot), !run.hasTooManyWildcards,
+                admission.admit(&run, slot, mayWait: true)
             else { return queue(run, slot, from: connection) }
             commits.answer(run, of: connection, slot)
         }
@@ -137,12 +118,12 @@ package final class Publisher: TopicComponent {
     private func queue(_ run: PublishRun, _ slot: GroupSlot, from connection: ConnectionID) {
         var rest = run.publishes[...]
         while let first = rest.first {
-            let room = shard.limits.outboxBytes - states[slot].outboxBytes
+            let room = shard.limits.outboxBytes - outboxes[slot].byteCount
             if groups[slot].isLost {
                 clients.refuse(connection, .lost, groups[slot].lostText)
             } else if shard.limits.outboxCharge(first.body.encodedLength) > room {
                 let text =
-                    "Topic \(groups[slot].configuration.name) has \(states[slot].outboxBytes)"
+                    "Topic \(groups[slot].configuration.name) has \(outboxes[slot].byteCount)"
                     + " bytes waiting for its leader. The message was not stored. Try again at a"
                     + " lower rate."
                 clients.refuse(connection, .overloaded, text)
@@ -157,8 +138,7 @@ package final class Publisher: TopicComponent {
     func enqueue(_ batch: PublishBatch, _ slot: GroupSlot) {
         guard batch.count > 0 else { return }
         counters.publishes += UInt64(batch.count)
-        states[slot].outbox.append(batch)
-        states[slot].outboxBytes += batch.byteCount
+        outboxes[slot].append(batch)
         groups.markDirty(slot)
     }
 
@@ -169,46 +149,42 @@ package final class Publisher: TopicComponent {
         _ slot: GroupSlot,
         from connection: ConnectionID
     ) -> Int {
-        let (state, newest) = (states[slot], openBatch(slot, forRequests: false))
+        openBatch(slot, forRequests: false)
         var (count, byteCount) = (0, 0)
-        func fill(_ batch: inout PublishBatch) {
+        let newestRun = outboxes[slot].updateNewest { batch in
             for publish in publishes {
                 let length = publish.body.encodedLength
-                guard count == 0 || !batch.isFull && byteCount + length <= room else { return }
+                guard count == 0 || !batch.isFull && byteCount + length <= room else { break }
                 batch.append(publish.body)
                 if publish.options.usesFeature { batch.featureCount += 1 }
                 if publish.hasWildcard { batch.wildcardCount += 1 }
                 (count, byteCount) = (count + 1, byteCount + length)
             }
+            return batch.newestRun
         }
-        fill(&state.outbox[newest])
         let ticket: UInt64
-        if let run = state.outbox[newest].newestRun, run.connection == connection,
-            let channel = clients[connection], channel.replies.isNewest(run.ticket)
+        if let run = newestRun, run.connection == connection, let channel = clients[connection],
+            channel.replies.isNewest(run.ticket)
         {
             channel.replies.extend(run.ticket, count: count, byteCount: byteCount)
             ticket = run.ticket
         } else {
             ticket = clients.reservePublishReply(to: connection, count: count, byteCount: byteCount)
         }
-        state.outbox[newest].assign(count, to: connection, ticket: ticket)
-        state.outboxBytes += byteCount
+        outboxes[slot].updateNewest { $0.assign(count, to: connection, ticket: ticket) }
         groups.markDirty(slot)
         return count
     }
 
-    /// Returns the position in the outbox of a batch that can take another body of this kind.
-    func openBatch(_ slot: GroupSlot, forRequests isRequests: Bool) -> Int {
-        let count = states[slot].outbox.count
-        if count > 0, !states[slot].outbox[count - 1].isFull,
-            states[slot].outbox[count - 1].isRequests == isRequests
+    /// Starts a batch, unless the outbox's newest one can take another body of this kind.
+    func openBatch(_ slot: GroupSlot, forRequests isRequests: Bool) {
+        if let newest = outboxes[slot].batches.last, !newest.isFull, newest.isRequests == isRequests
         {
-            return count - 1
+            return
         }
         var batch = PublishBatch(order: shard.token(), since: shard.now)
         batch.isRequests = isRequests
-        states[slot].outbox.append(batch)
-        return count
+        outboxes[slot].append(batch)
     }
 
     // MARK: - Draining the outbox
@@ -217,8 +193,9 @@ package final class Publisher: TopicComponent {
     ///
     /// A small chunk stays open while the log thread is busy (decision 3).
     func flush(_ slot: GroupSlot) {
-        drainOutbox(slot)
-        if log.hasLogJob, !disk.isStalled, !groups[slot].topic.isBuilderEmpty,
+        if hasQueued(slot) { drainOutbox(slot) }
+        guard !groups[slot].topic.isBuilderEmpty else { return }
+        if log.hasLogJob, !disk.isStalled,
             groups[slot].topic.builderByteCount < Self.smallChunkBytes
         {
             postponedSlots.append(slot)
@@ -228,7 +205,7 @@ package final class Publisher: TopicComponent {
     }
 
     /// Returns whether the topic's outbox contains any publishes.
-    package func hasQueued(_ slot: GroupSlot) -> Bool { !states[slot].outbox.isEmpty }
+    package func hasQueued(_ slot: GroupSlot) -> Bool { !outboxes[slot].batches.isEmpty }
 
     /// Retries the queued publishes of all topics at the end of the turn.
     package func retryQueued() {
@@ -255,30 +232,31 @@ package final class Publisher: TopicComponent {
     /// Admits, refuses or forwards batches in order, until one has to wait.
     private func drainOutbox(_ slot: GroupSlot) {
         let before = shard.work.used
-        while let batch = states[slot].outbox.first {
+        while let batch = outboxes[slot].batches.first {
             // Each topic makes some progress in every turn.
             if shard.work.isExhausted, shard.work.used > before { return groups.markDirty(slot) }
-            let outstanding = states[slot].outstandingForwards
-            if batch.isRequests, mayPerformRequests(slot), outstanding == 0 {
-                popOutbox(slot)
+            let isLeader = groups[slot].isLeader
+            let isLocal = isLeader && outboxes[slot].outstandingForwards == 0
+            if isLocal, batch.isRequests, mayPerformRequests(slot) {
+                outboxes[slot].removeFirst()
                 perform(requests: batch, slot)
-            } else if !batch.isRequests, outstanding == 0,
+            } else if isLocal, !batch.isRequests,
                 admission.mayAdmit(slot, isUrgent: isUrgent(batch, slot))
             {
                 guard admitFirst(batch, slot) else {
-                    return admission.subjects.prefetch(&states[slot].outbox, slot)
+                    return admission.subjects.prefetch(&outboxes[slot].batches, slot)
                 }
-            } else if !batch.isRequests, refusesForFullDisk(slot) {
-                popOutbox(slot)
+            } else if isLeader, !batch.isRequests, refusesForFullDisk(slot) {
+                outboxes[slot].removeFirst()
                 refuseForFullDisk(batch, slot)
-            } else if case .peer(let node, let request) = batch.target, !groups[slot].isLeader {
+            } else if case .peer(let node, let request) = batch.target, !isLeader {
                 if groups[slot].isFirstCandidate { return }
-                popOutbox(slot)
+                outboxes[slot].removeFirst()
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])
             } else if !batch.isRequests, idle.needsClaim(slot) {
                 return idle.requestClaim(slot)
-            } else if let target = forwardTarget(slot) {
-                popOutbox(slot)
+            } else if let target = forwardTarget(slot, byteCount: batch.byteCount) {
+                outboxes[slot].removeFirst()
                 forward(slot, batch, to: target)
             } else {
                 return tryAnotherReplica(slot)
@@ -293,7 +271,7 @@ package final class Publisher: TopicComponent {
     private func isUrgent(_ batch: PublishBatch, _ slot: GroupSlot) -> Bool {
         var limit = shard.limits.outboxBytes
         if case .peer = batch.target { limit = shard.limits.forwardedBytes }
-        return states[slot].outboxBytes >= limit / 4 * 3
+        return outboxes[slot].byteCount >= limit / 4 * 3
             || shard.now.since(batch.since).scaled(by: 2) >= shard.limits.leaderWait
     }
 
@@ -308,7 +286,9 @@ package final class Publisher: TopicComponent {
         return batch.bodies.withUnsafeBytes { bytes in
             withRun { run in
                 batch.visitBodies(in: bytes) { run.append(encoded: $0) }
-                let isAdmitted = admission.admit(&run, slot, mayWait: mayWait) { popOutbox(slot) }
+                let isAdmitted = admission.admit(&run, slot, mayWait: mayWait) {
+                    outboxes[slot].removeFirst()
+                }
                 if isAdmitted { commits.answer(run.outcomes, to: batch.target, slot) }
                 return isAdmitted
             }
@@ -316,17 +296,16 @@ package final class Publisher: TopicComponent {
     }
 
     /// Returns the peer index of the leader, or `nil` if the next batch may not be forwarded yet.
-    private func forwardTarget(_ slot: GroupSlot) -> PeerIndex? {
-        let (group, state) = (groups[slot], states[slot])
+    private func forwardTarget(_ slot: GroupSlot, byteCount: Int) -> PeerIndex? {
         // A publish that is sent to a silent leader can only end with an unknown outcome.
-        guard let leader = group.leader, let peerIndex = peers.index(of: leader),
-            peers[peerIndex].canReply,
-            peers[peerIndex].accepts(state.outbox.first?.byteCount ?? 0)
+        guard let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
+            peers[peerIndex].canReply, peers[peerIndex].accepts(byteCount)
         else { return nil }
-        guard state.outstandingForwards > 0 else { return peerIndex }
-        guard state.forwardedBytes < shard.limits.forwardedBytes else { return nil }
+        let outbox = outboxes[slot]
+        guard outbox.outstandingForwards > 0 else { return peerIndex }
+        guard outbox.forwardedBytes < shard.limits.forwardedBytes else { return nil }
         // Without a term, a refused batch could be overtaken, so only one is sent at a time.
-        guard let target = state.forwardTarget, target.term > .zero else { return nil }
+        guard let target = outbox.forwardTarget, target.term > .zero else { return nil }
         return target.node == leader && target.term == forwardTerm(slot) ? peerIndex : nil
     }
 
@@ -336,12 +315,7 @@ package final class Publisher: TopicComponent {
     func forwardTerm(_ slot: GroupSlot) -> Term {
         if let term = groups[slot].raft?.currentTerm { return term }
         let reported = reports.received(slot)?.term ?? .zero
-        return reported > states[slot].refusedTerm ? reported : .zero
-    }
-
-    private func popOutbox(_ slot: GroupSlot) {
-        guard let batch = states[slot].outbox.popFirst() else { return }
-        states[slot].outboxBytes -= batch.byteCount
+        return reported > outboxes[slot].refusedTerm ? reported : .zero
     }
 
     // MARK: - Refusing publishes
@@ -352,12 +326,12 @@ package final class Publisher: TopicComponent {
     /// waits have their own limits.
     package func sweep(_ slot: GroupSlot) {
         guard hasQueued(slot),
-            states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot, isUrgent: true)
+            outboxes[slot].outstandingForwards > 0 || !admission.mayAdmit(slot, isUrgent: true)
         else { return }
-        while let batch = states[slot].outbox.first,
+        while let batch = outboxes[slot].batches.first,
             shard.now.since(batch.since) > peers.leaderWait(forBytes: batch.byteCount)
         {
-            popOutbox(slot)
+            outboxes[slot].removeFirst()
             if !batch.isRequests { counters.refusedWithoutLeader += UInt64(batch.count) }
             switch batch.target {
             case .clients where batch.isRequests: refuse(requests: batch, slot)
@@ -384,8 +358,8 @@ package final class Publisher: TopicComponent {
 
     /// Refuses all queued publishes of a deleted topic, with `text` as the error message.
     package func refuseQueued(_ slot: GroupSlot, _ text: String) {
-        while let batch = states[slot].outbox.first {
-            popOutbox(slot)
+        while let batch = outboxes[slot].batches.first {
+            outboxes[slot].removeFirst()
             switch batch.target {
             case .clients where batch.isRequests:
                 refuse(requests: batch, slot, isTopicDeleted: true)
@@ -402,18 +376,15 @@ package final class Publisher: TopicComponent {
     /// retried.
     func returnForwards(_ slot: GroupSlot, of node: NodeID? = nil) {
         var kept: [PublishBatch] = []
-        while let batch = states[slot].outbox.first {
-            popOutbox(slot)
+        while let batch = outboxes[slot].batches.first {
+            outboxes[slot].removeFirst()
             if case .peer(let sender, let request) = batch.target, node ?? sender == sender {
                 commits.sendForwardReply(to: sender, request, .notLeader, "", [])
             } else {
                 kept.append(batch)
             }
         }
-        for batch in kept {
-            states[slot].outbox.append(batch)
-            states[slot].outboxBytes += batch.byteCount
-        }
+        for batch in kept { outboxes[slot].append(batch) }
     }
 
     /// Returns whether this node leads the group, is not transferring leadership, and lacks disk
@@ -444,13 +415,13 @@ package final class Publisher: TopicComponent {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { outboxes.store(Outbox(), at: slot) }
 
     /// Counts a publish that a frontend has refused because no leader could confirm its topic.
     package func countRefusalWithoutLeader() { counters.refusedWithoutLeader += 1 }
 
     var queueLimits: [QueueLimit] {
-        let largest = states.lazy.map(\.outboxBytes).max() ?? 0
+        let largest = outboxes.lazy.map(\.byteCount).max() ?? 0
         return [
             QueueLimit("bytes waiting for one leader", largest, limit: shard.limits.outboxBytesMax)
         ]
@@ -486,7 +457,7 @@ package final class Publisher: TopicComponent {
             .gauge(
                 "wiber_outbox_bytes",
                 "Bytes of publishes waiting for a leader.",
-                states.reduce(0) { $0 + $1.outboxBytes }
+                outboxes.reduce(0) { $0 + $1.byteCount }
             ),
             .gauge(
                 "wiber_forwards_outstanding",

@@ -33,14 +33,15 @@ package final class CommitQueue: TopicComponent {
         + " Retry with the same message ID (PUBID or Nats-Msg-Id), or check the topic's"
         + " history."
 
-    /// The state of each group, indexed by slot.
-    private var states = TypedArray<GroupSlot, State>()
+    /// The waiters of each group, ordered by fence.
+    private var waiters = TypedArray<GroupSlot, RingBuffer<CommitWaiter>>()
+    private var rounds = TypedArray<GroupSlot, Rounds>()
 
-    private final class State {
-        /// The waiters, ordered by fence.
-        var waiters = RingBuffer<CommitWaiter>()
-        /// The numbers of the rounds in which a majority confirms that this node still leads.
-        var rounds: (needed: UInt64, started: UInt64, confirmed: UInt64) = (0, 0, 0)
+    /// The numbers of the rounds in which a majority confirms that this node still leads.
+    private final class Rounds {
+        var needed: UInt64 = 0
+        var started: UInt64 = 0
+        var confirmed: UInt64 = 0
     }
 
     init(_ lower: BrokerDependencies) {
@@ -64,7 +65,7 @@ package final class CommitQueue: TopicComponent {
     ///
     /// Consecutive stored publishes of one connection share a waiter and a reply ticket.
     func answer(_ run: PublishRun, of connection: ConnectionID, _ slot: GroupSlot) {
-        let (state, count, byteCount) = (states[slot], run.count, run.byteCount)
+        let (count, byteCount) = (run.count, run.byteCount)
         guard let first = run.outcomes.storedFrom else {
             let ticket = clients.reservePublishReply(
                 to: connection,
@@ -80,7 +81,7 @@ package final class CommitQueue: TopicComponent {
             return answer(run.outcomes, to: .clients(runs), slot)
         }
         let end = Sequence(first.rawValue &+ UInt64(count))
-        if let last = state.waiters.last, last.fence == CommitWaiter.open,
+        if let last = waiters[slot].last, last.fence == CommitWaiter.open,
             case .run(connection, let ticket, let earlier) = last.answer,
             earlier.upperBound == first,
             let channel = clients[connection], channel.replies.isNewest(ticket)
@@ -91,71 +92,65 @@ package final class CommitQueue: TopicComponent {
                 ticket: ticket,
                 earlier.lowerBound..<end
             )
-            state.waiters[state.waiters.count - 1].answer = answer
+            waiters[slot][waiters[slot].count - 1].answer = answer
             return
         }
         let ticket = clients.reservePublishReply(to: connection, count: count, byteCount: byteCount)
         let answer = CommitWaiter.Answer.run(connection, ticket: ticket, first..<end)
-        state.waiters.append(CommitWaiter(fence: CommitWaiter.open, answer: answer))
+        waiters[slot].append(CommitWaiter(fence: CommitWaiter.open, answer: answer))
     }
 
     /// Sends outcomes to their recipient, once they and all earlier waiters are committed.
     func answer(_ outcomes: PublishOutcomes, to target: PublishBatch.Target, _ slot: GroupSlot) {
-        let state = states[slot]
-        let fence = max(outcomes.fence ?? .zero, state.waiters.last?.fence ?? .zero)
+        let fence = max(outcomes.fence ?? .zero, waiters[slot].last?.fence ?? .zero)
         var waiter = CommitWaiter(fence: fence, answer: .outcomes(outcomes.runs, target))
         if fence == CommitWaiter.open, groups.withTopic(slot, { $0.isBuilderEmpty }) {
             waiter.fence = groups[slot].lastEntry.index
             // A failed condition is a read, and a deposed leader would give a stale answer.
             if groups[slot].members.count > 1, outcomes.hasConflict {
-                waiter.round = state.rounds.started + 1
-                state.rounds.needed = max(state.rounds.needed, waiter.round)
+                waiter.round = rounds[slot].started + 1
+                rounds[slot].needed = max(rounds[slot].needed, waiter.round)
             }
         }
-        state.waiters.append(waiter)
+        waiters[slot].append(waiter)
     }
 
     /// Starts the next round for the failed conditions that no new entry confirms (Raft §8).
     func confirmLeadership(_ slot: GroupSlot) {
-        let state = states[slot]
-        guard state.rounds.needed > state.rounds.started,
-            state.rounds.started == state.rounds.confirmed
-        else { return }
-        state.rounds.started += 1
+        let current = rounds[slot]
+        guard current.needed > current.started, current.started == current.confirmed else { return }
+        current.started += 1
         readIndex.request(slot) { [unowned self] result in
             switch result {
-            case .applied: state.rounds.confirmed += 1
-            case .timedOut: state.rounds.started -= 1
+            case .applied: current.confirmed += 1
+            case .timedOut: current.started -= 1
             }
-            if states[slot] === state { groups.markDirty(slot) }
+            if rounds[slot] === current { groups.markDirty(slot) }
         }
     }
 
     /// Answers a command once the entry at `index` is committed.
     package func wait(for index: LogIndex, _ slot: GroupSlot, answering origin: CommandOrigin) {
-        states[slot].waiters.append(CommitWaiter(fence: index, answer: .command(origin)))
+        waiters[slot].append(CommitWaiter(fence: index, answer: .command(origin)))
     }
 
     /// Returns whether any request waits for a commit in the group.
-    func hasWaiters(_ slot: GroupSlot) -> Bool { !states[slot].waiters.isEmpty }
+    func hasWaiters(_ slot: GroupSlot) -> Bool { !waiters[slot].isEmpty }
 
     /// Closes the open chunk, appends it to the log and starts its replication.
     ///
     /// Does nothing if the chunk is empty. Discards the chunk if this node is no longer the leader.
     package func finishChunk(_ slot: GroupSlot) {
-        guard !groups[slot].topic.isBuilderEmpty, let entry = groups[slot].nextEntry else { return }
-        guard groups[slot].isLeader else { return topics[slot].discardBuilder() }
+        let group = groups[slot]
+        guard !group.topic.isBuilderEmpty, let entry = group.nextEntry else { return }
+        guard group.isLeader else { return topics[slot].discardBuilder() }
         let chunk = topics[slot].finish(
-            group: groups[slot].id,
+            group: group.id,
             entry: entry,
             expiry: clocks.expiryTime(slot),
             lamport: shard.clock.nextLamport
         )
-        var index = states[slot].waiters.count - 1
-        while index >= 0, states[slot].waiters[index].fence == CommitWaiter.open {
-            states[slot].waiters[index].fence = entry.index
-            index -= 1
-        }
+        waiters[slot].closeFences(at: entry.index)
         consensus.propose(slot, chunk)
     }
 
@@ -163,10 +158,11 @@ package final class CommitQueue: TopicComponent {
 
     /// Answers the waiters whose fences are committed, in order.
     func answerWaiters(_ slot: GroupSlot) {
-        while let waiter = states[slot].waiters.first, waiter.fence <= answerableIndex(slot),
-            waiter.round <= states[slot].rounds.confirmed || waiter.fence < groups[slot].applied
+        while let waiter = waiters[slot].first, waiter.fence <= answerableIndex(slot),
+            waiter.round == 0 || waiter.round <= rounds[slot].confirmed
+                || waiter.fence < groups[slot].applied
         {
-            states[slot].waiters.popFirst()
+            waiters[slot].popFirst()
             switch waiter.answer {
             case .run(let connection, let ticket, let sequences):
                 clients.complete(connection, ticket, storedFrom: sequences.lowerBound)
@@ -180,7 +176,7 @@ package final class CommitQueue: TopicComponent {
     /// entries.
     func failWaiters(_ slot: GroupSlot) {
         defer { reset(slot) }
-        while let waiter = states[slot].waiters.popFirst() {
+        while let waiter = waiters[slot].popFirst() {
             switch waiter.answer {
             case .run(let connection, let ticket, _):
                 var code = ErrorCode.unknown
@@ -196,26 +192,30 @@ package final class CommitQueue: TopicComponent {
 
     /// Sends each connection of a batch its share of the outcomes.
     func answer(_ runs: [PublishBatch.Run], _ outcomes: [ForwardRun], of slot: GroupSlot) {
-        var remaining = outcomes[...]
-        for run in runs {
-            let (connection, ticket) = (run.connection, run.ticket)
-            if let first = remaining.first, first.count == run.count, first.isPlainlyStored {
-                remaining.removeFirst()
-                clients.complete(connection, ticket, storedFrom: first.first)
-                continue
+        // The next outcome, and the number of its publishes that have been answered.
+        var (index, used) = (0, UInt32(0))
+        func take(upTo limit: UInt32) -> ForwardRun? {
+            guard index < outcomes.count else { return nil }
+            var part = outcomes[index]
+            part.count = min(limit, part.count - used)
+            if part.outcome == .stored || part.outcome == .duplicate {
+                part.first = Sequence(part.first.rawValue &+ UInt64(used))
             }
+            used += part.count
+            if used == outcomes[index].count { (index, used) = (index + 1, 0) }
+            return part
+        }
+        nextRun: for run in runs {
+            let (connection, ticket) = (run.connection, run.ticket)
             var replies: [PublishReply] = []
             var unanswered = run.count
-            while unanswered > 0, let result = remaining.first {
-                let count = min(unanswered, result.count)
-                replies.append(reply(result, count, slot))
-                unanswered -= count
-                remaining[remaining.startIndex].count -= count
-                if result.outcome == .stored || result.outcome == .duplicate {
-                    let next = result.first.rawValue + UInt64(count)
-                    remaining[remaining.startIndex].first = Sequence(next)
+            while unanswered > 0, let part = take(upTo: unanswered) {
+                if part.count == run.count, part.isPlainlyStored {
+                    clients.complete(connection, ticket, storedFrom: part.first)
+                    continue nextRun
                 }
-                if remaining[remaining.startIndex].count == 0 { remaining.removeFirst() }
+                replies.append(reply(part, part.count, slot))
+                unanswered -= part.count
             }
             if connection == .nobody { report(replies, slot) }
             clients.complete(connection, ticket, replies)
@@ -295,14 +295,17 @@ package final class CommitQueue: TopicComponent {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) {
+        waiters.store(RingBuffer(), at: slot)
+        rounds.store(Rounds(), at: slot)
+    }
 
     var metrics: [Metric] {
         [
             .gauge(
                 "wiber_commit_waiters",
                 "Replies waiting for a commit.",
-                states.reduce(0) { $0 + $1.waiters.count }
+                waiters.reduce(0) { $0 + $1.count }
             )
         ]
     }

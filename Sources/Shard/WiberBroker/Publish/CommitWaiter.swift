@@ -23,3 +23,14 @@ struct CommitWaiter {
     /// The round that must confirm this node's leadership, unless an entry after the fence does.
     var round: UInt64 = 0
 }
+
+extension RingBuffer<CommitWaiter> {
+    /// Makes the waiters of the open chunk wait for the entry that the chunk has become.
+    mutating func closeFences(at index: LogIndex) {
+        var position = count - 1
+        while position >= 0, self[position].fence == CommitWaiter.open {
+            self[position].fence = index
+            position -= 1
+        }
+    }
+}

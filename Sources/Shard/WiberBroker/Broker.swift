@@ -126,16 +126,22 @@ package final class Broker {
     /// are due.
     package func endTurn(of slot: GroupSlot) {
         consumerLog.load(slot)
-        logFences.endTurn(of: slot)
-        timers.advance(slot)
+        // A change of the role marks the group as dirty again.
+        let isLeader = groups[slot].isLeader
+        if isLeader {
+            logFences.endTurn(of: slot)
+            timers.advance(slot)
+        }
         schedules.advance(slot)
         retention.markers.endTurn(of: slot)
         publisher.flush(slot)
-        purger.endTurn(of: slot)
+        if isLeader, purger.hasPurges(slot) { purger.endTurn(of: slot) }
         backups.endTurn(of: slot)
+        guard isLeader else { return }
         restorer.advance(slot)
         outlines.advance(slot)
         consumerLog.checkpointPositions(slot)
+        guard commits.hasWaiters(slot) else { return }
         commits.confirmLeadership(slot)
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
     }

@@ -36,14 +36,9 @@ final class Restorer: TopicComponent {
         " Delete the topic with `wiber topic rm`, then restore it again, if necessary with"
         + " --no-consumers."
 
-    /// The state of each group, indexed by slot.
-    private var states = TypedArray<GroupSlot, State>()
+    /// The blocks that are being appended.
+    private var tasks: [GroupSlot: ImportTask] = [:]
     private var blockCount: UInt64 = 0
-
-    private final class State {
-        /// The block that is being appended.
-        var importTask: ImportTask?
-    }
 
     init(
         _ lower: BrokerDependencies,
@@ -76,7 +71,7 @@ final class Restorer: TopicComponent {
         guard groups[slot].configuration.isRestoring else {
             return commands.refuse(origin, .badState, ImportError.notRestoring.text(name))
         }
-        guard mayImport(slot), states[slot].importTask == nil, !archiver.holdsRestore(slot) else {
+        guard mayImport(slot), tasks[slot] == nil, !archiver.holdsRestore(slot) else {
             return commands.answer(origin, .notNow)
         }
         let task: ImportTask
@@ -98,15 +93,15 @@ final class Restorer: TopicComponent {
         if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot) {
             return purger.refuseAsLeader(origin, CommandRefusal(.badState, text), slot)
         }
-        states[slot].importTask = task
+        tasks[slot] = task
         blockCount += 1
         groups.markDirty(slot)
     }
 
     /// Appends as much of the current block as the log accepts now.
     func advance(_ slot: GroupSlot) {
-        guard var task = states[slot].importTask, groups[slot].isLeader else { return }
-        states[slot].importTask = nil
+        guard isImporting(slot), groups[slot].isLeader, var task = tasks.removeValue(forKey: slot)
+        else { return }
         do throws(ImportError) {
             for _ in 0..<Self.chunksPerTurn {
                 guard mayImport(slot) else { break }
@@ -131,17 +126,17 @@ final class Restorer: TopicComponent {
             return commands.refuse(task.origin, .badState, text)
         }
         // Continue after the next commit or sweep.
-        states[slot].importTask = task
+        tasks[slot] = task
         groups.retryLater(slot)
     }
 
     /// Returns whether a block is being appended.
-    func isImporting(_ slot: GroupSlot) -> Bool { states[slot].importTask != nil }
+    func isImporting(_ slot: GroupSlot) -> Bool { !tasks.isEmpty && tasks[slot] != nil }
 
     /// Reports an unknown outcome for the current block, because this node is no longer the leader.
     func failImport(_ slot: GroupSlot) {
-        guard let task = states[slot].importTask else { return }
-        states[slot].importTask = nil
+        guard let task = tasks[slot] else { return }
+        tasks[slot] = nil
         commands.answer(task.origin, .unknown)
     }
 
@@ -221,12 +216,12 @@ final class Restorer: TopicComponent {
         let ranges = task.objects?.block.value.entry.ranges ?? []
         archive.run(.hold(folder: groups.archiveFolder(slot), ranges, borrowed)) {
             [unowned self] result in
-            guard states[slot].importTask?.read == token else { return }
+            guard tasks[slot]?.read == token else { return }
             guard case .failure(let error) = result else {
-                states[slot].importTask?.objects?.isHeld = true
+                tasks[slot]?.objects?.isHeld = true
                 return groups.markDirty(slot)
             }
-            states[slot].importTask = nil
+            tasks[slot] = nil
             commands.refuse(task.origin, .badState, "\(error)")
         }
         return token
@@ -307,17 +302,17 @@ final class Restorer: TopicComponent {
         plan.bodiesFrom = LogIndex(.max)
         let token = shard.token()
         diskReads.read(plan) { [unowned self] chunks in
-            guard let task = states[slot].importTask, task.read == token else { return }
+            guard let task = tasks[slot], task.read == token else { return }
             guard let chunks else {
-                states[slot].importTask = nil
+                tasks[slot] = nil
                 return commands.refuse(
                     task.origin,
                     .badState,
                     diskReads.archiveFailure ?? DiskReads.failureText
                 )
             }
-            states[slot].importTask?.read = nil
-            states[slot].importTask?.sources = chunks[...]
+            tasks[slot]?.read = nil
+            tasks[slot]?.sources = chunks[...]
             groups.markDirty(slot)
         }
         return token
@@ -333,7 +328,7 @@ final class Restorer: TopicComponent {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { tasks[slot] = nil }
 
     var metrics: [Metric] {
         [

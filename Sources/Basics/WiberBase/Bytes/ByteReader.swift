@@ -30,6 +30,7 @@ public struct ByteReader {
     var position: Int
 
     /// Creates a reader whose first field is at `offset`.
+    @inlinable
     public init(_ bytes: UnsafeRawBufferPointer, at offset: Int = 0) {
         self.bytes = bytes
         position = Swift.max(0, offset)
@@ -37,10 +38,10 @@ public struct ByteReader {
 
     /// The number of unread bytes.
     @inlinable
-    public var remaining: Int { Swift.max(0, bytes.count - position) }
+    public var remaining: Int { Swift.max(0, bytes.count &- position) }
 
     /// Reads an integer, little-endian.
-    @inlinable
+    @inlinable @inline(__always)
     public mutating func integer<T: FixedWidthInteger>(
         _ type: T.Type = T.self
     ) throws(CodecError) -> T {
@@ -49,7 +50,7 @@ public struct ByteReader {
     }
 
     /// Reads an identifier of 8 bytes.
-    @inlinable
+    @inlinable @inline(__always)
     public mutating func identifier<T: Identifier>(
         _ type: T.Type = T.self
     ) throws(CodecError) -> T {
@@ -57,9 +58,10 @@ public struct ByteReader {
     }
 
     /// Returns the next `count` bytes without copying them.
+    @inlinable @inline(__always)
     public mutating func slice(_ count: Int) throws(CodecError) -> UnsafeRawBufferPointer {
         let start = try advance(count)
-        return UnsafeRawBufferPointer(rebasing: bytes[start..<start + count])
+        return UnsafeRawBufferPointer(start: bytes.baseAddress?.advanced(by: start), count: count)
     }
 
     /// Copies a blob, which is a 32-bit length followed by that many bytes.
@@ -86,7 +88,7 @@ public struct ByteReader {
     @inline(__always)
     public mutating func advance(_ count: Int) throws(CodecError) -> Int {
         guard count >= 0, remaining >= count else { throw .truncated(offset: bytes.count) }
-        defer { position += count }
+        defer { position &+= count }
         return position
     }
 }

@@ -2,7 +2,16 @@ extension [UInt8] {
     /// Appends an integer, little-endian.
     @inlinable
     public mutating func appendInteger<T: FixedWidthInteger>(_ value: T) {
-        Swift.withUnsafeBytes(of: value.littleEndian) { append(contentsOf: $0) }
+        append(addingCapacity: MemoryLayout<T>.size) { span in
+            Swift.withUnsafeBytes(of: value.littleEndian) { span.fill(with: $0) }
+        }
+    }
+
+    /// Appends bytes, with half the fixed cost of `append(contentsOf:)`.
+    @inlinable
+    public mutating func appendBytes(_ bytes: UnsafeRawBufferPointer) {
+        guard !bytes.isEmpty else { return }
+        append(addingCapacity: bytes.count) { $0.fill(with: bytes) }
     }
 
     /// Overwrites an integer, little-endian.
@@ -17,6 +26,7 @@ extension [UInt8] {
     }
 
     /// Appends a 32-bit length in bytes, then the UTF-8 bytes of `text`.
+    @inlinable
     public mutating func appendString(_ text: some UTF8Text) {
         appendInteger(UInt32(clamping: text.utf8.count))
         append(contentsOf: text.utf8)
@@ -25,7 +35,7 @@ extension [UInt8] {
     /// Appends a 32-bit length in bytes, then `bytes`.
     public mutating func appendBlob(_ bytes: [UInt8]) {
         appendInteger(UInt32(clamping: bytes.count))
-        append(contentsOf: bytes)
+        bytes.withUnsafeBytes { appendBytes($0) }
     }
 
     /// Appends `value` as decimal ASCII.
@@ -41,15 +51,24 @@ extension [UInt8] {
                 digits[start] = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: digit)
                 rest = quotient
             }
-            append(contentsOf: UnsafeMutableBufferPointer(rebasing: digits[start..<20]))
+            appendBytes(UnsafeRawBufferPointer(UnsafeBufferPointer(rebasing: digits[start..<20])))
         }
     }
 
     /// Appends the UTF-8 bytes of a literal.
     @inlinable
     public mutating func appendLiteral(_ text: StaticString) {
-        append(
-            contentsOf: UnsafeBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount)
-        )
+        appendBytes(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
+    }
+}
+
+extension OutputSpan<UInt8> {
+    /// Copies `bytes` into an empty span with that capacity.
+    @inlinable @inline(__always)
+    mutating func fill(with bytes: UnsafeRawBufferPointer) {
+        withUnsafeMutableBufferPointer { space, count in
+            UnsafeMutableRawBufferPointer(space).copyMemory(from: bytes)
+            count = bytes.count
+        }
     }
 }

@@ -8,6 +8,15 @@ public struct FieldWriter {
 
     @inlinable init(_ space: UnsafeMutableRawBufferPointer) { self.space = space }
 
+    /// Calls `body` with an empty writer.
+    @inlinable @inline(__always)
+    public static func lend(_ body: (inout FieldWriter) -> Void) {
+        withUnsafeTemporaryAllocation(byteCount: lengthMax, alignment: 8) { space in
+            var fields = FieldWriter(space)
+            body(&fields)
+        }
+    }
+
     /// The fields so far, which are valid only inside the closure that lends the writer.
     @inlinable public var bytes: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: space.baseAddress, count: length)
@@ -28,10 +37,9 @@ extension [UInt8] {
     /// Appends the integers that `write` puts, for about the cost of appending one.
     @inlinable @inline(__always)
     public mutating func appendFields(_ write: (inout FieldWriter) -> Void) {
-        withUnsafeTemporaryAllocation(byteCount: FieldWriter.lengthMax, alignment: 8) { space in
-            var fields = FieldWriter(space)
+        FieldWriter.lend { fields in
             write(&fields)
-            append(contentsOf: fields.bytes)
+            appendBytes(fields.bytes)
         }
     }
 }

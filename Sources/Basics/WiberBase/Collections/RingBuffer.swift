@@ -36,8 +36,8 @@ public struct RingBuffer<Element> {
         _modify {
             precondition(index >= 0 && index < count, "index \(index) of \(count)")
             let slot = position(index)
-            guard var element = slots[slot] else { fatalError("an empty slot") }
-            slots[slot] = nil  // Keep the element uniquely referenced, to avoid a copy.
+            // Keep the element uniquely referenced, to avoid a copy.
+            guard var element = slots[slot].take() else { fatalError("an empty slot") }
             defer { slots[slot] = element }
             yield &element
         }
@@ -45,9 +45,9 @@ public struct RingBuffer<Element> {
 
     /// Adds an element at the end, in amortized O(1).
     @inlinable
-    public mutating func append(_ element: Element) {
+    public mutating func append(_ element: consuming Element) {
         if count == slots.count { grow() }
-        slots[position(count)] = element
+        slots[position(count)] = consume element
         length += 1
     }
 
@@ -57,13 +57,12 @@ public struct RingBuffer<Element> {
     public mutating func popFirst() -> Element? {
         guard count > 0 else { return nil }
         defer {
-            slots[head] = nil
             head = position(1)
             length -= 1
             let isLarge = slots.count > Self.keptCount
             if isLarge, length < slots.count / 8 { resize(to: slots.count / 4) }
         }
-        return slots[head]
+        return slots[head].take()
     }
 
     /// Removes and returns the newest element.
@@ -72,8 +71,7 @@ public struct RingBuffer<Element> {
     public mutating func popLast() -> Element? {
         guard count > 0 else { return nil }
         length -= 1
-        defer { slots[position(count)] = nil }
-        return slots[position(count)]
+        return slots[position(count)].take()
     }
 
     /// Removes all elements, and keeps at most 4,096 slots of capacity.
@@ -93,8 +91,8 @@ public struct RingBuffer<Element> {
     mutating func resize(to size: Int) {
         var resized: [Element?] = []
         resized.reserveCapacity(size)
-        for index in 0..<count { resized.append(slots[position(index)]) }
-        resized.append(contentsOf: repeatElement(nil, count: size - count))
+        for index in 0..<count { resized.append(slots[position(index)].take()) }
+        for _ in count..<size { resized.append(nil) }
         slots = resized
         head = 0
     }

@@ -378,25 +378,18 @@ final class PublishAdmission: TopicComponent {
         _ context: inout Context
     ) -> Admission? {
         guard case .known(let earlier) = key.older else { return .refused(.idsUnavailable) }
-        let (slot, now) = (context.slot, context.now)
+        let (slot, now, length) = (context.slot, context.now, body.encodedLength)
         var conditions = wanted
         // Dead letters have an internal ID. They move messages that the account has already stored.
         if let allowance = context.allowance, !wanted.isExempt,
-            !hasSpace(
-                length: body.encodedLength,
-                isPrivileged: body.internalID != nil,
-                within: allowance,
-                slot
-            )
+            !hasSpace(length: length, isPrivileged: body.internalID != nil, within: allowance, slot)
         {
             conditions.refusal = .accountFull
         }
         let previous =
             context.rules.republishes ? republisher.previousSequence(of: body, slot) : nil
         let admission = topics.update(slot) { topic -> Admission? in
-            guard conditions.isExempt || topic.fits(length: body.encodedLength, wall: now) else {
-                return nil
-            }
+            if !conditions.isExempt, !topic.fits(length: length, wall: now) { return nil }
             let digest = key.digest
             return topic.admit(
                 body,
@@ -414,7 +407,7 @@ final class PublishAdmission: TopicComponent {
         if context.rules.keepsOnlyWanted,
             interest?.isWanted(sequence, subject: body.subject, slot) == false
         {
-            topics[slot].remove(sequence, length: UInt32(clamping: body.encodedLength))
+            topics[slot].remove(sequence, length: UInt32(clamping: length))
         }
         if let previous { republisher.didAdmit(sequence, previous: previous, slot) }
         return admission

@@ -22,9 +22,9 @@ struct PublishSubjects {
     /// Returns whether the topic has so many unwritten index rows that its messages must wait.
     func awaitsWrite(_ slot: GroupSlot) -> Bool {
         // While the index is behind the log, new messages add no rows.
-        guard groups.withTopic(slot, { $0.awaitsIndexWrite && $0.isIndexComplete }) else {
-            return false
-        }
+        guard groups.withTopic(slot, { $0.awaitsIndexWrite }),
+            groups.withTopic(slot, { $0.isIndexComplete })
+        else { return false }
         groups.retryLater(slot)
         return true
     }

@@ -141,7 +141,6 @@ package final class Broker {
         restorer.advance(slot)
         outlines.advance(slot)
         consumerLog.checkpointPositions(slot)
-        guard commits.hasWaiters(slot) else { return }
         commits.confirmLeadership(slot)
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
     }

@@ -22,6 +22,12 @@ extension TypedIndex {
 
     /// Whether `one` comes before `other`.
     @inlinable public static func < (one: Self, other: Self) -> Bool { one.offset < other.offset }
+
+    // swift-format-ignore: NoLeadingUnderscores
+    /// Hashes the value as an `AssignedNumber`.
+    @inlinable public func _rawHashValue(seed: Int) -> Int {
+        AssignedNumber.hash(UInt64(truncatingIfNeeded: offset), seed: seed)
+    }
 }
 
 /// An array that accepts only one type of index.

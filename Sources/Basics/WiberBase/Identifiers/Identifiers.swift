@@ -75,6 +75,12 @@ public struct NodeID: Identifier {
     public var description: String {
         since == .zero ? String(rawValue) : "\(node.rawValue)@\(since)"
     }
+
+    // swift-format-ignore: NoLeadingUnderscores
+    /// Hashes the value as an `AssignedNumber`.
+    @inlinable public func _rawHashValue(seed: Int) -> Int {
+        AssignedNumber.hash(rawValue, seed: seed)
+    }
 }
 
 /// The ID of a Raft group.
@@ -88,6 +94,12 @@ public struct GroupID: Identifier {
     public init(rawValue: UInt64) { self.rawValue = rawValue }
     /// The group that replicates the list of nodes and topics.
     public static let meta = GroupID(rawValue: 0)
+
+    // swift-format-ignore: NoLeadingUnderscores
+    /// Hashes the value as an `AssignedNumber`.
+    @inlinable public func _rawHashValue(seed: Int) -> Int {
+        AssignedNumber.hash(rawValue, seed: seed)
+    }
 }
 
 /// An index and a term, which together identify a log entry (Raft §5.3, log matching).

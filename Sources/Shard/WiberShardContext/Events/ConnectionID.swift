@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// Identifies a connection of a shard.
 ///
 /// The host assigns even numbers to accepted connections. The shard assigns odd numbers to the
@@ -9,4 +11,10 @@ public struct ConnectionID: Hashable, Sendable, CustomStringConvertible {
     public init(rawValue: UInt64) { self.rawValue = rawValue }
     /// The number in decimal.
     public var description: String { String(rawValue) }
+
+    // swift-format-ignore: NoLeadingUnderscores
+    /// Hashes the value as an `AssignedNumber`.
+    @inlinable public func _rawHashValue(seed: Int) -> Int {
+        AssignedNumber.hash(rawValue, seed: seed)
+    }
 }

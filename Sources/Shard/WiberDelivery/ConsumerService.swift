@@ -86,7 +86,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
 
     /// Takes over the consumers of a topic, if this node has become ready to.
     package func endTurn(of slot: GroupSlot) {
-        if topics[slot] != nil { return didUpdate(slot) }
+        if let topic = topics[slot] { return topic.followPolicy() }
         let group = groups[slot]
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
             !group.configuration.isRestoring, !group.awaitsReopening,

@@ -56,7 +56,7 @@ extension Chunk {
     }
 
     /// Creates a chunk from bytes with `count` erased rows, and updates their header to match.
-    private init(_ original: ChunkHeader, erased: consuming [UInt8], count: UInt32) {
+    private convenience init(_ original: ChunkHeader, erased: consuming [UInt8], count: UInt32) {
         var header = original
         header.isErased = true
         header.erasedCount = count

@@ -1,5 +1,7 @@
 /// A finished Raft entry, in the encoding that the WAL, peer frames and segments all use.
-public struct Chunk: Sendable {
+///
+/// It never changes, and is a class only so that passing it on does not copy the header.
+public final class Chunk: Sendable {
     /// The decoded fixed part.
     public let header: ChunkHeader
     /// The encoded chunk, including its header.
@@ -12,7 +14,7 @@ public struct Chunk: Sendable {
     }
 
     /// The entry's index and term.
-    public var id: EntryID { header.id }
+    @inlinable public var id: EntryID { header.id }
 
     /// Whether the chunk holds a large message, and therefore no other.
     public var isLarge: Bool { bytes.count > MessageSize.large }

@@ -150,9 +150,11 @@ public struct ChunkHeader: Equatable, Sendable {
     public init() {}
 
     /// The entry's index and term.
-    public var id: EntryID { EntryID(index: index, term: term) }
+    @inlinable public var id: EntryID { EntryID(index: index, term: term) }
     /// The sequence after this chunk's last message.
-    public var nextSequence: Sequence { Sequence(baseSequence.rawValue &+ UInt64(count)) }
+    @inlinable public var nextSequence: Sequence {
+        Sequence(baseSequence.rawValue &+ UInt64(count))
+    }
     /// The number of rows in the table.
     public var rowCount: Int { Int(count) + Int(relocatedCount) }
     /// Where the removals start, in bytes from the chunk's start.

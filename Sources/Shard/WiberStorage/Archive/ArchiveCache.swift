@@ -260,7 +260,7 @@ final class ArchiveCache {
                 problems.noteSuccess(of: item.key.name, in: item.key.group)
                 bytes = chunks.reduce(0) { $0 + $1.bytes.count }
                 // A chunk's decoded header is kept beside its bytes.
-                item.byteCount = bytes + chunks.count * MemoryLayout<Chunk>.stride
+                item.byteCount = bytes + chunks.count * MemoryLayout<(ChunkHeader, [UInt8])>.stride
             }
             counters.bytes += UInt64(bytes)
             item.byteCount = max(item.byteCount, Self.itemBytesMin)

@@ -31,7 +31,7 @@ public enum FrameWriter {
     /// Appends a Raft message and its chunks as one frame, without an intermediate copy.
     public static func writeRaft(
         group: GroupID,
-        message: [UInt8],
+        message: UnsafeRawBufferPointer,
         chunks: [Chunk],
         sequence: UInt32,
         version: UInt8 = WireVersions.supported.highest,
@@ -40,8 +40,8 @@ public enum FrameWriter {
     ) {
         let start = begin(.raft, sequence, version, &bytes)
         bytes.appendInteger(group.rawValue)
-        bytes += message
-        for chunk in chunks { bytes += chunk.bytes }
+        bytes.appendBytes(message)
+        for index in chunks.indices { bytes += chunks[index].bytes }
         write(stamp, &bytes)
         end(start, &bytes)
     }
@@ -65,14 +65,14 @@ public enum FrameWriter {
         _ bytes: inout [UInt8]
     ) -> Int {
         let start = bytes.count
-        if start == 0 { bytes.reserveCapacity(256) }  // Enough for most event-loop iterations.
-        bytes.appendInteger(UInt32(0))
-        bytes.append(kind.rawValue)
-        bytes.append(kind.isHandshake ? WireVersions.handshake : version)
-        bytes.appendInteger(UInt16(0))
-        bytes.appendInteger(sequence)
-        bytes.appendInteger(UInt32(0))
-        bytes.appendInteger(UInt32(0))
+        bytes.appendFields {
+            $0.put(UInt32(0))
+            $0.put(kind.rawValue)
+            $0.put(kind.isHandshake ? WireVersions.handshake : version)
+            $0.put(UInt16(0))
+            $0.put(sequence)
+            $0.put(UInt64(0))  // Both checksums.
+        }
         return start
     }
 
@@ -219,8 +219,10 @@ public enum FrameWriter {
     }
 
     private static func write(_ stamp: LogicalTime, _ bytes: inout [UInt8]) {
-        bytes.appendInteger(stamp.hlc.rawValue)
-        bytes.appendInteger(stamp.lamport)
+        bytes.appendFields {
+            $0.put(stamp.hlc.rawValue)
+            $0.put(stamp.lamport)
+        }
     }
 
     private static func write(_ reply: ForwardReply, _ bytes: inout [UInt8]) {

@@ -188,13 +188,15 @@ struct FrameTests {
         }
         let chunk = builder.finish(ChunkHeader())
         var bytes: [UInt8] = []
-        FrameWriter.writeRaft(
-            group: GroupID(9),
-            message: [1, 2, 3],
-            chunks: [chunk, chunk],
-            sequence: 1,
-            into: &bytes
-        )
+        [UInt8](1...3).withUnsafeBytes { message in
+            FrameWriter.writeRaft(
+                group: GroupID(9),
+                message: message,
+                chunks: [chunk, chunk],
+                sequence: 1,
+                into: &bytes
+            )
+        }
         let expected = [1, 2, 3] + chunk.bytes + chunk.bytes
         #expect(PeerLink.receiving(bytes).frames == [.raft(GroupID(9), expected)])
     }

@@ -110,7 +110,8 @@ extension RaftDriver {
         guard let peerIndex = peers.index(of: node), peers[peerIndex].openLink != nil else {
             return
         }
-        links.sendRaft(groups[slot].id, encodeEnvelope(message, slot, to: node), [], to: peerIndex)
+        let group = groups[slot]
+        links.send(message, [], of: group.id, from: group.memberID, to: node, at: peerIndex)
     }
 
     /// Sends the leader's commit index to the followers that are still syncing the committed entry.
@@ -211,8 +212,14 @@ extension RaftDriver {
         request.entries = chunks.map { chunk in
             AppendedEntry(term: chunk.header.term, kind: EntryKind(chunk))
         }
-        let message = encodeEnvelope(.append(request), slot, to: replication.node)
-        links.sendRaft(groups[slot].id, message, chunks, to: peerIndex)
+        links.send(
+            .append(request),
+            chunks,
+            of: groups[slot].id,
+            from: groups[slot].memberID,
+            to: replication.node,
+            at: peerIndex
+        )
         counters.appendsSent += 1
         step(
             slot,
@@ -252,19 +259,5 @@ extension RaftDriver {
                 term: replication.request.term
             )
         )
-    }
-
-    /// Encodes a message in the format of ``RaftEnvelope``.
-    private func encodeEnvelope(
-        _ message: RaftMessage,
-        _ slot: GroupSlot,
-        to node: NodeID
-    ) -> [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(96)
-        bytes.appendInteger(groups[slot].memberID?.rawValue ?? 0)
-        bytes.appendInteger(node.rawValue)
-        RaftMessageCodec.encode(message, into: &bytes)
-        return bytes
     }
 }

@@ -1,4 +1,6 @@
 import WiberBase
+import WiberRaft
+import WiberTransport
 
 /// An encoded Raft message, preceded by the 64-bit member IDs of its sender and its receiver.
 struct RaftEnvelope {
@@ -19,5 +21,24 @@ struct RaftEnvelope {
         self.sender = sender
         self.receiver = receiver
         self.message = message
+    }
+}
+
+extension PeerTransport {
+    /// Queues a Raft message in the format of ``RaftEnvelope``, on a link that must be open.
+    func send(
+        _ message: RaftMessage,
+        _ chunks: [Chunk],
+        of group: GroupID,
+        from sender: NodeID?,
+        to receiver: NodeID,
+        at index: PeerIndex
+    ) {
+        FieldWriter.lend { fields in
+            fields.put(sender?.rawValue ?? 0)
+            fields.put(receiver.rawValue)
+            RaftMessageCodec.encode(message, into: &fields)
+            sendRaft(group, fields.bytes, chunks, to: index)
+        }
     }
 }

@@ -20,53 +20,53 @@ enum RaftMessageCodec {
         case confirmed = 8
     }
 
-    /// Appends a message to `bytes`, without its chunks.
+    /// Appends a message to `fields`, without its chunks.
     ///
     /// - Precondition: An append has at most ``entriesMax`` entries. The receiver would reject
     ///   more.
-    static func encode(_ message: RaftMessage, into bytes: inout [UInt8]) {
+    static func encode(_ message: RaftMessage, into fields: inout FieldWriter) {
         if case .append(let request) = message {
             invariant(request.entries.count <= entriesMax, "\(request.entries.count) entries")
         }
         func begin(_ tag: Tag, _ term: Term) {
-            bytes.append(tag.rawValue)
-            bytes.appendInteger(term.rawValue)
+            fields.put(tag.rawValue)
+            fields.put(term.rawValue)
         }
         switch message {
         case .voteRequest(let request):
             begin(.voteRequest, request.term)
-            encode(request.last, into: &bytes)
-            bytes.append((request.isPreVote ? 1 : 0) | (request.isTransfer ? 2 : 0))
+            encode(request.last, into: &fields)
+            fields.put(UInt8(request.isPreVote ? 1 : 0) | (request.isTransfer ? 2 : 0))
         case .voteResponse(let response):
             begin(.voteResponse, response.term)
-            bytes.append((response.isPreVote ? 1 : 0) | (response.isGranted ? 2 : 0))
+            fields.put(UInt8(response.isPreVote ? 1 : 0) | (response.isGranted ? 2 : 0))
         case .append(let request):
             begin(.append, request.term)
-            encode(request.previous, into: &bytes)
-            bytes.appendInteger(request.commit.rawValue)
-            bytes.append(request.isProbe ? 1 : 0)
-            bytes.appendInteger(UInt32(request.entries.count))
+            encode(request.previous, into: &fields)
+            fields.put(request.commit.rawValue)
+            fields.put(UInt8(request.isProbe ? 1 : 0))
+            fields.put(UInt32(request.entries.count))
         case .appendResponse(let response):
             begin(.appendResponse, response.term)
-            bytes.append(response.isRejected ? 1 : 0)
-            bytes.appendInteger(response.match.rawValue)
-            bytes.appendInteger(response.verified.rawValue)
-            bytes.appendInteger(response.refused.rawValue)
-            encode(response.hint, into: &bytes)
+            fields.put(UInt8(response.isRejected ? 1 : 0))
+            fields.put(response.match.rawValue)
+            fields.put(response.verified.rawValue)
+            fields.put(response.refused.rawValue)
+            encode(response.hint, into: &fields)
         case .timeoutNow(let term): begin(.timeoutNow, term)
         case .stepDown(let term): begin(.stepDown, term)
         case .confirm(let term, let round):
             begin(.confirm, term)
-            bytes.appendInteger(round)
+            fields.put(round)
         case .confirmed(let term, let round):
             begin(.confirmed, term)
-            bytes.appendInteger(round)
+            fields.put(round)
         }
     }
 
-    private static func encode(_ entry: EntryID, into bytes: inout [UInt8]) {
-        bytes.appendInteger(entry.index.rawValue)
-        bytes.appendInteger(entry.term.rawValue)
+    private static func encode(_ entry: EntryID, into fields: inout FieldWriter) {
+        fields.put(entry.index.rawValue)
+        fields.put(entry.term.rawValue)
     }
 
     /// The term of an append, without its entries; `nil` for any other message.
@@ -156,6 +156,7 @@ enum RaftMessageCodec {
         let count = try reader.integer(UInt32.self)
         guard count <= entriesMax else { throw .invalid(field: "entries", value: UInt64(count)) }
         var chunks: [Chunk] = []
+        var entries: [AppendedEntry] = []
         var expected = previous.index.next
         for _ in 0..<count {
             let chunk = try Chunk.decode(reader.bytes, at: reader.offset)
@@ -163,6 +164,7 @@ enum RaftMessageCodec {
             guard chunk.header.group == group, chunk.header.index == expected,
                 chunk.header.term <= term
             else { throw .invalid(field: "entry", value: chunk.header.index.rawValue) }
+            entries.append(AppendedEntry(term: chunk.header.term, kind: EntryKind(chunk)))
             chunks.append(chunk)
             expected = expected.next
         }
@@ -173,7 +175,7 @@ enum RaftMessageCodec {
             term: term,
             previous: previous,
             commit: commit,
-            entries: chunks.map { AppendedEntry(term: $0.header.term, kind: EntryKind($0)) },
+            entries: entries,
             isProbe: isProbe
         )
         return (.append(request), chunks)

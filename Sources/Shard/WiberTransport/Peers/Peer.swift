@@ -72,14 +72,13 @@ package final class Peer {
     /// Whether the node has announced its shutdown since the link opened.
     package internal(set) var saidGoodbye = false
     /// The encoded frames to send at the end of the turn.
-    package internal(set) var out: [UInt8] = []
+    package var out: [UInt8] { output.bytes }
+    var output: PeerOutput
     let large: LargeFrames
-    /// The sequence number of the last frame sent.
-    var frameSequence: UInt32 = 0
     /// Whether the host's buffer for the outgoing link is below its limit.
     package internal(set) var isWritable = true
     /// The protocol version that both nodes use for their frames.
-    package internal(set) var wireVersion: UInt8
+    package var wireVersion: UInt8 { output.version }
 
     // MARK: Reported by the node
 
@@ -115,7 +114,7 @@ package final class Peer {
         self.id = id
         self.address = address
         healthSince = shard.time.wall
-        wireVersion = shard.configuration.formats.wire.lowest
+        output = PeerOutput(version: shard.configuration.formats.wire.lowest)
         large = LargeFrames(shard)
     }
 

@@ -84,7 +84,8 @@ extension PeerTable {
         of peer: Peer
     ) {
         peer.wire = wire
-        peer.wireVersion = shard.configuration.formats.wire.common(with: wire) ?? peer.wireVersion
+        peer.output.version =
+            shard.configuration.formats.wire.common(with: wire) ?? peer.wireVersion
         peer.levels = levels
         peer.software = SoftwareName.isValid(software) ? software : ""
     }

@@ -29,29 +29,21 @@ extension PeerTransport {
     /// The caller must check that the link is open.
     package func sendRaft(
         _ group: GroupID,
-        _ message: [UInt8],
+        _ message: UnsafeRawBufferPointer,
         _ chunks: [Chunk],
         to index: PeerIndex
     ) {
         let peer = peers[index]
-        guard chunks.reduce(0, { $0 + $1.bytes.count }) <= shard.limits.wholeFrameBytes else {
-            let contents = [message] + chunks.map(\.bytes)
+        let length = chunks.indices.reduce(0) { $0 + chunks[$1].bytes.count }
+        guard length == 0 || length <= shard.limits.wholeFrameBytes else {
+            let contents = [Array(message)] + chunks.map(\.bytes)
             return sendLarge(.raft(group, []), contents, to: peer, in: .group(group))
         }
         guard !peer.large.holds(.group(group)) else {
-            let contents = chunks.reduce(into: message) { $0 += $1.bytes }
+            let contents = chunks.reduce(into: Array(message)) { $0 += $1.bytes }
             return peer.large.follow(with: .raft(group, contents), in: .group(group))
         }
-        peer.frameSequence &+= 1
-        FrameWriter.writeRaft(
-            group: group,
-            message: message,
-            chunks: chunks,
-            sequence: peer.frameSequence,
-            version: peer.wireVersion,
-            stamp: shard.clock.tick(),
-            into: &peer.out
-        )
+        peer.output.writeRaft(group, message, chunks, stamp: shard.clock.tick())
         counters.framesSent += 1
     }
 
@@ -64,11 +56,11 @@ extension PeerTransport {
 
     /// Emits the queued frames, with one write for each peer.
     package func flush() {
-        for index in peers.indices where !peers[index].out.isEmpty {
-            guard let connection = peers[index].linkConnection else { continue }
-            counters.bytesSent += UInt64(peers[index].out.count)
-            shard.emit(.write(connection, peers[index].out))
-            peers[index].out = []
+        for peer in peers where !peer.output.bytes.isEmpty {
+            guard let connection = peer.linkConnection else { continue }
+            let bytes = peer.output.take()
+            counters.bytesSent += UInt64(bytes.count)
+            shard.emit(.write(connection, bytes))
         }
     }
 
@@ -102,15 +94,8 @@ extension PeerTransport {
     }
 
     private func write(_ frame: Frame, to peer: Peer) {
-        let fits = FrameWriter.write(
-            frame,
-            sequence: peer.frameSequence &+ 1,
-            version: peer.wireVersion,
-            stamp: shard.clock.tick(),
-            into: &peer.out
-        )
+        let fits = peer.output.write(frame, stamp: shard.clock.tick())
         guard fits else { return dropOversized(for: peer) }
-        peer.frameSequence &+= 1
         counters.framesSent += 1
     }
 

@@ -82,7 +82,7 @@ package final class PeerTransport {
             return shard.emit(.close(connection, reason: "the connection is no longer needed"))
         }
         peers[index].link = .handshake(connection, since: shard.now)
-        peers[index].out.removeAll(keepingCapacity: true)
+        peers[index].output.removeAll()
         peers[index].large.removeAll()
         if let hello = delegate?.hello(to: index) { send(.hello(hello), to: index) }
     }
@@ -173,7 +173,7 @@ package final class PeerTransport {
 
     private func resetLink(_ connection: ConnectionID, _ index: PeerIndex) {
         peers[index].link = .idle
-        peers[index].out.removeAll()
+        peers[index].output.removeAll()
         peers[index].large.removeAll()
         peers[index].isWritable = true
         peers[index].shortestTrip = nil

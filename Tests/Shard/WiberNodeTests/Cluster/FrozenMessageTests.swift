@@ -35,13 +35,15 @@ struct FrozenMessageTests {
         let differences = try Recording.differences(
             of: "raft",
             messages,
-            encode: RaftMessageCodec.encode,
+            encode: { message, bytes in
+                bytes.appendFields { RaftMessageCodec.encode(message, into: &$0) }
+            },
             decode: decode
         )
         #expect(differences == [])
         let used = messages.map { message in
             var bytes: [UInt8] = []
-            RaftMessageCodec.encode(message, into: &bytes)
+            bytes.appendFields { RaftMessageCodec.encode(message, into: &$0) }
             return bytes[0]
         }
         #expect(Set(used) == Recording.tags(refusedAs: "message", input: { [$0] }, decode: decode))

@@ -147,7 +147,7 @@ public final class Chunk: Sendable {
         _ chunk: UnsafeRawBufferPointer,
         _ header: ChunkHeader
     ) throws(CodecError) {
-        _ = try removals(in: chunk, header)
+        if header.removalCount > 0 { _ = try removals(in: chunk, header) }
         try Relocation.verify(chunk, header)
         guard header.rowCount > 0 else { return }
         var table = ByteReader(chunk, at: ChunkHeader.size)

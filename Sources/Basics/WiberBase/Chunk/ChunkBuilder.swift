@@ -88,9 +88,13 @@ public struct ChunkBuilder: Sendable {
         if start < bodies.count, bodies[start] & MessageBody.eventTimeFlag != 0 {
             hasEventTimes = true
         }
-        table.appendInteger(UInt32(bodies.count - start))
-        table.appendInteger(UInt32(delta))
-        table.appendInteger(CRC32C.checksum(bodies, in: start..<bodies.count))
+        let length = UInt32(bodies.count - start)
+        let checksum = CRC32C.checksum(bodies, in: start..<bodies.count)
+        table.appendFields {
+            $0.put(length)
+            $0.put(UInt32(delta))
+            $0.put(checksum)
+        }
         count += 1
     }
 

@@ -252,21 +252,28 @@ public struct ChunkHeader: Equatable, Sendable {
 
     /// Appends the 96-byte header of a chunk that has no erased bodies.
     public func encode(into bytes: inout [UInt8]) {
-        bytes.appendInteger(Self.magic)
-        bytes.appendInteger(checksum)
-        bytes.appendInteger(previousChecksum)
-        bytes.appendInteger(length)
-        bytes.appendInteger(group.rawValue)
-        bytes.appendInteger(index.rawValue)
-        bytes.appendInteger(term.rawValue)
-        bytes.appendInteger(baseSequence.rawValue)
-        bytes.appendInteger(baseTime.rawValue)
-        bytes.appendInteger(baseLamport)
-        bytes.appendInteger(firstSequence.rawValue)
-        bytes.appendInteger(liveBytes)
-        bytes.appendInteger(UInt16(truncatingIfNeeded: rowCount))
-        bytes.appendInteger(removalCount)
-        bytes.appendInteger(kind.rawValue)
+        bytes.appendFields {
+            $0.put(Self.magic)
+            $0.put(checksum)
+            $0.put(previousChecksum)
+            $0.put(length)
+            $0.put(group.rawValue)
+            $0.put(index.rawValue)
+            $0.put(term.rawValue)
+            $0.put(baseSequence.rawValue)
+            $0.put(baseTime.rawValue)
+            $0.put(baseLamport)
+            $0.put(firstSequence.rawValue)
+            $0.put(liveBytes)
+            $0.put(UInt16(truncatingIfNeeded: rowCount))
+            $0.put(removalCount)
+            $0.put(kind.rawValue)
+            $0.put(flags)
+            $0.put(liveMessages)
+        }
+    }
+
+    private var flags: UInt16 {
         var flags = hasIDs ? Self.hasIDsFlag : 0
         if hasTimesToLive { flags |= Self.hasTimesToLiveFlag }
         if isErasing { flags |= Self.erasingFlag }
@@ -277,7 +284,6 @@ public struct ChunkHeader: Equatable, Sendable {
         if isIndexed { flags |= Self.indexedFlag }
         if isSwept { flags |= Self.sweptFlag }
         if continuesRollup { flags |= Self.continuesRollupFlag }
-        bytes.appendInteger(flags)
-        bytes.appendInteger(liveMessages)
+        return flags
     }
 }

@@ -42,17 +42,19 @@ struct BatchHeader: Equatable, Sendable {
     /// Fills in the checksum and appends the 64 bytes.
     mutating func finish(into bytes: inout [UInt8], salt: UInt32) {
         let start = bytes.count
-        bytes.appendInteger(Self.magic)
-        bytes.appendInteger(UInt32(0))
-        bytes.appendInteger(generation)
-        bytes.appendInteger(sequence)
-        bytes.appendInteger(durable)
-        bytes.appendInteger(oldestGeneration)
-        bytes.appendInteger(previousChecksum)
-        bytes.appendInteger(tableChecksum)
-        bytes.appendInteger(count)
-        bytes.appendInteger(length)
-        bytes.appendInteger(UInt64(0))
+        bytes.appendFields {
+            $0.put(Self.magic)
+            $0.put(UInt32(0))
+            $0.put(generation)
+            $0.put(sequence)
+            $0.put(durable)
+            $0.put(oldestGeneration)
+            $0.put(previousChecksum)
+            $0.put(tableChecksum)
+            $0.put(count)
+            $0.put(length)
+            $0.put(UInt64(0))
+        }
         checksum = bytes.withUnsafeBytes {
             CRC32C.checksum(UnsafeRawBufferPointer(rebasing: $0[(start + 8)...]), from: salt)
         }

@@ -63,11 +63,13 @@ struct RecordHeader: Equatable, Sendable {
     }
 
     func encode(into bytes: inout [UInt8]) {
-        bytes.appendInteger(group.rawValue)
-        bytes.appendInteger(index.rawValue)
-        bytes.appendInteger(term.rawValue)
-        bytes.appendInteger(kind.rawValue << Self.kindShift | length)
-        bytes.appendInteger(checksum)
+        bytes.appendFields {
+            $0.put(group.rawValue)
+            $0.put(index.rawValue)
+            $0.put(term.rawValue)
+            $0.put(kind.rawValue << Self.kindShift | length)
+            $0.put(checksum)
+        }
     }
 
     init(decoding reader: inout ByteReader) throws(CodecError) {

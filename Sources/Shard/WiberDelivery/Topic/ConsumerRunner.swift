@@ -40,8 +40,8 @@ package final class ConsumerRunner: Job {
     package private(set) var newestDeadLetter = Sequence.zero
     /// The pause before a full connection is tried again, which doubles while it stays full.
     private var congestionPause = Instant.Span.milliseconds(1)
-    /// Whether the consumer waits for a commit that grants reservations.
-    private var isCommitting = false
+    /// The number of running commits that grant reservations, and the end of those that they cover.
+    var commits = (count: 0, end: UInt64(0))
     /// The range with the deletions that the dispatcher does not know yet.
     private var missedDeletions: Range<Sequence>?
     /// The subjects of a purge that the dispatcher does not know yet; empty for all subjects.
@@ -200,9 +200,8 @@ package final class ConsumerRunner: Job {
         meter.notePull(at: context.shard.now)
         dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
         chargePulls()
-        // Requests that arrive in the same turn must compete by priority, not by arrival.
-        let isRanked = dispatcher.configuration.priority.policy == .prioritized
-        if context.scheduler.hasBudget, !isRanked { run() } else { context.scheduler.wake(self) }
+        let scheduler = context.scheduler
+        if !dispatcher.collectsPulls, scheduler.hasBudget { run() } else { scheduler.wake(self) }
     }
 
     /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
@@ -305,7 +304,7 @@ package final class ConsumerRunner: Job {
             ? min(congestionPause.scaled(by: 2), .seconds(1)) : .milliseconds(1)
         scheduler.wake(self, by: dispatcher.deadline)
         if dispatcher.urgency > .whenever { topic.noteChanges(of: self) }
-        if !isCommitting, let end = dispatcher.uncommittedReservations { commit(before: end) }
+        if let end = dispatcher.uncommittedReservations { commit(before: end) }
         charge()
     }
 
@@ -325,20 +324,6 @@ package final class ConsumerRunner: Job {
             topic.backlogLimit.didDrop(dropped, of: definition.configuration, context, topic.slot)
         }
         if hasMore { context.scheduler.requeue(self) }
-    }
-
-    /// Commits the reservations so far, and then lets their messages go out.
-    private func commit(before end: UInt64) {
-        isCommitting = true
-        topic.whenCommitted([self]) { [self] isCommitted in
-            isCommitting = false
-            guard !isCancelled else { return }
-            guard isCommitted else {
-                return context.scheduler.wake(self, by: context.shard.now + .milliseconds(50))
-            }
-            dispatcher.grantReservations(before: end, at: context.shard.now)
-            context.scheduler.wake(self)
-        }
     }
 
     // MARK: The topic

@@ -7,15 +7,24 @@ extension Dispatcher {
 
     var logsFirst: Bool { redelivery.policy.logsFirst || !tracker.progress.keyRecords.isEmpty }
 
-    /// The argument for ``grantReservations(before:at:)``, or `nil` if no message waits for a commit.
+    /// Whether the pull requests of a turn should share one run, instead of being served at once.
+    ///
+    /// Ranked requests must compete by priority, and logged deliveries wait for a commit anyway.
+    /// A full queue is served at once, because the run may make space for the next request.
+    public var collectsPulls: Bool {
+        definition.configuration.priority.policy == .prioritized
+            || logsFirst && pulls.count != definition.configuration.pull.waitingMax
+    }
+
+    /// The end for ``grantReservations(before:after:)``, or `nil` if no message waits for a commit.
     public var uncommittedReservations: UInt64? {
         reservations.awaitsCommit ? reservations.end : nil
     }
 
     /// Lets reserved messages go out, once the state of the moment at which
-    /// ``uncommittedReservations`` was `end` is committed.
-    public mutating func grantReservations(before end: UInt64, at now: Instant) {
-        reservations.grant(before: end, at: now)
+    /// ``uncommittedReservations`` was `end` is committed, which has taken `duration`.
+    public mutating func grantReservations(before end: UInt64, after duration: Instant.Span) {
+        reservations.grant(before: end, after: duration)
     }
 
     /// How early a rate limit lets a message be reserved.
@@ -53,7 +62,7 @@ extension Dispatcher {
         reservations.append(sequence, at: pass.now)
         pass.budget -= 64
         if Mutant.sentBeforeReserved.isOn {
-            reservations.grant(before: reservations.end, at: pass.now)
+            reservations.grant(before: reservations.end, after: .seconds(0))
         }
     }
 

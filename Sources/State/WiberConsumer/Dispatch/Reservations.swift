@@ -17,8 +17,6 @@ struct Reservations {
     private var grantedEnd: UInt64 = 0
     /// The last time at which a reservation was made or used.
     var lastUse = Instant.zero
-    /// The time since which the reservations that are not granted have waited for their commit.
-    private var commitStart = Instant.zero
     /// The duration of the last commit.
     private var lastCommit = Instant.Span(nanoseconds: 0)
     /// The time that a reservation should expect to wait: for the running commit, and for its own.
@@ -33,18 +31,15 @@ struct Reservations {
     var granted: Sequence? { grantedEnd > start ? queue.first : nil }
 
     mutating func append(_ sequence: Sequence, at now: Instant) {
-        if !awaitsCommit { commitStart = now }
         lastUse = now
         queue.append(sequence)
     }
 
-    mutating func grant(before end: UInt64, at now: Instant) {
+    mutating func grant(before end: UInt64, after duration: Instant.Span) {
         grantedEnd = max(grantedEnd, end)
-        let duration = now.since(commitStart)
         // The shorter of two commits ignores a single stall.
         lead = min(min(duration, lastCommit).scaled(by: 2), Self.leadMax)
         lastCommit = duration
-        commitStart = now
     }
 
     /// Removes all reservations, and returns their messages.

@@ -202,6 +202,21 @@ struct LeaseTests {
         #expect(!worker.waitForMessages(1))
     }
 
+    @Test(arguments: [0, 5] as [UInt64])
+    func `a pull waits for one commit, also during another one`(pause: UInt64) throws {
+        let scene = Scene(.kill, Self.keyed)
+        let harness = scene.harness
+        harness.store(letters: "b")
+        let worker = Worker(harness, on: try #require(harness.leader("S")))
+        scene.run(to: 1)
+        harness.linkDelay = .milliseconds(20)
+        worker.pull("1")
+        harness.run(for: .milliseconds(pause))
+        worker.pull("1")
+        harness.run(for: .milliseconds(60))
+        #expect(worker.sequences.sorted() == [1, 4])
+    }
+
     @Test func `a transfer gives back a job that was reserved and not sent`() throws {
         let scene = Scene(.transfer, #""ack_wait":600000000000,"max_ack_pending":1"#)
         scene.harness.linkDelay = .milliseconds(5)

@@ -22,17 +22,18 @@ import WiberBase
     /// All times are in milliseconds. The dispatcher runs only after a commit and at its deadline.
     private func deliveryTimes(commitTime: () -> UInt64) -> [UInt64] {
         var times: [UInt64] = []
-        var commit: (end: UInt64, time: UInt64)?
+        var commit: (end: UInt64, start: Instant, time: UInt64)?
         for time: UInt64 in 0..<3_000 {
             var isDue = rig.dispatcher.deadline <= rig.host.now
             if let running = commit, running.time == time {
-                rig.dispatcher.grantReservations(before: running.end, at: rig.host.now)
+                let duration = rig.host.now.since(running.start)
+                rig.dispatcher.grantReservations(before: running.end, after: duration)
                 commit = nil
                 isDue = true
             }
             if isDue { times += rig.run().map { _ in time } }
             if commit == nil, let end = rig.dispatcher.uncommittedReservations {
-                commit = (end, time + commitTime())
+                commit = (end, rig.host.now, time + commitTime())
             }
             rig.host.now = rig.host.now + .milliseconds(1)
         }

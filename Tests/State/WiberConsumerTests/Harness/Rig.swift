@@ -264,7 +264,7 @@ final class Rig {
     func commit() throws {
         try flush()
         if let end = dispatcher.uncommittedReservations {
-            dispatcher.grantReservations(before: end, at: host.now)
+            dispatcher.grantReservations(before: end, after: .seconds(0))
         }
     }
 

@@ -68,6 +68,7 @@ public final class SegmentWriter {
         _ chunks: [Chunk]
     ) -> (divergence: Divergence, isNew: Bool)? {
         guard !chunks.isEmpty, let slot = logs.slots[group],
+            previous.index < logs.groups[slot].knownCommit,  // This spares a copy of the log.
             let found = Divergence(logs.groups[slot], leader: term, previous: previous, chunks)
         else { return nil }
         let isNew = logs.groups[slot].divergence?.entries != found.entries

@@ -1,6 +1,8 @@
 import WiberBase
 
 /// One group's log: its entries in memory and the layout of its segments.
+///
+/// The lookups that each entry needs are inlined, because a call would copy the whole log.
 struct GroupLog: Sendable {
     struct Entry: Sendable {
         var chunk: Chunk
@@ -88,6 +90,7 @@ struct GroupLog: Sendable {
     var lastHeader: ChunkHeader? { entries.isEmpty ? headerBelow : entries.last?.chunk.header }
 
     /// The last entry of this log that any process of this node has known to be committed.
+    @inline(__always)
     var knownCommit: LogIndex {
         let isAhead = recordedCommit.index > commit
         return isAhead && term(at: recordedCommit.index) == recordedCommit.term
@@ -118,17 +121,43 @@ struct GroupLog: Sendable {
         firstInMemory = last.index.next
     }
 
+    @inline(__always)
     func entry(at index: LogIndex) -> Entry? {
         guard index >= firstInMemory, index <= last.index, !entries.isEmpty else { return nil }
         return entries[Int(index.rawValue - firstInMemory.rawValue)]
     }
 
+    /// Whether an entry is in memory, and has not been replaced.
+    @inline(__always)
+    func holds(_ id: EntryID) -> Bool { entry(at: id.index)?.chunk.header.term == id.term }
+
     /// The header at `index`, if the entry is in memory or directly precedes those that are.
+    @inline(__always)
     func header(at index: LogIndex) -> ChunkHeader? {
         if index.next == firstInMemory || entries.isEmpty {
             return headerBelow?.index == index ? headerBelow : nil
         }
         return entry(at: index)?.chunk.header
+    }
+
+    /// The index of the entry in memory that has a message, or the first one after its gap.
+    @inline(__always)
+    func indexInMemory(of sequence: Sequence) -> LogIndex? {
+        guard let oldest = entries.first?.chunk, sequence >= oldest.header.baseSequence,
+            let newest = entries.last?.chunk, sequence < newest.header.nextSequence
+        else { return nil }
+        return indexInMemory { $0.header.nextSequence <= sequence }
+    }
+
+    /// The first index in memory for which `isEarly` is false.
+    @inline(__always)
+    func indexInMemory(after isEarly: (Chunk) -> Bool) -> LogIndex {
+        var (low, high) = (0, entries.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if isEarly(entries[middle].chunk) { low = middle + 1 } else { high = middle }
+        }
+        return LogIndex(firstInMemory.rawValue + UInt64(low))
     }
 
     /// Appends an entry, which is already durable if `generation` is not 0.
@@ -160,7 +189,7 @@ struct GroupLog: Sendable {
 
     /// Records that an entry is synced in the WAL, unless it has been replaced since.
     mutating func noteDurable(_ id: EntryID, generation: UInt64) {
-        guard let entry = entry(at: id.index), entry.chunk.header.term == id.term else { return }
+        guard holds(id) else { return }
         entries[Int(id.index.rawValue - firstInMemory.rawValue)].generation = generation
         durable = max(durable, id.index)
     }
@@ -204,6 +233,7 @@ struct GroupLog: Sendable {
     }
 
     /// The term at `index`, or `nil` if the index is outside `base.index ... last.index`.
+    @inline(__always)
     func term(at index: LogIndex) -> Term? {
         if index == base.index { return base.term }
         guard index > base.index, index <= last.index else { return nil }

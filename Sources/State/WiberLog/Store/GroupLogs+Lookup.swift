@@ -171,11 +171,11 @@ extension GroupLogs {
         byteBudget: Int = 1 << 20
     ) -> MessageLocation {
         guard let slot = slots[group] else { return .beyondEnd }
-        let log = groups[slot]
-        guard let last = log.lastHeader, sequence < last.nextSequence else { return .beyondEnd }
-        if let first = log.entries.first?.chunk.header, sequence >= first.baseSequence {
-            return .memory(memoryIndex(log) { $0.nextSequence <= sequence })
+        if let index = groups[slot].indexInMemory(of: sequence) { return .memory(index) }
+        guard let last = groups[slot].lastHeader, sequence < last.nextSequence else {
+            return .beyondEnd
         }
+        let log = groups[slot]
         let base = log.closed.first?.trailer.baseSequence ?? log.active?.header.baseSequence
         guard let base, sequence >= base else {
             let inMemory = log.entries.first?.chunk.header.baseSequence
@@ -204,7 +204,7 @@ extension GroupLogs {
         if let first = log.entries.first?.chunk.header,
             time > first.baseTime || log.firstInMemory == log.firstIndex
         {
-            let after = memoryIndex(log) { $0.baseTime < time }
+            let after = log.indexInMemory { $0.header.baseTime < time }
             return .memory(max(log.firstInMemory, after.previous))
         }
         let after = partition(log.closed) { $0.trailer.firstTime < time }
@@ -223,7 +223,7 @@ extension GroupLogs {
         guard let slot = slots[group], !groups[slot].isEmpty else { return nil }
         let log = groups[slot]
         if let first = log.entries.first?.chunk.header, time > first.baseTime {
-            return max(log.firstInMemory, memoryIndex(log) { $0.baseTime < time }.previous)
+            return max(log.firstInMemory, log.indexInMemory { $0.header.baseTime < time }.previous)
         }
         if let rows = log.active?.tables.sparse, let first = rows.first, time > first.time {
             return rows.last { $0.time < time }?.index
@@ -268,17 +268,6 @@ extension GroupLogs {
         // A read from the start of the file also verifies and repairs the segment header.
         if row == nil { plan.frame = SegmentFrame(header: active.header) }
         return plan
-    }
-
-    /// The first index in memory for which `before` is false.
-    private func memoryIndex(_ log: GroupLog, before: (ChunkHeader) -> Bool) -> LogIndex {
-        var low = 0
-        var high = log.entries.count
-        while low < high {
-            let middle = (low + high) / 2
-            if before(log.entries[middle].chunk.header) { low = middle + 1 } else { high = middle }
-        }
-        return LogIndex(log.firstInMemory.rawValue + UInt64(low))
     }
 
     func partition(

@@ -70,7 +70,7 @@ public final class LogStore {
     public var statistics: LogStatistics {
         var now = logs.counters
         now.queuedEntries = writer.queue.count
-        now.queuedBytes = writer.queuedBytes
+        now.queuedBytes = writer.queue.byteCount
         now.memtableBytes = logs.unflushedBytes
         now.retainedBytes = logs.retainedBytes
         now.walFiles = writer.wal.fileCount

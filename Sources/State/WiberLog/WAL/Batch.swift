@@ -12,9 +12,14 @@ struct Batch: Sendable {
         var header = header
         var table: [UInt8] = []
         table.reserveCapacity(rows.count * RecordHeader.size)
-        for row in rows { row.header.encode(into: &table) }
-        let chunks = rows.compactMap(\.chunk)
-        let payload = chunks.reduce(0) { $0 + $1.bytes.count }
+        var (chunks, payload) = ([Chunk](), 0)
+        chunks.reserveCapacity(rows.count)
+        for row in rows {
+            row.header.encode(into: &table)
+            guard let chunk = row.chunk else { continue }
+            chunks.append(chunk)
+            payload += chunk.bytes.count
+        }
         header.tableChecksum = CRC32C.checksum(table)
         header.count = UInt32(rows.count)
         header.length = UInt32(Self.length(records: rows.count, payload: payload))

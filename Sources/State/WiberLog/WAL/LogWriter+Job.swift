@@ -30,7 +30,7 @@ extension LogWriter {
         takeHealed(&parts)
         takeReappends(&parts)
         let reappended = parts.rows.count
-        let taken = countToTake(parts.payload)
+        let taken = queue.prefix(reaching: logs.options.batchTarget - parts.payload)
         let records = reappended + taken.count
         var hasRoom = makeRoom(
             records: records,
@@ -184,25 +184,18 @@ extension LogWriter {
         healing = []
     }
 
-    private func countToTake(_ payload: Int) -> (count: Int, bytes: Int) {
-        var count = 0
-        var bytes = 0
-        while count < queue.count, count == 0 || payload + bytes < logs.options.batchTarget {
-            bytes += queue[count].chunk.bytes.count
-            count += 1
-        }
-        return (count, bytes)
-    }
-
     /// Takes queued entries, but skips truncated ones, which would leave a gap after a copied tail.
     private func takeQueue(_ count: Int, _ parts: inout Parts) {
+        parts.rows.reserveCapacity(parts.rows.count + count)
+        parts.records.reserveCapacity(parts.records.count + count)
+        parts.completions.reserveCapacity(parts.completions.count + count)
         for _ in 0..<count {
             guard let pending = queue.popFirst() else { break }
             let id = pending.chunk.id
             let group = logs.groups[pending.slot].id
-            queuedBytes -= pending.chunk.bytes.count
-            let term = logs.groups[pending.slot].entry(at: id.index)?.chunk.header.term
-            guard term == id.term, pending.chunk.header.group == group else { continue }
+            guard logs.groups[pending.slot].holds(id), pending.chunk.header.group == group else {
+                continue
+            }
             add(.entry(pending.chunk), pending.slot, &parts)
             let completion = LogCompletion.log(group, through: id.index, tag: pending.tag)
             if case .log(group, _, pending.tag)? = parts.completions.last {
@@ -211,7 +204,6 @@ extension LogWriter {
                 parts.completions.append(completion)
             }
         }
-        takenTotal += UInt64(count)
     }
 
     /// Uses the file's headroom on a full disk, and returns whether it took any entries.
@@ -219,11 +211,7 @@ extension LogWriter {
         // Markers must precede the entries of their groups.
         let isFull = hasMetFullDisk || wal.space == .exhausted
         guard isFull, marks.isEmpty, healing.isEmpty else { return false }
-        let (count, bytes) = QueueOrder.advanceControlEntries(
-            in: &queue,
-            hardStates: &changedHard,
-            taken: takenTotal
-        )
+        let (count, bytes) = queue.advanceControlEntries(hardStates: &changedHard)
         guard count > 0, makeRoom(records: count, payload: bytes, &parts) else { return false }
         takeQueue(count, &parts)
         return true
@@ -267,7 +255,7 @@ extension LogWriter {
         guard !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty else { return }
         var numbers = changedEnds.union(registrations)
         for (slot, position) in changedHard.sorted(by: { $0.key < $1.key })
-        where position <= takenTotal {
+        where position <= queue.takenTotal {
             numbers.insert(slot)
             changedHard[slot] = nil
             let hard = logs.groups[slot].hard

@@ -6,11 +6,6 @@ public import WiberBase
 /// Its methods queue writes, which ``LogStore/nextJob()`` takes as one ``LogJob``.
 public final class LogWriter {
     let logs: GroupLogs
-    struct Pending: Sendable {
-        var slot: LogSlot
-        var chunk: Chunk
-        var tag: Term
-    }
     /// Logs that were replaced or removed in memory, while there was no space to record it.
     struct ChangedLogs: Sendable {
         var installed: [LogSlot] = []
@@ -19,14 +14,8 @@ public final class LogWriter {
     /// The identity and feature level of the data directory.
     public internal(set) var superblock: Superblock
     var wal: WriteAheadLog
-    var queue = RingBuffer<Pending>()
-    var queuedBytes = 0
-    /// The total size of all entries appended since the store was opened, in bytes.
-    public private(set) var appendedBytes: UInt64 = 0
-    /// The numbers of entries that have ever entered and left the queue.
-    var queuedTotal: UInt64 = 0
-    var takenTotal: UInt64 = 0
-    /// For each slot with an unwritten hard state, ``queuedTotal`` at the time of the change.
+    var queue = EntryQueue()
+    /// For each slot with an unwritten hard state, ``EntryQueue/appendedTotal`` at the change.
     var changedHard: [LogSlot: UInt64] = [:]
     /// Slots whose log start or end has changed, so that their hard state record must be written.
     var changedEnds: Set<LogSlot> = []
@@ -49,6 +38,9 @@ public final class LogWriter {
         self.superblock = superblock
         self.wal = wal
     }
+
+    /// The total size of all entries appended since the store was opened, in bytes.
+    public var appendedBytes: UInt64 { queue.appendedBytes }
 
     /// Adds a group, which the next job records ahead of the group's first entry.
     ///
@@ -93,13 +85,10 @@ public final class LogWriter {
         for chunk in chunks {
             invariant(chunk.header.group == group, "chunk of \(chunk.header.group) in \(group)")
             logs.groups[slot].append(chunk)
-            queue.append(Pending(slot: slot, chunk: chunk, tag: tag))
-            queuedBytes += chunk.bytes.count
-            appendedBytes &+= UInt64(chunk.bytes.count)
+            queue.append(EntryQueue.Entry(slot: slot, chunk: chunk, tag: tag))
             logs.unflushedBytes += chunk.bytes.count
             if chunk.isLarge, !logs.largeSlots.contains(slot) { logs.largeSlots.append(slot) }
         }
-        queuedTotal += UInt64(chunks.count)
     }
 
     /// Makes a group's term and vote durable, and reports it only after all earlier appends.
@@ -107,7 +96,7 @@ public final class LogWriter {
         let slot = logs.known(group)
         logs.groups[slot].hard.term = term
         logs.groups[slot].hard.votedFor = votedFor
-        changedHard[slot] = queuedTotal
+        changedHard[slot] = queue.appendedTotal
     }
 
     /// Binds this directory to a cluster and a node ID with the next job.
@@ -142,7 +131,7 @@ public final class LogWriter {
     /// Schedules the jobs that record how far the log is durable.
     public var durableMark: DurableMark {
         get { wal.mark }
-        set { wal.mark = newValue }
+        _modify { yield &wal.mark }
     }
 
     /// Makes the next job record that all earlier batches are durable.

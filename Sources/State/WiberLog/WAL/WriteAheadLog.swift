@@ -202,6 +202,7 @@ struct WriteAheadLog: Sendable {
         let length = Batch.length(records: rows.count, payload: payload)
         let capacity = (WALFile.padded(length) - length) / RecordHeader.size
         var commits: [BatchRow] = []
+        commits.reserveCapacity(min(capacity, unrecordedCommits.count))
         while commits.count < capacity, let slot = unrecordedCommits.popFirst() {
             groups[slot].isCommitUnrecorded = false
             let index = groups[slot].commit

@@ -198,7 +198,10 @@ extension TopicConfiguration {
     }
 
     /// Whether the topic repeats another one, and so accepts no publishes.
-    @inlinable public var isMirror: Bool { stream.copying.mirror != nil }
+    @inlinable public var isMirror: Bool {
+        // A comparison with `nil` would copy the origin.
+        if case .some = stream.copying.mirror { true } else { false }
+    }
 
     /// Whether messages arrive with their sequences and timestamps, as in a restore or a mirror.
     public var importsMessages: Bool { isInert || isMirror }

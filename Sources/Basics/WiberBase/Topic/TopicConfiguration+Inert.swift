@@ -44,7 +44,7 @@ extension TopicConfiguration {
     /// Whether no part of a node may send, fire, consume or write for the topic.
     ///
     /// Except during a restore, such a topic also lacks every setting that could ask for that.
-    @inlinable public var isInert: Bool { isRestoring || standby != nil }
+    @inlinable public var isInert: Bool { if case .some = standby { true } else { isRestoring } }
 
     /// Whether the topic is inert until the role of its account changes, and copies nothing.
     public var isFrozen: Bool { standby.map { $0.history != .zero } ?? false }

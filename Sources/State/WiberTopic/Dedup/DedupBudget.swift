@@ -48,6 +48,6 @@ public final class DedupBudget {
     /// Records that the number of a topic's IDs in memory has changed.
     func update(from old: Int, to new: Int) {
         recentCount += new - old
-        topicCount += (new > 0 ? 1 : 0) - (old > 0 ? 1 : 0)
+        if (new > 0) != (old > 0) { topicCount += new > 0 ? 1 : -1 }
     }
 }

@@ -35,6 +35,7 @@ struct DedupTable {
         pages[(head + offset) / Self.pageSize][(head + offset) % Self.pageSize]
     }
 
+    @inline(never)
     func prefetch(_ digest: Digest128) { fingerprints.prefetch(digest.hash(seed: budget.seed)) }
 
     /// The newest entry with this digest in the log up to `index`.

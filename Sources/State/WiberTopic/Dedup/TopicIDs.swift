@@ -95,8 +95,8 @@ public struct TopicIDs {
         // Each record is inserted one step late, when its part of the table is in the cache.
         var waiting: IDRecord?
         rule.forEachRecord(in: chunk, since: recent.since, digester) { record in
-            recent.prefetch(record.digest)
             if let waiting { recent.insert(waiting) }
+            recent.prefetch(record.digest)
             waiting = record
         }
         if let waiting { recent.insert(waiting) }

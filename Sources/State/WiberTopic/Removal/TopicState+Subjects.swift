@@ -209,6 +209,7 @@ extension TopicState {
     }
 
     /// Whether the message's subject is already indexed or fits the ``SubjectBudget``.
+    @inline(__always)
     func hasSpace(for body: MessageBody) -> Bool {
         !configuration.needsSubjectIndex || !isIndexComplete
             || subjects.hasSpace(for: body)

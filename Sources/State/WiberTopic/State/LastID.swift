@@ -44,11 +44,16 @@ extension Chunk {
 }
 
 extension TopicState {
+    /// The ID of the last message in the open chunk, or else in the log.
+    var newestID: LastID {
+        openChunk.lastID.sequence == openChunk.next.previous ? openChunk.lastID : tailID
+    }
+
     /// Whether the ID of the last message, including the open chunk, is known.
-    public var knowsLastID: Bool { openChunk.lastID.sequence == openChunk.next.previous }
+    public var knowsLastID: Bool { newestID.sequence == openChunk.next.previous }
 
     /// The ID of the last message, including the open chunk; empty if it has none.
-    public var lastID: String { openChunk.lastID.text }
+    public var lastID: String { newestID.text }
 
     /// Learns the last message's ID from the chunk that contains the message.
     ///
@@ -65,7 +70,6 @@ extension TopicState {
         } else {
             tailID.set(nil, of: last)
         }
-        openChunk.lastID = tailID
     }
 
     /// Updates the last ID for a chunk that was appended to the log.

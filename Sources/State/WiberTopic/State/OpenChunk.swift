@@ -12,8 +12,8 @@ struct OpenChunk {
     private(set) var bodyBytes: UInt64 = 0
     /// The message that rolls up the entire topic, and the size of the bodies before it.
     private(set) var rollup: (sequence: Sequence, bytesBefore: UInt64)?
-    /// The ID of the last message, which is that of the log's last one if the chunk is empty.
-    var lastID = LastID()
+    /// The ID of the last message, which is unknown once the log has that message.
+    private(set) var lastID = LastID()
 
     @inlinable var isEmpty: Bool { builder.isEmpty }
     var count: Int { builder.count }
@@ -56,12 +56,13 @@ struct OpenChunk {
         builder.finish(header, removals: removals)
     }
 
-    /// Discards the messages; ``follow(_:at:lastID:)`` must be called next.
+    /// Discards the messages; ``follow(_:at:)`` must be called next.
     mutating func discard() { builder = ChunkBuilder() }
 
     /// Continues after the end of the log.
-    mutating func follow(_ next: Sequence, at time: Timestamp, lastID: LastID) {
-        (self.next, self.time, self.lastID) = (next, time, lastID)
+    mutating func follow(_ next: Sequence, at time: Timestamp) {
+        (self.next, self.time) = (next, time)
+        lastID.forget()
         (bodyBytes, rollup) = (0, nil)
     }
 }

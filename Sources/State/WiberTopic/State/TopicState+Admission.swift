@@ -103,7 +103,7 @@ extension TopicState {
             if awaitsIndex() { return .refused(.subjectsUnknown) }
             guard isIndexComplete else { return .refused(.subjectMemoryFull) }
         }
-        if subjectLoader != nil, configuration.stream.copying.republish != nil {
+        if case .some = configuration.stream.copying.republish, subjectLoader != nil {
             _ = try newestSequence(of: body)  // The republished message names it.
         }
         if let expected = conditions.lastSubjectSequence {
@@ -124,12 +124,14 @@ extension TopicState {
         }
         if let expected = conditions.lastID {
             guard knowsLastID else { return .refused(.lastIDUnknown) }
-            if !openChunk.lastID.is(expected) { return .otherID(actual: openChunk.next.previous) }
+            if !newestID.is(expected) { return .otherID(actual: openChunk.next.previous) }
         }
-        return try reachesFloor(conditions.rollup, body) ? .refused(.kept) : nil
+        guard let rollup = conditions.rollup else { return nil }
+        return try reachesFloor(rollup, body) ? .refused(.kept) : nil
     }
 
     /// The refusal for a message that a memory budget has no space for.
+    @inline(__always)
     func refusalForMemory(_ body: MessageBody) -> AdmissionRefusal? {
         guard hasSpace(for: body) else { return .subjectMemoryFull }
         // An expiry time can be forgotten, unlike a schedule or a message that never expires.

@@ -133,6 +133,6 @@ extension TopicState {
     mutating func resetOpen() {
         var time = tail.lastTime
         if Mutant.tailNotFollowed.isOn { time = committed.lastTime }
-        openChunk.follow(tail.nextSequence, at: time, lastID: tailID)
+        openChunk.follow(tail.nextSequence, at: time)
     }
 }

@@ -47,7 +47,7 @@ struct LastIDTests {
         for chunk in chunks { follower.follow(chunk) }
         func last(_ topic: TopicState) -> [String] {
             ["a", "b", "c", "d"].filter {
-                topic.openChunk.lastID.is(Array($0.utf8)) && topic.knowsLastID
+                topic.newestID.is(Array($0.utf8)) && topic.knowsLastID
             }
         }
         #expect(last(leader) == ["d"] && last(follower) == ["d"])

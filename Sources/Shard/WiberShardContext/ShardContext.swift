@@ -30,15 +30,15 @@ package final class ShardContext {
     /// The policy of the last reload, which decides whether a user can be stored.
     package private(set) var filePolicy: AccessPolicy
     /// This node's number, which changes only when a new node joins a cluster.
-    @exclusivity(unchecked) package private(set) var selfID: NodeID
+    package var selfID: NodeID { current.selfID }
     /// The seeded random source, whose draws must keep their order for a simulation to replay.
     package var random: RandomSource
     package var diskPace = DiskPace()
 
     /// The host's clocks at the current event.
-    @exclusivity(unchecked) package private(set) var time: ShardTime
+    package var time: ShardTime { current.time }
     /// The monotonic clock at the current event.
-    @exclusivity(unchecked) package private(set) var now: Instant
+    package var now: Instant { current.time.now }
     /// The time of the next sweep, which handles retries and timeouts.
     @exclusivity(unchecked) package private(set) var nextSweep = Instant.zero
     private var nextTopicSweep = Instant.zero
@@ -46,10 +46,12 @@ package final class ShardContext {
     /// Whether anything other than heartbeats has arrived since the last turn ended.
     @exclusivity(unchecked) package private(set) var hasPendingWork = false
     /// Whether the shutdown has begun.
-    @exclusivity(unchecked) package private(set) var isStopping = false
+    package var isStopping: Bool { current.isStopping }
     /// Whether the node is in lame duck mode, and asks its clients to move.
     package private(set) var isLameDuck = false
 
+    /// The values that all components read, which need no exclusivity check while they are private.
+    private var current: (time: ShardTime, selfID: NodeID, isStopping: Bool)
     private var pendingEffects: [ShardEffect] = []
     private var commandCompletions: [UInt64: (AdminOutcome) -> Void] = [:]
     private var nextToken: UInt64
@@ -70,16 +72,15 @@ package final class ShardContext {
         remotes = configuration.jetStream.remotes
         diskLimits = DiskLimits(configuration)
         self.digester = digester
-        self.time = time
-        now = time.now
         clock = NodeClock(settings: configuration.clock, time: time)
         work = WorkMeter(budget: limits.turnWork)
         startedAt = time.now
         random = RandomSource(seed: seed)
-        selfID = superblock.clusterID == .zero ? configuration.nodeID : superblock.nodeID
+        let id = superblock.clusterID == .zero ? configuration.nodeID : superblock.nodeID
+        current = (time: time, selfID: id, isStopping: false)
         nextToken = Self.firstToken(superblock)
         serverID = fingerprint(of: superblock.storeID).description
-        if Mutant.nodeNumberListed.isOn { selfID = configuration.nodeID }
+        if Mutant.nodeNumberListed.isOn { current.selfID = configuration.nodeID }
         if Mutant.requestsNumberedAnew.isOn { nextToken = 1 }
         accountsChanged()
     }
@@ -92,7 +93,7 @@ package final class ShardContext {
     }
 
     /// Adopts the number that the cluster has assigned to this node.
-    package func adoptNodeID(_ id: NodeID) { selfID = id }
+    package func adoptNodeID(_ id: NodeID) { current.selfID = id }
 
     /// Replaces the limits on clients, and records the time of the reload.
     package func reload(_ clientLimits: ClientLimits) {
@@ -119,14 +120,13 @@ package final class ShardContext {
     package func markLameDuck() { isLameDuck = true }
 
     /// Sets ``isStopping`` for the rest of the process.
-    package func markStopping() { isStopping = true }
+    package func markStopping() { current.isStopping = true }
 
     // MARK: Turns and sweeps
 
     /// Sets the clocks for the next event.
     package func setTime(_ time: ShardTime) {
-        self.time = time
-        now = time.now
+        current.time = time
         clock.read(time)
         work.resume()
     }

@@ -13,11 +13,11 @@ package final class Tenancy {
     private static let usePerFree = 3
 
     /// Whether there are accounts besides the global one and the system account.
-    ///
-    /// It skips the dynamic exclusivity check, because it is never passed `inout`.
-    @exclusivity(unchecked) package private(set) var hasTenants = false
+    package var hasTenants: Bool { flags.hasTenants }
     /// Whether there are tenants, or the global account has limits.
-    @exclusivity(unchecked) package private(set) var isEnabled = false
+    package var isEnabled: Bool { flags.hasTenants || flags.hasGlobalLimits }
+    /// Private, so that a read needs no exclusivity check.
+    private var flags = (hasTenants: false, hasGlobalLimits: false)
     private var latest = (account: AccountName.global, until: Instant.zero)
     private var contendedUntil = Instant.zero
     /// The numbers of refused requests, for the metrics.
@@ -27,8 +27,7 @@ package final class Tenancy {
 
     /// Follows a change of the accounts.
     package func reload(hasTenants: Bool, hasGlobalLimits: Bool) {
-        self.hasTenants = hasTenants
-        isEnabled = hasTenants || hasGlobalLimits
+        flags = (hasTenants, hasGlobalLimits)
     }
 
     /// Records that the node does work for an account.

@@ -15,11 +15,11 @@ package protocol ReplicaDelegate: AnyObject {
     func countsVote(of node: NodeID) -> Bool
     /// Whether a client waits for the group's next leader. Such groups campaign first.
     func isAwaited(_ slot: GroupSlot) -> Bool
-    /// Called after each step of a group that this node does not lead, before the step's effects.
+    /// Called after a step that has ended this node's leadership, before the step's effects.
     ///
     /// Requests that wait for a commit must fail here, because a new leader may replace their
     /// entries.
-    func didStepWithoutLeading(_ slot: GroupSlot)
+    func didLoseLeadership(_ slot: GroupSlot)
     /// This node's role, the term or the leader has changed.
     func roleChanged(_ change: RoleChange, in slot: GroupSlot)
     /// The leader is about to begin a transfer, during which it can append nothing.

@@ -421,7 +421,7 @@ package final class ShardInspector {
 
     /// Calls `watcher` after each step of each Raft group, before the step's effects run.
     package func watchRaft(_ watcher: @escaping (RaftStep) -> Void) {
-        replicas.consensus.watcher = watcher
+        replicas.consensus.watch(with: watcher)
     }
 
     // MARK: Repair

@@ -19,7 +19,7 @@ extension ShardCore: ReplicaDelegate {
         broker.publisher.hasQueued(slot) || replicas.readIndex.hasReads(slot)
     }
 
-    package func didStepWithoutLeading(_ slot: GroupSlot) {
+    package func didLoseLeadership(_ slot: GroupSlot) {
         broker.didStepWithoutLeading(slot)
         copies.stopLeading(slot)
         consumers.stopLeading(slot)

@@ -33,13 +33,19 @@ package final class Group {
     /// It may still wait for a repair.
     package internal(set) var wasActivated = false
     /// The Raft state machine, or `nil` if this node has no active replica.
-    package internal(set) var raft: Raft?
+    package private(set) var raft: Raft?
+    /// The summary of ``raft``, which needs no exclusivity check while it is private.
+    private var status: RaftStatus?
     /// The state derived from the log.
     ///
     /// It is empty if this node has no active replica.
     @usableFromInline package internal(set) var topic: TopicState
     /// The last entry that ``topic`` has applied.
-    @exclusivity(unchecked) package internal(set) var applied = LogIndex.zero
+    package internal(set) var applied: LogIndex {
+        get { lastApplied }
+        set { lastApplied = newValue }
+    }
+    private var lastApplied = LogIndex.zero
     /// Whether the meta group has skipped entries, and lacks the checkpoint that replaces them.
     package internal(set) var awaitsCheckpoint = false
     /// The last entry whose effect a read on this node is sure to see.
@@ -154,18 +160,30 @@ package final class Group {
 
     /// The entry that this node would append next as the leader, or `nil` without an active replica.
     package var nextEntry: EntryID? {
-        // Reading through `inout` avoids a copy of the whole state.
-        func next(_ raft: inout Raft?) -> EntryID? {
-            guard let index = raft?.lastIndex.next, let term = raft?.currentTerm else { return nil }
-            return EntryID(index: index, term: term)
+        status.map { EntryID(index: $0.lastIndex.next, term: $0.term) }
+    }
+
+    /// Applies the next committed entry to the topic.
+    func apply(_ chunk: Chunk, at now: Instant) {
+        let hasRemnants = chunk.header.removalCount > 0 && configuration.stream.queue != nil
+        let publishes = UInt64(chunk.header.count) - (hasRemnants ? chunk.remnantCount : 0)
+        func update(_ topic: inout TopicState) {
+            topic.applied(chunk)
+            if isLeader, topic.mayTrim { topic.feedHead(chunk) }
+            topic.countPublishes(publishes, now: now)
         }
-        return next(&raft)
+        applied = applied.next
+        update(&topic)
+        if let time = chunk.lastMessageTime { lastMessageTime = time }
     }
 
     // MARK: Membership
 
     /// This node's identity in the group, or `nil` without an active replica.
-    package var memberID: NodeID? { raft?.id }
+    package var memberID: NodeID? { status?.id }
+
+    /// Whether this node has an active replica.
+    package var hasReplica: Bool { status != nil }
 
     /// The members according to the local log, or according to the metadata if the log names none.
     package var members: [NodeID] {
@@ -207,44 +225,49 @@ package final class Group {
     // MARK: Leadership
 
     /// The leader's node, or `nil` if this node knows of none.
-    package var leader: NodeID? { raft == nil ? leaderHint : raft?.leader?.node }
+    package var leader: NodeID? { hasReplica ? status?.leader?.node : leaderHint }
+
+    /// The current term, or `nil` without an active replica.
+    package var term: Term? { status?.term }
 
     /// Whether this node leads the group.
-    package var isLeader: Bool { raft?.role == .leader }
+    package var isLeader: Bool { status?.role == .leader }
 
     /// Whether this node leads the group, and Raft accepts a new entry now.
-    package var acceptsProposals: Bool {
-        // Reading through `inout` avoids a copy of the whole state.
-        func accepts(_ raft: inout Raft?) -> Bool { raft?.role == .leader && raft?.refusal == nil }
-        return accepts(&raft)
-    }
+    package var acceptsProposals: Bool { status?.acceptsProposals ?? false }
 
     /// Whether this node is a candidate or a pre-candidate.
     var isCampaigning: Bool {
-        switch raft?.role {
+        switch status?.role {
         case .preCandidate, .candidate: true
         case .follower, .leader, nil: false
         }
     }
 
     /// Whether this node campaigns in the first election of a new topic, which it expects to win.
-    package var isFirstCandidate: Bool {
-        raft?.role == .candidate && raft?.currentTerm == Term(1)
-    }
+    package var isFirstCandidate: Bool { status?.role == .candidate && term == Term(1) }
 
     /// Whether this node leads the group, and an entry of its own term is committed.
-    package var isTermCommitted: Bool { raft?.isTermCommitted ?? false }
+    package var isTermCommitted: Bool { status?.isTermCommitted ?? false }
 
-    /// Steps the Raft state machine, and returns its next deadline.
-    func step(
-        _ input: Input,
-        _ now: Instant,
-        _ liveness: Liveness,
-        _ effects: inout [Effect]
-    ) -> Instant {
-        raft?.step(input, now: now, liveness: liveness, effects: &effects)
-        // Reading through `inout` avoids a copy of the whole state.
-        func deadline(_ raft: inout Raft?) -> Instant { raft?.nextDeadline ?? .distantFuture }
-        return deadline(&raft)
+    // MARK: Changing the Raft state
+
+    /// The time at which the group must next be stepped.
+    var deadline: Instant { status?.nextDeadline ?? .distantFuture }
+
+    /// Steps the Raft state machine, if there is one.
+    func step(_ input: Input, _ now: Instant, _ liveness: Liveness, _ effects: inout [Effect]) {
+        status = raft?.step(input, now: now, liveness: liveness, effects: &effects)
+        stepCount &+= 1
     }
+
+    /// Replaces the Raft state machine, when the local replica is activated or retired.
+    func setRaft(_ new: Raft?) {
+        raft = new
+        status = new?.status
+        stepCount &+= 1
+    }
+
+    /// Sets whether only one voter may campaign in each term.
+    func setTermsDivided(_ areDivided: Bool) { raft?.areTermsDivided = areDivided }
 }

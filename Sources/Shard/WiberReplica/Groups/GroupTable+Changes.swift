@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberRaft
 package import WiberTopic
 
 /// The changes of a group that the layers above may ask for.
@@ -40,7 +39,7 @@ extension GroupTable {
     package func setAwaitsCheckpoint(_ awaits: Bool) { meta.awaitsCheckpoint = awaits }
 
     /// Lets every node use every term of the meta group, once the cluster has formed.
-    package func endDividedTerms() { meta.raft?.areTermsDivided = false }
+    package func endDividedTerms() { meta.setTermsDivided(false) }
 
     /// Lets retention resume, once the settings of all topics are known to be current.
     package func resumeLimits() {

@@ -15,11 +15,10 @@ extension ReplicaLifecycle {
     package func retire(_ slot: GroupSlot) {
         delegate?.willRetire(slot)
         let leader = groups[slot].leader
-        groups[slot].raft = nil
+        groups[slot].setRaft(nil)
         consensus.clearDeadline(slot)
         groups[slot].leaderHint =
             leader ?? groups[slot].replicas.first { $0.node != shard.selfID }?.node
-        groups[slot].stepCount &+= 1
         groups[slot].topic.truncated(from: LogIndex(1), last: nil)
         groups[slot].topic = emptyTopic(groups[slot].id, groups[slot].configuration)
         groups[slot].applied = .zero

@@ -192,7 +192,7 @@ package final class ReplicaLifecycle: TopicComponent {
         var options = RaftOptions(seed: seed)
         options.checksConsistency = shard.limits.checksConsistency
         options.uncommittedBytesMax = log.groups.uncommittedBytesMax
-        groups[slot].raft = Raft(
+        let raft = Raft(
             id: ownMember(of: id),
             options: options,
             hardState: HardState(
@@ -203,13 +203,13 @@ package final class ReplicaLifecycle: TopicComponent {
             commit: committed,
             now: shard.now
         )
+        groups[slot].setRaft(raft)
         if Mutant.appliedPastSnapshot.isOn, recovered?.base ?? .zero > .zero {
             groups[slot].applied = committed.next
         }
-        groups[slot].raft?.areTermsDivided = id == .meta && log.superblock.clusterID == .zero
+        groups[slot].setTermsDivided(id == .meta && log.superblock.clusterID == .zero)
         groups[slot].leaderHint = nil
-        groups[slot].stepCount &+= 1
-        consensus.setDeadline(slot, groups[slot].raft?.nextDeadline ?? .distantFuture)
+        consensus.setDeadline(slot, groups[slot].deadline)
         if id == .meta {
             delegate?.didLoadMetaLog(committed: commands, uncommitted: metaTail(after: committed))
         }

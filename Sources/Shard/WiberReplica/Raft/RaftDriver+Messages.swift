@@ -64,7 +64,7 @@ extension RaftDriver {
     ///
     /// The replica may have been created after the leader's first append reached its node.
     private func probeLateVoter(_ node: NodeID, _ slot: GroupSlot) {
-        guard groups[slot].id != .meta, groups[slot].raft?.currentTerm == Term(1),
+        guard groups[slot].id != .meta, groups[slot].term == Term(1),
             let progress = groups[slot].raft?.progress(of: node), progress.state == .probe,
             progress.isReachable
         else { return }
@@ -79,8 +79,9 @@ extension RaftDriver {
     {
         guard case .append(let request) = message, let first = chunks.first else { return true }
         let id = groups[slot].id
-        for (before, after) in zip(chunks, chunks.dropFirst()) {
-            guard after.header.previousChecksum == before.header.checksum else { return false }
+        for next in 1..<chunks.count
+        where chunks[next].header.previousChecksum != chunks[next - 1].header.checksum {
+            return false
         }
         guard let local = log.groups.header(id, at: request.previous.index),
             local.id == request.previous
@@ -92,6 +93,7 @@ extension RaftDriver {
     ///
     /// Each divergence is logged once.
     private func diverges(_ group: GroupID, _ request: AppendRequest, _ chunks: [Chunk]) -> Bool {
+        guard !chunks.isEmpty else { return false }
         let found = log.segments.checkAppend(
             group,
             leader: request.term,
@@ -156,9 +158,7 @@ extension RaftDriver {
         let held = heldReplications.removeValue(forKey: peerIndex) ?? [:]
         for (group, replication) in held.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             guard let slot = groups.slotOfGroup[group] else { continue }
-            let isCurrent =
-                groups[slot].isLeader
-                && groups[slot].raft?.currentTerm == replication.request.term
+            let isCurrent = groups[slot].isLeader && groups[slot].term == replication.request.term
             if isCurrent { replicate(slot, replication) } else { reportNotSent(slot, replication) }
         }
     }
@@ -196,7 +196,7 @@ extension RaftDriver {
             $0.header.index >= replication.first && $0.header.index <= replication.last
         }.prefix(RaftMessageCodec.entriesMax)
         guard wanted.first?.header.index == replication.first,
-            groups[slot].raft?.currentTerm == replication.request.term, groups[slot].isLeader
+            groups[slot].term == replication.request.term, groups[slot].isLeader
         else { return reportNotSent(slot, replication) }
         sendChunks(slot, replication, Array(wanted))
     }

@@ -30,10 +30,9 @@ package final class RaftDriver {
     /// How long a node with an outlier clock delays its campaign: two more election timeouts.
     private static let outlierPatience = Instant.Span.milliseconds(1_600)
 
-    /// Called after each step and before its effects.
-    ///
-    /// The simulator's checkers use it.
-    package var watcher: ((RaftStep) -> Void)?
+    private var watcher: ((RaftStep) -> Void)?
+    /// An empty array, whose capacity the next step uses for its effects.
+    private var spareEffects: [Effect] = []
     /// The slot at which ``runDeadlines()`` resumes, so that all groups get to campaign in turn.
     private var nextCampaignSlot: GroupSlot?
     /// The next Raft deadline of each group, by slot.
@@ -41,7 +40,8 @@ package final class RaftDriver {
     /// It is the distant future if there is none.
     private var deadlines = TypedArray<GroupSlot, Instant>()
     /// A lower bound for the time at which ``runDeadlines()`` next has work to do.
-    package private(set) var nextDeadline = Instant.zero
+    package var nextDeadline: Instant { earliestDeadline }
+    private var earliestDeadline = Instant.zero
     /// The appends that wait for a peer's link to become writable, by peer index and group.
     ///
     /// Raft has one outstanding per group and term, and the latest term wins.
@@ -80,23 +80,30 @@ package final class RaftDriver {
     ///
     /// If `input` is an append from the leader, `chunks` are its entries.
     package func step(_ slot: GroupSlot, _ input: Input, chunks: [Chunk] = []) {
-        guard groups[slot].raft != nil else { return }
+        let group = groups[slot]
+        guard group.hasReplica else { return }
         if case .transfer = input { delegate?.willTransfer(slot) }
         var effects: [Effect] = []
-        groups[slot].stepCount &+= 1
+        swap(&effects, &spareEffects)
+        defer { swap(&effects, &spareEffects) }
+        let (wasLeader, deadline) = (group.isLeader, group.deadline)
         if let watcher {
             step(slot, input, &effects, watchedBy: watcher)
         } else {
-            setDeadline(
-                slot,
-                groups[slot].step(input, shard.now, liveness(for: input, slot), &effects)
-            )
+            group.step(input, shard.now, liveness(for: input, slot), &effects)
         }
+        if group.deadline != deadline { deadlines[slot] = group.deadline }
+        earliestDeadline = min(earliestDeadline, group.deadline)
         // Waiters must fail first, because the effects may replace their entries.
-        if !groups[slot].isLeader { delegate?.didStepWithoutLeading(slot) }
+        if wasLeader, !group.isLeader { delegate?.didLoseLeadership(slot) }
+        guard !effects.isEmpty else { return }
         for effect in effects { perform(effect, slot, chunks) }
-        if !effects.isEmpty { groups.markDirty(slot) }
+        groups.markDirty(slot)
+        effects.removeAll(keepingCapacity: true)
     }
+
+    /// Calls `watcher` after each step and before its effects, for the simulator's checkers.
+    package func watch(with watcher: ((RaftStep) -> Void)?) { self.watcher = watcher }
 
     /// Steps every group that has an active replica on this node.
     package func stepAll(_ input: Input) {
@@ -138,7 +145,7 @@ package final class RaftDriver {
     ) {
         let group = groups[slot]
         let before = group.raft
-        setDeadline(slot, group.step(input, shard.now, liveness(for: input, slot), &effects))
+        group.step(input, shard.now, liveness(for: input, slot), &effects)
         guard let before, let after = group.raft else { return }
         watcher(
             RaftStep(
@@ -164,7 +171,7 @@ package final class RaftDriver {
     /// Campaigns that may not start yet are postponed by 10 ms. While all peers are heard, the timers
     /// of idle groups only renew themselves, so they wait for the next sweep (decision 19).
     package func runDeadlines() {
-        nextDeadline = .distantFuture
+        earliestDeadline = .distantFuture
         var campaigns = 0
         var awaited = 0
         // Each node starts at a different slot, so that nodes do not split each other's votes.
@@ -178,7 +185,7 @@ package final class RaftDriver {
                 let deadline = deadlines[slot]
                 guard deadline <= now else {
                     let bound = deadline < idleBound && groups.isActive(slot) ? soon : idleBound
-                    nextDeadline = min(nextDeadline, max(deadline, bound))
+                    earliestDeadline = min(earliestDeadline, max(deadline, bound))
                     continue
                 }
                 let mayStart = delegate?.mayCampaign == true && !abstains(slot)
@@ -195,7 +202,7 @@ package final class RaftDriver {
                     step(slot, .deadline)
                     awaited += 1
                 } else {
-                    nextDeadline = min(nextDeadline, soon)
+                    earliestDeadline = min(earliestDeadline, soon)
                 }
             }
         }
@@ -212,7 +219,7 @@ package final class RaftDriver {
     /// Records the time at which a group must next be stepped.
     func setDeadline(_ slot: GroupSlot, _ deadline: Instant) {
         deadlines[slot] = deadline
-        nextDeadline = min(nextDeadline, deadline)
+        earliestDeadline = min(earliestDeadline, deadline)
     }
 
     /// Forgets the deadline of a slot, whose replica is new or no longer active.
@@ -240,10 +247,9 @@ package final class RaftDriver {
     // MARK: Effects
 
     private func perform(_ effect: Effect, _ slot: GroupSlot, _ chunks: [Chunk]) {
-        let id = groups[slot].id
         switch effect {
         case .persist(let state):
-            writer.persist(id, term: state.term, votedFor: state.votedFor)
+            writer.persist(groups[slot].id, term: state.term, votedFor: state.votedFor)
         case .appendControl(let entry, let kind):
             appendControl(slot, entry, kind)
         case .accept(let first, let last):
@@ -280,30 +286,24 @@ package final class RaftDriver {
     }
 
     private func applyCommitted(_ slot: GroupSlot, through: LogIndex) {
-        let id = groups[slot].id
+        let group = groups[slot]
+        let (id, delegate) = (group.id, delegate)
         delegate?.willCommit(through: through, in: slot)
-        if groups[slot].isLeader {
+        if group.isLeader {
             commitLatency.committed(through: through, inGroupAt: slot, at: shard.now)
         }
-        while groups[slot].applied < through {
-            let index = groups[slot].applied.next
+        while group.applied < through {
+            let index = group.applied.next
             guard let chunk = log.groups.chunk(id, at: index) else {
                 invariant(false, "entry \(index) of group \(id) is committed and not in memory")
                 return
             }
-            groups[slot].applied = index
-            groups[slot].topic.applied(chunk)
+            group.apply(chunk, at: shard.now)
             counters.chunksApplied += 1
             counters.messagesApplied += UInt64(chunk.header.count)
-            if groups[slot].isLeader, groups[slot].topic.mayTrim {
-                groups[slot].topic.feedHead(chunk)
-            }
-            let remnants = groups[slot].configuration.stream.queue == nil ? 0 : chunk.remnantCount
-            groups[slot].topic.countPublishes(UInt64(chunk.header.count) - remnants, now: shard.now)
-            groups[slot].lastMessageTime = chunk.lastMessageTime ?? groups[slot].lastMessageTime
             delegate?.didApply(chunk, in: slot)
         }
-        groups[slot].checkMissing()
+        group.checkMissing()
         writer.commit(id, through: through)
         if id == .meta { announceCommit(slot) }
         delegate?.didCommit(in: slot)
@@ -333,13 +333,15 @@ package final class RaftDriver {
     private func append(_ slot: GroupSlot, _ chunk: Chunk) {
         groups[slot].topic.appended(chunk, digester: shard.digester)
         clocks.mergeLogEnd(slot)
-        writer.append(groups[slot].id, [chunk], tag: groups[slot].raft?.currentTerm ?? .zero)
+        writer.append(groups[slot].id, [chunk], tag: groups[slot].term ?? .zero)
         counters.chunksAppended += 1
     }
 
     /// Appends a leader's entries to a follower's log, replacing any that conflict.
     private func accept(_ slot: GroupSlot, _ indices: ClosedRange<LogIndex>, _ chunks: [Chunk]) {
-        let accepted = chunks.filter { indices.contains($0.header.index) }
+        // The accepted entries end with the append, and are normally all of it.
+        let isWhole = chunks.first?.header.index == indices.lowerBound
+        let accepted = isWhole ? chunks : chunks.filter { indices.contains($0.header.index) }
         invariant(
             UInt64(accepted.count) == indices.upperBound.rawValue - indices.lowerBound.rawValue + 1,
             "\(accepted.count) chunks for \(indices)"
@@ -357,7 +359,7 @@ package final class RaftDriver {
         if let last = accepted.last?.header, last.kind == .messages {
             delegate?.didAcceptMessages(at: last.index, in: slot)
         }
-        writer.append(id, accepted, tag: groups[slot].raft?.currentTerm ?? .zero)
+        writer.append(id, accepted, tag: groups[slot].term ?? .zero)
         counters.chunksAppended += UInt64(accepted.count)
     }
 

@@ -36,9 +36,7 @@ extension Raft {
     ///
     /// An uncommitted change may remove the node with the longest log, so that no other node can
     /// win. That node is then elected once more and finishes the change (Raft thesis §4.2.2).
-    var isPromotable: Bool {
-        (configuration.isVoter(id) || log.hasVoter(id)) && currentTerm < Self.termMax
-    }
+    @inline(__always) var isPromotable: Bool { log.hasVoter(id) && currentTerm < Self.termMax }
 
     /// The term of this node's next campaign; with divided terms, the next one assigned to it.
     var nextTerm: Term {

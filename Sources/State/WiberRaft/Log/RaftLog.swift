@@ -54,9 +54,9 @@ public struct RaftLog: Equatable, Sendable {
     }
 
     /// The active configuration, which is the last one in the log, committed or not (Raft §6).
-    public var configuration: Configuration {
+    @inline(__always) public var configuration: Configuration {
         if Mutant.configurationAtCommit.isOn { return configurations[0].configuration }
-        return configurations.last?.configuration ?? Configuration(voters: [])
+        return configurations[configurations.count - 1].configuration
     }
 
     /// The last committed configuration and all later ones, each with the index of its entry.
@@ -69,7 +69,7 @@ public struct RaftLog: Equatable, Sendable {
 
     /// Whether `node` is a voter in the last committed configuration or in a later one.
     func hasVoter(_ node: NodeID) -> Bool {
-        configurations.contains { $0.configuration.isVoter(node) }
+        configurations.indices.contains { configurations[$0].configuration.isVoter(node) }
     }
 
     /// The term of the entry at `index`, or `nil` outside `base.index...lastIndex`.

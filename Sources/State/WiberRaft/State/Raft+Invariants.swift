@@ -18,7 +18,9 @@ struct Fingerprint {
 /// Node-local invariants, checked after every step (docs/invariants.md, "Raft safety").
 extension Raft {
     /// Checks that the term and commit index never decrease, and a vote never changes in its term.
-    func checkTransition(from before: Fingerprint) {
+    ///
+    /// It is inlined, because a call would copy the whole state.
+    @inline(__always) func checkTransition(from before: Fingerprint) {
         let term = hardState.term
         invariant(term >= before.hardState.term, "term \(before.hardState.term) → \(term)")
         let isSameTerm = term == before.hardState.term
@@ -35,7 +37,7 @@ extension Raft {
     }
 
     /// Runs the constant-time checks, which are always on.
-    private func checkIndices() {
+    @inline(__always) private func checkIndices() {
         invariant(commitIndex <= lastIndex, "commit \(commitIndex), last \(lastIndex)")
         invariant(log.base.index <= commitIndex, "base \(log.base), commit \(commitIndex)")
         invariant(durableIndex <= lastIndex, "durable \(durableIndex), last \(lastIndex)")

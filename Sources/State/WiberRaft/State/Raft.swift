@@ -97,7 +97,7 @@ public struct Raft: Sendable {
     /// The last index in the log, durable or not.
     @inlinable public var lastIndex: LogIndex { log.lastIndex }
     /// The active configuration, which is the last one in the log, committed or not (Raft §6).
-    public var configuration: Configuration { log.configuration }
+    @inline(__always) public var configuration: Configuration { log.configuration }
 
     /// The term and vote that are on disk.
     package var durableHardState: HardState { persistence.durable }
@@ -107,7 +107,7 @@ public struct Raft: Sendable {
     }
 
     /// When the driver must next deliver ``Input/deadline``.
-    public var nextDeadline: Instant {
+    @inline(__always) public var nextDeadline: Instant {
         switch role {
         case .follower: isPromotable ? election.deadline : .distantFuture
         case .preCandidate, .candidate: min(election.deadline, election.resend)
@@ -120,10 +120,24 @@ public struct Raft: Sendable {
     }
 
     /// The reason why a proposal would be refused now, or `nil` if it would be accepted.
-    public var refusal: ProposalRefusal? {
+    @inline(__always) public var refusal: ProposalRefusal? {
         guard role == .leader else { return .notLeader }
         if transfer != nil { return .transferring }
         return leadership.uncommitted.bytes >= options.uncommittedBytesMax ? .uncommittedLimit : nil
+    }
+
+    /// A summary of the state, which only a step changes.
+    @inline(__always) public var status: RaftStatus {
+        RaftStatus(
+            id: id,
+            term: currentTerm,
+            lastIndex: lastIndex,
+            nextDeadline: nextDeadline,
+            leader: leader,
+            role: role,
+            acceptsProposals: refusal == nil,
+            isTermCommitted: isTermCommitted
+        )
     }
 
     /// The replication progress of another member, or `nil` unless this node is its leader.
@@ -138,18 +152,21 @@ public struct Raft: Sendable {
     ///   - now: The current monotonic time, which must never decrease.
     ///   - liveness: When each node was last heard from.
     ///   - effects: Receives the actions that the driver must perform, in order.
+    /// - Returns: The ``status`` after the step.
+    @discardableResult
     public mutating func step(
         _ input: Input,
         now: Instant,
         liveness: Liveness,
         effects: inout [Effect]
-    ) {
+    ) -> RaftStatus {
         let before = Fingerprint(self)
         self.now = now
         persist(&effects)
         dispatch(input, liveness, &effects)
         report(&effects)
         checkTransition(from: before)
+        return status
     }
 
     private mutating func dispatch(

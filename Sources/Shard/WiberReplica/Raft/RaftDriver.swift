@@ -97,8 +97,12 @@ package final class RaftDriver {
         // Waiters must fail first, because the effects may replace their entries.
         if wasLeader, !group.isLeader { delegate?.didLoseLeadership(slot) }
         guard !effects.isEmpty else { return }
-        for effect in effects { perform(effect, slot, chunks) }
-        groups.markDirty(slot)
+        var isDirty = slot == .meta
+        for effect in effects {
+            if !effect.isReplication { isDirty = true }
+            perform(effect, slot, chunks)
+        }
+        if isDirty { groups.markDirty(slot) } else { groups.markActive(slot) }
         effects.removeAll(keepingCapacity: true)
     }
 
@@ -307,7 +311,6 @@ package final class RaftDriver {
         writer.commit(id, through: through)
         if id == .meta { announceCommit(slot) }
         delegate?.didCommit(in: slot)
-        groups.markDirty(slot)
     }
 
     private func appendControl(_ slot: GroupSlot, _ entry: EntryID, _ kind: EntryKind) {

@@ -142,7 +142,10 @@ public struct PublishOptions: Sendable {
 
     private mutating func read(_ headers: UnsafeRawBufferPointer) {
         var (start, isTraceOn) = (0, false)
-        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
+        // The empty line that ends the block is too short for a header.
+        while headers.count - start > 5,
+            let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start)
+        {
             let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
             defer { start = end + 1 }
             guard line.count > 5, line[4] == UInt8(ascii: "-") || line[5] == UInt8(ascii: "-")

@@ -179,8 +179,8 @@ final class MessageGate {
     ) throws(Refusal) -> Value {
         var draft = Draft(message, by: target, origin)
         if draft.options.has(.traceDestination) { try beginTrace(&draft) }
-        let trace = draft.trace
-        defer { if let trace { router.publish(trace, in: origin.space) } }
+        let (trace, space) = (draft.trace, draft.origin.space)
+        defer { if let trace { router.publish(trace, in: space) } }
         do throws(Refusal) {
             let isKept = try map(&draft)
             try checkReserved(&draft)
@@ -203,14 +203,17 @@ final class MessageGate {
     ) -> Value {
         var shown = draft.message
         if let subject = draft.shownSubject { shown.subject = subject }
-        guard draft.origin.kind == .client, draft.trace == nil else {
+        let isDirect = draft.origin.kind == .client && draft.trace == nil
+        let capture = isDirect ? router.soleCapture(of: shown.subject, in: draft.origin.space) : nil
+        guard isDirect, !following.isEmpty, !draft.isMapped else {
             return withUnsafePointer(to: shown) { message in
                 withUnsafePointer(to: draft.options) { options in
                     body(
                         Admitted(
                             draft,
                             .init(start: message, count: 1),
-                            .init(start: options, count: 1)
+                            .init(start: options, count: 1),
+                            soleTopic: capture?.topic
                         )
                     )
                 }
@@ -223,9 +226,7 @@ final class MessageGate {
             swap(&run, &spareRun)
         }
         run.append(shown, draft.options)
-        let capture = router.soleCapture(of: shown.subject, in: draft.origin.space)
-        let isAlone = following.isEmpty || draft.isMapped
-        let size = isAlone ? 0 : extend(&run, capture?.id, from: following, draft.origin)
+        let size = extend(&run, capture?.id, from: following, draft.origin)
         return run.messages.withUnsafeBufferPointer { messages in
             run.options.withUnsafeBufferPointer { options in
                 body(

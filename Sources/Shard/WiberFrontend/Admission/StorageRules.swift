@@ -32,7 +32,7 @@ enum StorageRules {
     /// this one.
     static func refusal(
         of admitted: Admitted,
-        in topic: borrowing TopicConfiguration,
+        in topic: @autoclosure () -> TopicConfiguration,
         isCopied: () -> Bool
     ) -> Failure? {
         let (origin, options) = (admitted.origin, admitted.options[0])
@@ -60,7 +60,7 @@ enum StorageRules {
             return (.forbidden, "Another account's topic accepts no wide rollup. \(Rollup.advice)")
         }
         guard let permissions = origin.permit?.permissions else { return nil }
-        if let rollup, !rollup.isPermitted(by: permissions, in: topic, isCopied: isCopied) {
+        if let rollup, !rollup.isPermitted(by: permissions, in: topic(), isCopied: isCopied) {
             let text = "This user may not roll up subjects to which it may not publish."
             return (.forbidden, "\(text) \(Rollup.advice)")
         }

@@ -107,7 +107,14 @@ struct NATSHub {
 
     // MARK: Subscriptions
 
+    /// The subscription with this ID, unless it has ended.
+    ///
+    /// The getter is `mutating`, because each caller would otherwise copy the whole hub.
     subscript(_ id: SubscriptionID) -> NATSSubscription? {
+        mutating get { active(id) }
+    }
+
+    private func active(_ id: SubscriptionID) -> NATSSubscription? {
         let index = Int(clamping: id.rawValue)
         guard index < subscriptions.count, let found = subscriptions[index], !found.hasEnded
         else { return nil }
@@ -209,7 +216,7 @@ struct NATSHub {
 
     /// Changes the number of subscribers for which a subscription with an origin stands.
     mutating func setWeight(_ weight: Int, of id: SubscriptionID) {
-        guard let subscription = self[id], subscription.weight != weight else { return }
+        guard let subscription = active(id), subscription.weight != weight else { return }
         record(subscription, change: weight - subscription.weight)
         subscription.weight = weight
     }
@@ -298,7 +305,7 @@ struct NATSHub {
         for minimumReach in Peer.Reach.preferred {
             let id = queue.draw(using: &random) { id in
                 work.charge(steps: 1)
-                guard leafCount == 0 || self[id]?.origin == nil else { return false }
+                guard leafCount == 0 || active(id)?.origin == nil else { return false }
                 return peer(of: id).map { peers[$0].reach >= minimumReach }
                     ?? isReceiver(id, of: subject, from: sender)
             }
@@ -316,9 +323,9 @@ struct NATSHub {
         from sender: NATSClient?
     ) -> Bool {
         work.charge(steps: 1)
-        guard case .client(let client, _)? = self[id]?.target else { return false }
+        guard case .client(let client, _)? = active(id)?.target else { return false }
         if let permit = client.session.permit, let subject,
-            permit.denies(subject, queue: self[id]?.interest.queue)
+            permit.denies(subject, queue: active(id)?.interest.queue)
         {
             return false
         }
@@ -327,7 +334,7 @@ struct NATSHub {
 
     /// The peer index of the node that owns a subscription; `nil` if it is local or has ended.
     func peer(of id: SubscriptionID) -> PeerIndex? {
-        guard case .node(let peerIndex)? = self[id]?.target else { return nil }
+        guard case .node(let peerIndex)? = active(id)?.target else { return nil }
         return peerIndex
     }
 
@@ -370,7 +377,7 @@ struct NATSHub {
             remote[peer].leaves[key] = id
             return
         }
-        let weight = min((self[id]?.weight ?? 0) + count, Int(Int32.max))
+        let weight = min((active(id)?.weight ?? 0) + count, Int(Int32.max))
         guard weight <= 0 else { return setWeight(weight, of: id) }
         remote[peer].leaves[key] = nil
         remove(id)

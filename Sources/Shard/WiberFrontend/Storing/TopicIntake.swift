@@ -103,7 +103,7 @@ final class TopicIntake {
         switch origin.waiter {
         case .sender:
             guard let client = origin.sender else { return }
-            store(messages, options, refusal, ownSubject, from: client, slot)
+            store(messages, options, refusal, ownSubject, from: client, group, slot)
             limitPending(client)
         case .text(let connection, let id, let eventTime):
             if let refusal { return clients.refuse(connection, refusal.code, refusal.text) }
@@ -127,9 +127,10 @@ final class TopicIntake {
         _ refusal: StorageRules.Failure?,
         _ ownSubject: [UInt8]?,
         from client: NATSClient,
+        _ group: Group,
         _ slot: GroupSlot
     ) {
-        let (first, options, group) = (messages[0], allOptions[0], groups[slot])
+        let (first, options) = (messages[0], allOptions[0])
         if refusal == nil, let reply = first.reply, FastIngestSubject.matches(reply) {
             let body = Self.body(first, options, ownSubject)
             return batches.addFast(body, reply: reply, slot, from: client)

@@ -34,7 +34,8 @@ struct TopicFlow {
     ) -> UInt64 {
         let header = chunk.header
         let groups = context.lower.replicas.groups
-        let remnants = groups[slot].configuration.stream.queue == nil ? 0 : chunk.remnantCount
+        let hasRemnants = header.removalCount > 0 && groups[slot].configuration.stream.queue != nil
+        let remnants = hasRemnants ? chunk.remnantCount : 0
         let count = UInt64(header.count) - remnants
         deletions.skippedCount &+= remnants
         let goneCount = liveCount &+ count &- header.liveMessages

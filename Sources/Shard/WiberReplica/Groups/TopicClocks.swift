@@ -87,8 +87,10 @@ package final class TopicClocks {
 
     /// Merges the end of a topic's log into the node's logical clocks.
     func mergeLogEnd(_ slot: GroupSlot) {
-        let tail = groups[slot].topic.tail
-        shard.clock.merge(LogicalTime(hlc: tail.lastTime, lamport: tail.nextLamport &- 1))
+        let end = groups.withTopic(slot) {
+            LogicalTime(hlc: $0.tail.lastTime, lamport: $0.tail.nextLamport &- 1)
+        }
+        shard.clock.merge(end)
         updatedClock(slot)
     }
 

@@ -150,13 +150,9 @@ package final class InternalPublisher {
     /// Call this right before the frontend takes the touched connections.
     package func flush() {
         guard channel.isTouched else { return }
-        while let (before, replies) = channel.replies.nextPublishes() {
-            var number = before
-            for reply in replies {
-                for offset in 0..<UInt64(reply.count) {
-                    completions.removeValue(forKey: number)?(reply, offset)
-                    number += 1
-                }
+        while let (before, reply) = channel.replies.nextPublishes() {
+            for offset in 0..<UInt64(reply.count) {
+                completions.removeValue(forKey: before + offset)?(reply, offset)
             }
         }
         channel.isTouched = false

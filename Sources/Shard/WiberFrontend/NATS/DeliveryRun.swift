@@ -31,7 +31,7 @@ struct DeliveryRun {
         permit = client.session.permit.flatMap { $0.checksDeliveries ? $0 : nil }
         // Any message may be the last of a limited or a restricted subscription.
         countMax = subscription.max > 0 || permit != nil ? 1 : 256
-        if client.output.isEmpty { client.output.tail.reserveCapacity(client.outputCapacity) }
+        client.output.prepare(capacity: client.outputCapacity)
     }
 
     /// Whether the run must end, so that the client's backlog is checked.

@@ -100,8 +100,7 @@ final class NATSClient {
     func charge(_ memory: ClientMemory, at now: Instant) {
         var usage = ClientUsage()
         usage.input = inbox.inputMemoryBytes + (batches?.byteCount ?? 0)
-        usage.output = output.ownBytes
-        usage.shared = output.sharedBytes
+        (usage.output, usage.shared) = output.memoryBytes
         usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)
         usage.publishes = session.channel.replies.memoryBytes + acknowledgements.byteCount
         if let held = codec?.memoryBytes, !isClosing {

@@ -39,21 +39,18 @@ extension NATSFrontend {
     /// Publishes to one topic do not wait for those to another.
     func acknowledgeStored(_ client: NATSClient) {
         var sender = OwnSender(router, in: client.space)
-        while let (before, replies) = client.session.channel.replies.nextPublishes() {
-            var next = before
-            for reply in replies where reply.count > 0 {
-                let numbers = next..<(next + UInt64(reply.count))
-                acknowledge(numbers, with: reply, client, &sender)
-                client.batches?.note(reply, to: numbers)
-                client.acknowledgements.remove(numbers)
-                next = numbers.upperBound
-            }
+        while let (before, reply) = client.session.channel.replies.nextPublishes() {
+            let numbers = before..<(before + UInt64(reply.count))
+            guard !numbers.isEmpty else { continue }
+            acknowledge(numbers, with: reply, client, &sender)
+            client.batches?.note(reply, to: numbers)
+            client.acknowledgements.remove(numbers)
         }
         sender.endRun()
         router.intake.batches.finish(client)
         if sender.hitCongestedLink { router.stall(client) }
-        if !hasMuchPending(client) { release(client) }
-        router.hub.touch(client)
+        if client.isHeld, !hasMuchPending(client) { release(client) }
+        if !client.isTouched { router.hub.touch(client) }
     }
 
     /// Answers consecutive publishes to one topic that have the same outcome.
@@ -63,19 +60,19 @@ extension NATSFrontend {
         _ client: NATSClient,
         _ sender: inout OwnSender
     ) {
-        let pending = client.acknowledgements
-        let group = pending.group(of: numbers.lowerBound)
+        let group = client.acknowledgements.group(of: numbers.lowerBound)
         if let codec = client.codec, codec.server == nil {
-            let isDelayed = pending.isDelayed(numbers.lowerBound)
+            let isDelayed = client.acknowledgements.isDelayed(numbers.lowerBound)
             let isJob =
                 groups.slotOfGroup[group].map { groups[$0].configuration.isJobQueue } == true
             return codec.didStore(reply, in: name(of: group), isDelayed: isDelayed, isJob: isJob)
         }
         guard case .stored(let first, _) = reply else {
-            return pending.visitReplies(numbers) { number, inbox in
+            return client.visitReplies(numbers) { number, inbox in
                 // An unknown outcome gets no reply.
                 var stream = name(of: group)
-                if pending.isDelayed(number) { stream = DelayQueue.name(for: stream) }
+                let isDelayed = client.acknowledgements.isDelayed(number)
+                if isDelayed { stream = DelayQueue.name(for: stream) }
                 let json = json(of: reply, at: number - numbers.lowerBound, stream)
                 if !json.isEmpty { json.withUnsafeBytes { sender.reply($0, to: inbox) } }
             }
@@ -84,7 +81,7 @@ extension NATSFrontend {
         let capacity = start.count + NATSWriter.acknowledgementEndMax
         withUnsafeTemporaryAllocation(byteCount: capacity, alignment: 1) { buffer in
             start.withUnsafeBytes { buffer.copyMemory(from: $0) }
-            pending.visitReplies(numbers) { number, inbox in
+            client.visitReplies(numbers) { number, inbox in
                 let sequence = Sequence(first.rawValue &+ (number - numbers.lowerBound))
                 let json = NATSWriter.acknowledgement(sequence, in: buffer, after: start.count)
                 sender.reply(json, to: inbox)
@@ -139,12 +136,12 @@ extension NATSFrontend {
     }
 
     func hasMuchPending(_ client: NATSClient) -> Bool {
-        let replyBytes = client.acknowledgements.byteCount
-        let fastBytes = client.acknowledgements.isEmpty ? 0 : client.batches?.fastBytes ?? 0
+        let (count, replyBytes) = client.acknowledgements.load
+        let fastBytes = count == 0 ? 0 : client.batches?.fastBytes ?? 0
         return max(replyBytes, fastBytes) >= shard.limits.clients.publishBytesPerConnection
-            || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
+            || count >= shard.limits.clients.requestsPerConnection
             || replyBytes >= ClientMemory.allowance
                 && sessions.clientMemory.throttlesPublishes(of: client.session.ledger)
-            || sessions.isCongested(client.session)
+            || client.session.hasManyRequests(shard.limits.clients, sessions.clientMemory)
     }
 }

@@ -292,9 +292,9 @@ final class NATSFrontend {
         var budget =
             sessions.clientMemory.isTransitFull ? 0 : Self.outputBudgets * shard.work.budget
         for client in touched {
-            // A short reply, such as PONG, does not wait for the messages of other clients.
-            let isReply = client.lastHeard >= flushedAt && client.output.count < Self.writeCost
             let size = client.unwritableSince == nil ? client.output.count : 0
+            // A short reply, such as PONG, does not wait for the messages of other clients.
+            let isReply = client.lastHeard >= flushedAt && size < Self.writeCost
             client.isOutputPostponed = budget <= 0 && size > 0 && !isReply
             guard !client.isOutputPostponed else {
                 router.hub.touched.append(client)
@@ -303,29 +303,33 @@ final class NATSFrontend {
             }
             if size > 0 { budget -= size + Self.writeCost }
             client.isTouched = false
-            flush(client)
+            flush(client, size: size)
         }
         flushedAt = shard.now
         let hadPostponedOutput = router.hub.hasPostponedOutput
-        router.hub.hasPostponedOutput = router.hub.touched.contains(where: \.isOutputPostponed)
+        router.hub.hasPostponedOutput = router.hub.touched.contains { $0.isOutputPostponed }
         if hadPostponedOutput { router.resumeStalled() }
     }
 
-    private func flush(_ client: NATSClient) {
+    /// Sends a client's output, whose `size` is 0 if the socket is not writable.
+    private func flush(_ client: NATSClient, size: Int) {
         guard !client.isClosing else { return }
         defer { client.charge(sessions.clientMemory, at: shard.now) }
-        if !client.output.isEmpty, client.unwritableSince == nil {
+        if size > 0 {
             client.lastSent = shard.now
-            sessions.counters.clientBytesSent += UInt64(client.output.count)
+            sessions.counters.clientBytesSent += UInt64(size)
             let length = client.output.tail.count
-            client.outputCapacity = min(length + length / 8, 1 << 20)
+            // The writer asks for space for the longest possible control line.
+            client.outputCapacity = min(length + length / 8 + 64, 1 << 20)
             client.output.drain(to: client.connection, shard.emit)
         } else if client.output.pendingCount > shard.limits.clients.pendingBytes {
             return router.disconnectSlow(client, .pendingBytes)
+        } else {
+            client.output.compact()
         }
-        client.output.compact()
-        let isDone = client.output.isEmpty && client.acknowledgements.isEmpty && !client.isHeld
-        if client.hasInputEnded, isDone { router.close(client, .clientClosed) }
+        guard client.hasInputEnded, !client.isHeld else { return }
+        let isDone = client.output.isEmpty && client.acknowledgements.isEmpty
+        if isDone { router.close(client, .clientClosed) }
     }
 
     // MARK: Timeouts

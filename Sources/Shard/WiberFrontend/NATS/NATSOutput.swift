@@ -44,6 +44,12 @@ struct NATSOutput {
     /// The memory that the output uses besides shared payloads, in bytes.
     var ownBytes: Int { count - sharedBytes + pieces.count * 64 }
 
+    /// ``ownBytes`` and ``sharedBytes``, in one access.
+    var memoryBytes: (own: Int, shared: Int) { (ownBytes, sharedBytes) }
+
+    /// Reserves the capacity for a turn's output, unless there is output already.
+    mutating func prepare(capacity: Int) { if isEmpty { tail.reserveCapacity(capacity) } }
+
     /// Moves a long tail into a piece of its exact size.
     ///
     /// A backlog in one array would take up to twice its size, and more while the array grows.

@@ -5,7 +5,7 @@ import WiberBase
 /// Publishes are numbered from 0 on each connection, and may be answered in any order. The subjects
 /// share one buffer, so that a publish allocates nothing.
 struct PendingAcknowledgements {
-    private struct Entry {
+    fileprivate struct Entry {
         let group: GroupID
         /// The place of the reply subject, counted from the connection's first; empty for none.
         let reply: Range<Int>
@@ -27,6 +27,8 @@ struct PendingAcknowledgements {
     var isEmpty: Bool { entries.isEmpty }
     /// The total length of their reply subjects.
     var byteCount: Int { entries.first.map { base + subjects.count - $0.reply.lowerBound } ?? 0 }
+    /// ``count`` and ``byteCount``, in one access.
+    var load: (count: Int, bytes: Int) { (count, byteCount) }
 
     mutating func append(
         _ group: GroupID,
@@ -54,16 +56,9 @@ struct PendingAcknowledgements {
 
     func group(of number: UInt64) -> GroupID { entries[Int(number - firstNumber)].group }
 
-    /// Calls `visit` with each of these publishes that has a reply subject.
-    @inline(__always)
-    func visitReplies(_ numbers: Range<UInt64>, _ visit: (UInt64, UnsafeRawBufferPointer) -> Void) {
-        subjects.withUnsafeBytes { bytes in
-            for number in numbers {
-                let place = entries[Int(number - firstNumber)].reply
-                let reply = bytes[(place.lowerBound - base)..<(place.upperBound - base)]
-                if !reply.isEmpty { visit(number, .init(rebasing: reply)) }
-            }
-        }
+    /// The fields, which are much cheaper to copy one by one than as a whole.
+    fileprivate var parts: (RingBuffer<Entry>, firstNumber: UInt64, [UInt8], base: Int) {
+        mutating get { (entries, firstNumber, subjects, base) }
     }
 
     /// Forgets publishes that have been answered.
@@ -84,6 +79,21 @@ struct PendingAcknowledgements {
             subjects = Array(subjects[unused...])
         } else {
             subjects.removeFirst(unused)
+        }
+    }
+}
+
+extension NATSClient {
+    /// Calls `visit` with each of these pending publishes that has a reply subject.
+    @inline(__always)
+    func visitReplies(_ numbers: Range<UInt64>, _ visit: (UInt64, UnsafeRawBufferPointer) -> Void) {
+        let (entries, firstNumber, subjects, base) = acknowledgements.parts
+        subjects.withUnsafeBytes { bytes in
+            for number in numbers {
+                let place = entries[Int(number - firstNumber)].reply
+                let reply = bytes[(place.lowerBound - base)..<(place.upperBound - base)]
+                if !reply.isEmpty { visit(number, .init(rebasing: reply)) }
+            }
         }
     }
 }

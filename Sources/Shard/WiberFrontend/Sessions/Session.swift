@@ -96,12 +96,17 @@ package final class Session {
 
     /// Whether reading must pause until replies have gone out.
     func isCongested(_ limits: ClientLimits, _ memory: ClientMemory) -> Bool {
-        unwritableSince != nil || isStalled
-            || channel.replies.requestCount >= limits.requestsPerConnection
-            || channel.replies.byteCount >= limits.publishBytesPerConnection
-            || out.count >= 4 << 20
-            || channel.replies.memoryBytes >= ClientMemory.allowance
-                && memory.throttlesPublishes(of: ledger)
+        unwritableSince != nil || isStalled || out.count >= 4 << 20
+            || hasManyRequests(limits, memory)
+    }
+
+    /// Whether the requests that await their replies have reached a limit.
+    @inline(__always)
+    func hasManyRequests(_ limits: ClientLimits, _ memory: ClientMemory) -> Bool {
+        let load = channel.replies.load
+        return load.requests >= limits.requestsPerConnection
+            || load.bytes >= limits.publishBytesPerConnection
+            || load.memory >= ClientMemory.allowance && memory.throttlesPublishes(of: ledger)
     }
 
     /// The notice for a client that is disconnected to free memory.

@@ -59,25 +59,28 @@ package final class ClientTable {
     /// Acknowledges a run of publishes that are stored with consecutive sequences.
     package func complete(_ connection: ConnectionID, _ ticket: UInt64, storedFrom first: Sequence)
     {
-        if let run = channels[connection]?.replies.complete(ticket, .sequences(first: first)) {
+        guard let channel = channels[connection] else { return }
+        if let run = channel.replies.complete(ticket, .sequences(first: first)) {
             publishLatency.record(shard.now.since(run.arrival), count: run.count)
         }
-        touch(connection)
+        touch(connection, channel)
     }
 
     /// Answers the publishes of a ticket, in order.
     package func complete(_ connection: ConnectionID, _ ticket: UInt64, _ replies: [PublishReply]) {
-        if let run = channels[connection]?.replies.complete(ticket, .publishes(replies)) {
+        guard let channel = channels[connection] else { return }
+        if let run = channel.replies.complete(ticket, .publishes(replies)) {
             let count = replies.reduce(0) { $0 + $1.acknowledgedCount }
             publishLatency.record(shard.now.since(run.arrival), count: count)
         }
-        touch(connection)
+        touch(connection, channel)
     }
 
     /// Answers a request with encoded bytes, including their line endings.
     package func complete(_ connection: ConnectionID, _ ticket: UInt64, _ text: [UInt8]) {
-        channels[connection]?.replies.complete(ticket, .bytes(text))
-        touch(connection)
+        guard let channel = channels[connection] else { return }
+        channel.replies.complete(ticket, .bytes(text))
+        touch(connection, channel)
     }
 
     /// Answers every request of a ticket with the same failure.
@@ -104,9 +107,11 @@ package final class ClientTable {
 
     /// Schedules a connection for a flush at the end of the turn.
     package func touch(_ connection: ConnectionID) {
-        guard let channel = channels[connection], !channel.isTouched else { return }
-        channel.isTouched = true
-        touched.append(connection)
+        if let channel = channels[connection] { touch(connection, channel) }
+    }
+
+    private func touch(_ connection: ConnectionID, _ channel: ReplyChannel) {
+        if !exchange(&channel.isTouched, with: true) { touched.append(connection) }
     }
 
     /// Whether any connection needs a flush.

@@ -19,12 +19,18 @@ package struct ReplyQueue {
     package var isUnordered = false
     /// With ``isUnordered``, the entries that are completed but not yet taken.
     private var completedTickets = RingBuffer<UInt64>()
+    /// The outcomes of the last entry that ``nextPublishes()`` has not returned yet.
+    private var rest: (before: UInt64, replies: ArraySlice<PublishReply>) = (0, [])
     /// The number of requests whose replies have not been sent.
     package private(set) var requestCount = 0
     /// The bytes of the publishes and the encoded replies in the queue.
     package private(set) var byteCount = 0
     /// An estimate of the memory that the waiting requests use, in bytes.
     package var memoryBytes: Int { byteCount + requestCount * 64 }
+    /// ``requestCount``, ``byteCount`` and ``memoryBytes``, in one access.
+    package var load: (requests: Int, bytes: Int, memory: Int) {
+        (requestCount, byteCount, memoryBytes)
+    }
 
     /// The outcome of an entry.
     enum State {
@@ -130,24 +136,36 @@ package struct ReplyQueue {
         }
     }
 
-    /// Takes the next completed entry of an unordered queue that contains only publishes.
+    /// Takes the next outcome from an unordered queue that contains only publishes.
     ///
-    /// - Returns: The number of earlier requests on the connection, and the outcomes; `nil` if no
+    /// - Returns: The number of earlier requests on the connection, and the outcome; `nil` if no
     ///   entry is completed.
-    package mutating func nextPublishes() -> (before: UInt64, replies: [PublishReply])? {
+    package mutating func nextPublishes() -> (before: UInt64, reply: PublishReply)? {
+        while rest.replies.isEmpty {
+            guard let entry = takeCompleted() else { return nil }
+            let (before, count) = (entry.before, entry.count)
+            switch entry.state {
+            case .publishes(let replies): rest = (before, replies[...])
+            case .sequences(let first): return (before, .stored(first: first, count: count))
+            case .pending, .bytes, .taken:
+                return (before, .failed(.unknown, "No reply was received.", count: count))
+            }
+        }
+        let (before, reply) = (rest.before, rest.replies.removeFirst())
+        rest.before += UInt64(reply.count)
+        // An empty slice would keep the whole array alive.
+        if rest.replies.isEmpty { rest.replies = [] }
+        return (before, reply)
+    }
+
+    private mutating func takeCompleted() -> Entry? {
         guard let ticket = completedTickets.popFirst() else { return nil }
         let index = Int(ticket - firstTicket)
         let entry = entries[index]
-        entries[index].state = .taken
+        if index == 0 { popFirst() } else { entries[index].state = .taken }
         release(entry)
         while case .taken? = entries.first?.state { popFirst() }
-        switch entry.state {
-        case .publishes(let replies): return (entry.before, replies)
-        case .sequences(let first):
-            return (entry.before, [.stored(first: first, count: entry.count)])
-        case .pending, .bytes, .taken:
-            return (entry.before, [.failed(.unknown, "No reply was received.", count: entry.count)])
-        }
+        return entry
     }
 
     private mutating func append(_ entry: Entry) {

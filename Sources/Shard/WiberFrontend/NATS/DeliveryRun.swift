@@ -58,7 +58,7 @@ struct DeliveryRun {
     func end(from sender: NATSClient?, _ router: NATSRouter) {
         guard count > 0 else { return router.limitCopies(for: client) }
         router.didWrite(count, bytes: bytes.carried, copied: bytes.copied, to: client)
-        router.hub.delivered(subscription, id, count: count)
+        if subscription.countDeliveries(count) { router.hub.remove(id) }
         router.limitCopies(for: client)
         router.limitBacklog(of: client, from: sender)
     }

@@ -257,13 +257,6 @@ struct NATSHub {
         work.charge(steps: space.table.takeSteps())
     }
 
-    /// Counts a delivery, and removes the subscription if it has reached its limit.
-    mutating func delivered(_ subscription: NATSSubscription, _ id: SubscriptionID, count: Int = 1)
-    {
-        subscription.delivered &+= UInt64(count)
-        if subscription.max > 0, subscription.delivered >= subscription.max { remove(id) }
-    }
-
     var hasStale: Bool { staleBelow > 0 }
 
     /// Starts a scan for stale subscriptions, which is spread over several turns.

@@ -295,7 +295,7 @@ package final class NATSRouter {
             case .client(_, let sid) = subscription.target
         else { return }
         NATSWriter.noResponders(reply: reply, sid: sid, subject: subject, into: &client.output.tail)
-        hub.delivered(subscription, id)
+        if subscription.countDeliveries(1) { hub.remove(id) }
     }
 
     /// Sends a response only to the requester, whatever other subscriptions match `reply`.
@@ -382,9 +382,8 @@ package final class NATSRouter {
     func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
         client.session.share?.didPublish(count, size: bytes, at: shard.now)
         client.messagesIn &+= UInt64(count)
-        sessions.counters.natsMessagesIn &+= UInt64(count)
         client.bytesIn &+= UInt64(bytes)
-        sessions.counters.natsBytesIn &+= UInt64(bytes)
+        sessions.counters.countReceived(count, bytes: bytes)
     }
 
     /// Counts messages in a client's output; `bytes` is the size of their headers and payloads.
@@ -392,9 +391,8 @@ package final class NATSRouter {
     /// The match has been charged to the turn. `copied` is the number of bytes that were copied.
     func didWrite(_ count: Int, bytes: Int, copied: Int, to client: NATSClient) {
         client.messagesOut &+= UInt64(count)
-        sessions.counters.natsMessagesOut &+= UInt64(count)
         client.bytesOut &+= UInt64(bytes)
-        sessions.counters.natsBytesOut &+= UInt64(bytes)
+        sessions.counters.countSent(count, bytes: bytes)
         hub.pendingBytes += max(copied, bytes + 64 * count)
         shard.work.charge(bytes: copied)
         if !client.isTouched { hub.touch(client) }

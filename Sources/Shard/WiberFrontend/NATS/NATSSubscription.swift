@@ -65,9 +65,13 @@ final class NATSSubscription {
     var origin: LeafOrigin?
     /// The number of subscribers, which is 1 without an ``origin``.
     var weight = 1
+    private var deliveries: (count: UInt64, max: UInt64) = (0, 0)
     /// The number of deliveries after which the subscription ends; 0 means no limit.
-    var max: UInt64 = 0
-    var delivered: UInt64 = 0
+    var max: UInt64 {
+        get { deliveries.max }
+        set { deliveries.max = newValue }
+    }
+    var delivered: UInt64 { deliveries.count }
     /// Whether the subscription gets no more messages, and only waits for its removal.
     var hasEnded = false
     /// Whether the connection is closing, or is a worker of a queue group that can no longer answer.
@@ -79,6 +83,12 @@ final class NATSSubscription {
         self.target = target
         self.interest = interest
         self.epoch = epoch
+    }
+
+    /// Counts deliveries, and returns whether the subscription has reached its limit.
+    func countDeliveries(_ count: Int) -> Bool {
+        deliveries.count &+= UInt64(count)
+        return max > 0 && delivered >= max
     }
 
     /// The announcement to the other nodes that `count` subscribers have come, or gone if negative.

@@ -11,10 +11,6 @@ package final class ClientCounters {
     package var connectionsRefused: UInt64 = 0
     package var delivered: UInt64 = 0
     package var histories: UInt64 = 0
-    package var natsBytesIn: UInt64 = 0
-    package var natsBytesOut: UInt64 = 0
-    package var natsMessagesIn: UInt64 = 0
-    package var natsMessagesOut: UInt64 = 0
     package var natsRouted: UInt64 = 0
     package var natsRoutedDropped: UInt64 = 0
     package var readingPauses: UInt64 = 0
@@ -26,6 +22,22 @@ package final class ClientCounters {
     package private(set) var slowConsumersOfAccount: [AccountName: UInt64] = [:]
     package var staleConnections: UInt64 = 0
     package var textPublishes: UInt64 = 0
+    /// These are private, so that the compiler can prove their accesses exclusive.
+    private var natsIn: (messages: UInt64, bytes: UInt64) = (0, 0)
+    private var natsOut: (messages: UInt64, bytes: UInt64) = (0, 0)
+
+    package var natsBytesIn: UInt64 { natsIn.bytes }
+    package var natsBytesOut: UInt64 { natsOut.bytes }
+    package var natsMessagesIn: UInt64 { natsIn.messages }
+    package var natsMessagesOut: UInt64 { natsOut.messages }
+
+    func countReceived(_ count: Int, bytes: Int) {
+        natsIn = (natsIn.messages &+ UInt64(count), natsIn.bytes &+ UInt64(bytes))
+    }
+
+    func countSent(_ count: Int, bytes: Int) {
+        natsOut = (natsOut.messages &+ UInt64(count), natsOut.bytes &+ UInt64(bytes))
+    }
 
     /// Counts a client that is disconnected for reading too slowly.
     package func countSlowConsumer(in account: AccountName) {

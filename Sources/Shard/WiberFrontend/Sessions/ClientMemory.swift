@@ -161,6 +161,7 @@ package final class ClientMemory {
     /// Removes the ledger of a connection that has ended.
     func close(_ ledger: MemoryLedger) { add(ledger, times: -1) }
 
+    @inline(__always)
     private func add(_ ledger: MemoryLedger, times sign: Int) {
         ownBytes += sign * ledger.ownBytes
         historyBytes += sign * ledger.usage.history

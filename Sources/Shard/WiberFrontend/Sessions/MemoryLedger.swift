@@ -24,12 +24,15 @@ package final class MemoryLedger {
     ///
     /// It skips the dynamic exclusivity check, because it is never passed `inout`.
     @exclusivity(unchecked) var share: AccountShare?
-    private(set) var usage = ClientUsage()
+    /// The last measurement, which is private so that the compiler can prove its accesses exclusive.
+    private var last = (usage: ClientUsage(), requestCount: UInt64(0))
     /// Output that the host could not write to the socket yet, in bytes.
     private var backlog = (own: 0, shared: 0)
-    private(set) var requestCount: UInt64 = 0
     private var inputSince = Instant.zero
     private var outputSince = Instant.zero
+
+    var usage: ClientUsage { last.usage }
+    var requestCount: UInt64 { last.requestCount }
 
     /// The bytes that only this client causes, and that disconnecting it frees.
     var ownBytes: Int {
@@ -54,8 +57,7 @@ package final class MemoryLedger {
     package func update(_ new: ClientUsage, requestCount: UInt64, isPaused: Bool, at now: Instant) {
         if usage.input == 0 || isPaused || requestCount != self.requestCount { inputSince = now }
         if outputBytes == 0 { outputSince = now }
-        self.requestCount = requestCount
-        usage = new
+        last = (new, requestCount)
     }
 
     /// Records the host's report of unwritten output.

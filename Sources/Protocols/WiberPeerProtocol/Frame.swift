@@ -2,15 +2,17 @@ public import WiberAuth
 public import WiberBase
 
 /// A message of the peer protocol, which ``FrameWriter`` encodes.
+///
+/// Large, infrequent cases are indirect, so that the frequent ones are cheap to move.
 public enum Frame: Sendable, Equatable {
     /// The handshake, which is the first frame on a peer link.
-    case hello(Hello)
+    indirect case hello(Hello)
     /// The reply to the handshake.
-    case helloReply(HelloReply)
+    indirect case helloReply(HelloReply)
     /// The sender is shutting down cleanly.
     case goodbye
     /// A heartbeat.
-    case heartbeat(Heartbeat)
+    indirect case heartbeat(Heartbeat)
     /// An encoded Raft message for a group.
     case raft(GroupID, [UInt8])
     /// Publishes that a node forwards to the topic's leader.
@@ -24,25 +26,25 @@ public enum Frame: Sendable, Equatable {
     /// Asks the meta leader to create the topic with this encoded configuration; idempotent.
     case createTopic([UInt8])
     /// A topic's statistics, from its leader.
-    case topicReport(TopicReport)
+    indirect case topicReport(TopicReport)
     /// Asks a replica for entries that are corrupt or missing on the sender.
-    case repairRequest(RepairRequest)
+    indirect case repairRequest(RepairRequest)
     /// The entries that a replica was asked for.
-    case repairReply(RepairReply)
+    indirect case repairReply(RepairReply)
     /// Asks a replica for lost entries, committed or not; answered by ``repairReply(_:)``.
-    case lostEntriesRequest(LostEntriesRequest)
+    indirect case lostEntriesRequest(LostEntriesRequest)
     /// The start of the leader's log, for a follower whose log ends before it.
-    case installSnapshot(InstallSnapshot)
+    indirect case installSnapshot(InstallSnapshot)
     /// Asks a leader to transfer leadership to another replica.
     case transferLeadership(TransferLeadership)
     /// Asks a group's leader to append a command.
-    case commandRequest(CommandRequest)
+    indirect case commandRequest(CommandRequest)
     /// The outcome of a command.
-    case commandReply(CommandReply)
+    indirect case commandReply(CommandReply)
     /// The sender has subscribers on this topic, so the topic must not be deleted as idle.
     case topicUse(GroupID)
     /// Tells a follower to fetch missing closed segments from any replica.
-    case catchUpOffer(CatchUpOffer)
+    indirect case catchUpOffer(CatchUpOffer)
     /// Changes to the subscriptions of the sender's NATS clients.
     case interest([InterestChange])
     /// NATS messages for the receiver's clients, each encoded as a ``RoutedMessage``.
@@ -52,17 +54,17 @@ public enum Frame: Sendable, Equatable {
     /// Changes in the numbers of the sender's clients, for accounts that limit them.
     case connectionCounts([ConnectionCount])
     /// Changes to a topic's volatile consumers, from its leader.
-    case consumerCopies(ConsumerCopies)
+    indirect case consumerCopies(ConsumerCopies)
     /// The response to a JetStream request of the receiver's HTTP API.
-    case gatewayResponse(GatewayResponse)
+    indirect case gatewayResponse(GatewayResponse)
     /// Asks a topic's leader for messages, on behalf of a mirror or a source.
-    case originRequest(OriginRequest)
+    indirect case originRequest(OriginRequest)
     /// The messages for a mirror or a source.
-    case originReply(OriginReply)
+    indirect case originReply(OriginReply)
     /// Asks for a ``commandReply(_:)`` once the receiver has applied the meta log up to an index.
     case appliedRequest(request: UInt64, index: LogIndex)
     /// A piece of a read that one node relays to another for a client.
-    case tunnel(TunnelFrame)
+    indirect case tunnel(TunnelFrame)
     /// A part of a large frame.
     case part(FramePart)
     /// Acknowledges all parts up to this ``FramePart/position``.
@@ -70,7 +72,7 @@ public enum Frame: Sendable, Equatable {
     /// Asks for the ends of an account's logs, unless they have the `known` digest; needs level 3.
     case logEndsRequest(request: UInt64, AccountName, known: UInt64)
     /// The ends of the sender's logs.
-    case logEndsReply(request: UInt64, LogEnds)
+    indirect case logEndsReply(request: UInt64, LogEnds)
     /// Tells the leader of a standby topic that its origin has changed; needs level 3.
     case originChanged(GroupID)
 }

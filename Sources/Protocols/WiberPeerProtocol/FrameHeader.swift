@@ -28,6 +28,9 @@ struct FrameHeader {
     var sequence: UInt32
     var bodyChecksum: UInt32
 
+    /// The size of the header and the body, in bytes.
+    var frameLength: Int { Self.size + Int(length) }
+
     /// The size of the body without the logical clocks, in bytes.
     var contentLength: Int { Int(length) - (kind.isHandshake ? 0 : Self.stampSize) }
 

@@ -10,7 +10,7 @@ public struct FrameReader: Sendable {
     public var version = WireVersions.supported.highest
     /// The first decoding error, or `nil` if there has been none.
     public private(set) var damage: CodecError?
-    /// The highest logical clocks in the frames that the last ``read(_:into:)`` completed.
+    /// The highest logical clocks in the frames that the last read completed.
     public private(set) var stamp = LogicalTime.zero
 
     /// The longest body that the next frame may have, in bytes.
@@ -30,86 +30,102 @@ public struct FrameReader: Sendable {
     /// - Returns: `false` if the stream is corrupt (see ``damage``). The rest of the stream cannot
     ///   be trusted, so all later calls also return `false`.
     public mutating func read(_ bytes: UnsafeRawBufferPointer, into frames: inout [Frame]) -> Bool {
-        guard damage == nil else { return false }
-        var stamp = LogicalTime.zero
-        defer { self.stamp = stamp }
+        frames += readInPlace(bytes).map(\.copy)
+        return damage == nil
+    }
+
+    /// Returns the frames that `bytes` complete, up to any ``damage``, without copying Raft messages.
+    public mutating func readInPlace(_ bytes: UnsafeRawBufferPointer) -> [ReceivedFrame] {
+        guard damage == nil else { return [] }
+        stamp = .zero
+        var frames: [ReceivedFrame] = []
+        var unread = bytes[...]
         do {
-            try append(bytes, into: &frames, &stamp)
-            return true
+            if !rest.isEmpty, let frame = try completeRest(from: &unread) {
+                frames.append(.owned(frame))
+            }
+            while let header = try header(of: UnsafeRawBufferPointer(rebasing: unread)),
+                header.frameLength <= unread.count
+            {
+                frames.append(try accept(header, UnsafeRawBufferPointer(rebasing: unread)))
+                unread = unread.dropFirst(header.frameLength)
+            }
+            rest.appendBytes(UnsafeRawBufferPointer(rebasing: unread))
         } catch {
             damage = error
             rest = []
-            return false
+        }
+        return frames
+    }
+
+    /// Takes the bytes that the buffered frame lacks, and returns it if they were enough.
+    private mutating func completeRest(
+        from unread: inout Slice<UnsafeRawBufferPointer>
+    ) throws(CodecError) -> Frame? {
+        fillRest(to: FrameHeader.size, from: &unread)
+        let header = try rest.withUnsafeBufferPointer { bytes throws(CodecError) in
+            try self.header(of: UnsafeRawBufferPointer(bytes))
+        }
+        guard let header else { return nil }
+        fillRest(to: header.frameLength, from: &unread)
+        guard rest.count == header.frameLength else { return nil }
+        defer { rest.removeAll(keepingCapacity: rest.capacity <= 256 << 10) }
+        let whole = rest
+        return try whole.withUnsafeBufferPointer { bytes throws(CodecError) in
+            try accept(header, UnsafeRawBufferPointer(bytes)).copy
         }
     }
 
-    private mutating func append(
-        _ bytes: UnsafeRawBufferPointer,
-        into frames: inout [Frame],
-        _ stamp: inout LogicalTime
-    ) throws(CodecError) {
-        let (firstMax, count) = (lengthMax, frames.count)
-        defer { if frames.count > count { lengthMax = FrameHeader.lengthMax } }
-        if rest.isEmpty {
-            let used = try Self.parse(bytes, version, firstMax, into: &frames, &stamp)
-            rest.append(contentsOf: bytes[used...])
-            return
-        }
-        rest.append(contentsOf: bytes)
-        let version = version
-        let used = try rest.withUnsafeBufferPointer { bytes throws(CodecError) in
-            try Self.parse(UnsafeRawBufferPointer(bytes), version, firstMax, into: &frames, &stamp)
-        }
-        if used == rest.count {
-            rest.removeAll(keepingCapacity: rest.capacity <= 256 << 10)
-        } else if used > 0 {
-            rest.removeFirst(used)
-        }
+    private mutating func fillRest(to count: Int, from unread: inout Slice<UnsafeRawBufferPointer>)
+    {
+        let piece = unread.prefix(max(0, count - rest.count))
+        rest.appendBytes(UnsafeRawBufferPointer(rebasing: piece))
+        unread = unread.dropFirst(piece.count)
     }
 
-    /// Decodes the complete frames in `bytes`, and returns the number of bytes consumed.
-    private static func parse(
-        _ bytes: UnsafeRawBufferPointer,
-        _ version: UInt8,
-        _ firstMax: Int,
-        into frames: inout [Frame],
-        _ stamp: inout LogicalTime
-    ) throws(CodecError) -> Int {
-        var offset = 0
-        while bytes.count - offset >= FrameHeader.size {
-            let start = UnsafeRawBufferPointer(rebasing: bytes[offset...])
-            let header = try FrameHeader.decode(start, agreed: version)
-            guard offset > 0 || header.length <= firstMax else {
-                throw .invalid(field: "length", value: UInt64(header.length))
-            }
-            let length = FrameHeader.size + Int(header.length)
-            guard start.count >= length else { break }
-            let body = UnsafeRawBufferPointer(rebasing: start[FrameHeader.size..<length])
-            guard CRC32C.checksum(body) == header.bodyChecksum else {
-                throw .checksumMismatch(field: "frame")
-            }
-            let content = UnsafeRawBufferPointer(rebasing: body[..<header.contentLength])
-            frames.append(try decode(header.kind, content))
-            if !header.kind.isHandshake {
-                var reader = ByteReader(body, at: header.contentLength)
-                stamp.merge(try logicalTime(&reader))
-            }
-            offset += length
+    /// The header at the start of `bytes`; `nil` if it is incomplete.
+    private func header(of bytes: UnsafeRawBufferPointer) throws(CodecError) -> FrameHeader? {
+        guard bytes.count >= FrameHeader.size else { return nil }
+        let header = try FrameHeader.decode(bytes, agreed: version)
+        guard header.length <= lengthMax else {
+            throw .invalid(field: "length", value: UInt64(header.length))
         }
-        return offset
+        return header
+    }
+
+    /// Verifies and decodes the complete frame at the start of `bytes`, and merges its clocks.
+    private mutating func accept(
+        _ header: FrameHeader,
+        _ bytes: UnsafeRawBufferPointer
+    ) throws(CodecError) -> ReceivedFrame {
+        let body = UnsafeRawBufferPointer(rebasing: bytes[FrameHeader.size..<header.frameLength])
+        guard CRC32C.checksum(body) == header.bodyChecksum else {
+            throw .checksumMismatch(field: "frame")
+        }
+        var reader = ByteReader(body)
+        let frame = try Self.decode(header.kind, try reader.slice(header.contentLength))
+        if !header.kind.isHandshake { stamp.merge(try Self.logicalTime(&reader)) }
+        lengthMax = FrameHeader.lengthMax
+        return frame
     }
 
     private static func decode(
         _ kind: FrameKind,
         _ body: UnsafeRawBufferPointer
-    ) throws(CodecError) -> Frame {
+    ) throws(CodecError) -> ReceivedFrame {
         var reader = ByteReader(body)
+        if kind == .raft { return try raft(&reader) }
         let frame = try decode(kind, &reader)
         // A later release may append fields to handshake frames.
         guard reader.remaining == 0 || kind.isHandshake else {
             throw .invalid(field: "length", value: UInt64(body.count))
         }
-        return frame
+        return .owned(frame)
+    }
+
+    private static func raft(_ reader: inout ByteReader) throws(CodecError) -> ReceivedFrame {
+        let group: GroupID = try reader.identifier()
+        return .raft(group, try reader.slice(reader.remaining))
     }
 
     private static func decode(
@@ -121,9 +137,7 @@ public struct FrameReader: Sendable {
         case .helloReply: return .helloReply(try HelloReply.decode(&reader))
         case .goodbye: return .goodbye
         case .heartbeat: return .heartbeat(try heartbeat(&reader))
-        case .raft:
-            let group: GroupID = try reader.identifier()
-            return .raft(group, [UInt8](try reader.slice(reader.remaining)))
+        case .raft: return try raft(&reader).copy
         case .forwardPublish, .forwardRequests:
             var forward = ForwardPublish(
                 request: try reader.integer(),

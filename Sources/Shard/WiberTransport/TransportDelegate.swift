@@ -19,6 +19,8 @@ package protocol TransportDelegate: AnyObject {
     func received(_ reply: HelloReply, on connection: ConnectionID)
     /// A frame has arrived from an identified peer.
     func received(_ frame: Frame, from node: NodeID)
+    /// A Raft frame has arrived, whose bytes are valid only during the call.
+    func received(raft body: UnsafeRawBufferPointer, of group: GroupID, from node: NodeID)
 
     /// The ``PeerTable`` now has `count` entries.
     func peerTableGrew(to count: Int)

@@ -35,7 +35,7 @@ extension ShardCore: TransportDelegate {
             frontend.announcer.nodesChanged()
         case .heartbeat(let heartbeat): transport.detector.receive(heartbeat, from: node)
         case .raft(let group, let body):
-            body.withUnsafeBytes { replicas.consensus.receive(group, $0, from: node) }
+            body.withUnsafeBytes { received(raft: $0, of: group, from: node) }
         case .forwardPublish(let forward): broker.publisher.receive(forward, from: node)
         case .forwardReply(let reply): broker.publisher.receive(reply, from: node)
         case .readIndexRequest(let request): replicas.readIndex.receive(request, from: node)
@@ -77,6 +77,10 @@ extension ShardCore: TransportDelegate {
             frontend.router.receiveBacklog(isBehind: isBehind, from: node)
             if !isBehind { consumers.connectionBecameWritable() }
         }
+    }
+
+    package func received(raft body: UnsafeRawBufferPointer, of group: GroupID, from node: NodeID) {
+        replicas.consensus.receive(group, body, from: node)
     }
 
     package func peerTableGrew(to count: Int) { frontend.router.growPeers(to: count) }

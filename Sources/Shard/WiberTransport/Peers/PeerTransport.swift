@@ -217,7 +217,7 @@ package final class PeerTransport {
 
     /// Handles the end of a connection in either direction, and redials an outgoing link.
     package func closed(_ connection: ConnectionID, wasReset: Bool) {
-        if let link = incoming.removeValue(forKey: connection) {
+        if let link = removeIncoming(connection) {
             if let node = link.node, let index = peers.index(of: node),
                 peers[index].incoming == connection
             {
@@ -263,7 +263,7 @@ package final class PeerTransport {
         }
         if let connection = peers[index].incoming {
             shard.emit(.close(connection, reason: reason))
-            incoming[connection] = nil
+            removeIncoming(connection)
             peers[index].incoming = nil
         }
         peers[index].dial.fallback = nil
@@ -274,10 +274,17 @@ package final class PeerTransport {
     /// Closes the connection on which a peer sends, if there is one.
     package func closeIncoming(from index: PeerIndex, reason: String) {
         guard let old = peers[index].incoming else { return }
-        incoming[old] = nil
+        removeIncoming(old)
         peers[index].incoming = nil
         delegate?.incomingLinkEnded(peers[index].id)
         shard.emit(.close(old, reason: reason))
+    }
+
+    /// Forgets an incoming link, and ignores the frames that have already arrived on it.
+    @discardableResult
+    private func removeIncoming(_ connection: ConnectionID) -> IncomingLink? {
+        incoming[connection]?.isRefused = true
+        return incoming.removeValue(forKey: connection)
     }
 
     /// Closes a connection that has violated the protocol, and logs the reason.
@@ -325,7 +332,7 @@ package final class PeerTransport {
         }
         // Take a stranger's bytes in small pieces, so that little is decoded behind a refused HELLO.
         var rest = bytes[...]
-        while !rest.isEmpty, !link.isRefused, incoming[connection] === link {
+        while !rest.isEmpty, !link.isRefused {
             let piece = link.node == nil ? rest.prefix(IncomingLink.helloLengthMax) : rest
             rest = rest.dropFirst(piece.count)
             receiveIncoming(UnsafeRawBufferPointer(rebasing: piece), link, connection)
@@ -342,32 +349,46 @@ package final class PeerTransport {
         _ link: IncomingLink,
         _ connection: ConnectionID
     ) {
-        var frames: [Frame] = []
-        _ = link.reader.read(bytes, into: &frames)
-        for frame in frames {
-            handle(frame, link, connection)
-            guard !link.isRefused, incoming[connection] === link else { return }
+        var frames = link.reader.readInPlace(bytes)[...]
+        if link.node == nil, let first = frames.popFirst() { greet(first, link, connection) }
+        guard !link.isRefused else { return }
+        if let node = link.node {
+            // Part of a long frame on a slow link also shows that the sender is alive.
+            peers.heardFrom(node)
+            let stamp = link.reader.stamp
+            for frame in frames {
+                shard.clock.merge(received: stamp)
+                switch frame {
+                case .raft(let group, let message):
+                    shard.markPendingWork()
+                    delegate?.received(raft: message, of: group, from: node)
+                case .owned(let frame): handle(frame, from: node, link, connection)
+                }
+                guard !link.isRefused else { return }
+            }
         }
-        // Part of a long frame on a slow link also shows that the sender is alive.
-        if frames.isEmpty, let node = link.node { peers.heardFrom(node) }
         if let damage = link.reader.damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
-    /// Handles a frame on an incoming link, which gets one HELLO and then keeps its identity.
-    private func handle(_ frame: Frame, _ link: IncomingLink, _ connection: ConnectionID) {
-        if case .heartbeat = frame {} else { shard.markPendingWork() }
-        guard let node = link.node else {
-            guard case .hello(let hello) = frame else {
-                return drop(connection, "the first frame is not HELLO")
-            }
-            delegate?.received(hello, on: connection)
-            if link.node == nil { link.isRefused = true }
-            return
+    /// Handles the first frame on an incoming link, which then keeps its identity.
+    private func greet(_ frame: ReceivedFrame, _ link: IncomingLink, _ connection: ConnectionID) {
+        shard.markPendingWork()
+        guard case .owned(.hello(let hello)) = frame else {
+            return drop(connection, "the first frame is not HELLO")
         }
+        delegate?.received(hello, on: connection)
+        if link.node == nil { link.isRefused = true }
+    }
+
+    private func handle(
+        _ frame: Frame,
+        from node: NodeID,
+        _ link: IncomingLink,
+        _ connection: ConnectionID
+    ) {
+        if case .heartbeat = frame {} else { shard.markPendingWork() }
         if case .hello = frame { return drop(connection, "a second HELLO") }
         if case .helloReply = frame { return drop(connection, "a reply without a HELLO") }
-        peers.heardFrom(node)
-        shard.clock.merge(received: link.reader.stamp)
         if case .part(let part) = frame { return receive(part, from: node, link, connection) }
         delegate?.received(frame, from: node)
     }

@@ -16,6 +16,7 @@ public struct SubjectTable: Sendable {
     private var literals: ByteMap<Members>
     private var wildcards: WildcardTrie
     private var cache: MatchCache
+    private var lastPrefix = PrefixMatch()
 
     /// The steps of all operations since the last call of ``takeSteps()``.
     private var steps = 0
@@ -100,7 +101,24 @@ public struct SubjectTable: Sendable {
     ///
     /// It suits subjects that occur once, such as inboxes. `nil` means that ``match(_:)`` must decide.
     public mutating func onlyMatch(_ subject: UnsafeRawBufferPointer) -> SubscriptionID? {
-        guard var only = wildcards.matchOnePath(subject) else { return nil }
+        let patterns = wildcards.matchOnePath(subject, &lastPrefix)
+        return onlyMatch(subject, besides: patterns)
+    }
+
+    /// Like ``onlyMatch(_:)``, for one of many callers whose subjects each have their own prefix.
+    package mutating func onlyMatch(
+        _ subject: UnsafeRawBufferPointer,
+        reusing last: inout PrefixMatch
+    ) -> SubscriptionID? {
+        onlyMatch(subject, besides: wildcards.matchOnePath(subject, &last))
+    }
+
+    @inline(__always)
+    private mutating func onlyMatch(
+        _ subject: UnsafeRawBufferPointer,
+        besides patterns: OnlyMatch?
+    ) -> SubscriptionID? {
+        guard var only = patterns else { return nil }
         if literals.count > 0, let number = literals.find(subject, hash(subject)) {
             only.add(literals[number])
         }

@@ -36,7 +36,7 @@ struct RandomTests {
         var random = RandomSource(seed: seed)
         let table = TextTable(seed: random.next())
         var list: [Subscription] = []
-        var found = 0
+        var (found, last) = (0, PrefixMatch())
         for step in 0..<4_000 {
             if list.count < 4 {
                 insert(table, &list, UInt64(step), &random)
@@ -46,6 +46,10 @@ struct RandomTests {
             let prefix = ["", "a.", "a.b.", "b.", "a.."][step / 20 % 5]
             for subject in ["x", "a", "b", "", "y"].map({ prefix + $0 }) {
                 let only = Array(subject.utf8).withUnsafeBytes { table.table.onlyMatch($0) }
+                let reused = Array(subject.utf8).withUnsafeBytes {
+                    table.table.onlyMatch($0, reusing: &last)
+                }
+                #expect(reused == only, "\(subject)")
                 guard let only else { continue }
                 found += 1
                 #expect(table.plain(subject) == [only.rawValue], "\(subject)")

@@ -30,8 +30,8 @@ struct WildcardTrie: Sendable {
     private var nodes = [Node()]
     private var free: [Int] = []
     private var index = HashIndex()
-    /// A result that holds for any one token after `prefix`, as it does for a client's inboxes.
-    private var lastWalk: (prefix: [UInt8], match: OnlyMatch?) = ([], nil)
+    /// Advances with every change, which invalidates each ``PrefixMatch``.
+    private var version: UInt64 = 1
 
     init(hash: KeyedHash) { self.hash = hash }
 
@@ -45,7 +45,7 @@ struct WildcardTrie: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
-        lastWalk.match = nil
+        version += 1
         var tokens = SubjectTokens(pattern)
         var node = 0
         while let token = tokens.next() {
@@ -63,7 +63,7 @@ struct WildcardTrie: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
-        lastWalk.match = nil
+        version += 1
         var tokens = SubjectTokens(pattern)
         var node = 0
         while let token = tokens.next() {
@@ -114,11 +114,11 @@ struct WildcardTrie: Sendable {
     }
 
     /// Returns the matching patterns, or `nil` at an empty token or where the walk would fork.
-    mutating func matchOnePath(_ subject: UnsafeRawBufferPointer) -> OnlyMatch? {
+    func matchOnePath(_ subject: UnsafeRawBufferPointer, _ last: inout PrefixMatch) -> OnlyMatch? {
         let lastStart = subject.lastIndex(of: UInt8(ascii: ".")).map { $0 + 1 } ?? 0
         guard lastStart < subject.count else { return nil }
         let prefix = UnsafeRawBufferPointer(rebasing: subject[..<lastStart])
-        if let match = lastWalk.match, prefix.isEqual(to: lastWalk.prefix) { return match }
+        if let match = last.match(after: prefix, version: version) { return match }
         var tokens = SubjectTokens(subject)
         var only = OnlyMatch()
         var current: Int? = 0
@@ -134,11 +134,7 @@ struct WildcardTrie: Sendable {
             current = nodes[node].any
         }
         if let current { only.add(nodes[current].members) }
-        if !dependsOnLastToken {
-            lastWalk.prefix.removeAll(keepingCapacity: true)
-            lastWalk.prefix.append(contentsOf: prefix)
-            lastWalk.match = only
-        }
+        if !dependsOnLastToken { last.keep(only, after: prefix, version: version) }
         return only
     }
 

@@ -80,11 +80,15 @@ struct OwnSender {
     /// The subscription of the open run.
     var receiver: SubscriptionID? { run?.id }
 
-    /// Sends a payload to an inbox, which is likely to occur only once.
+    /// Sends a payload to an inbox that a client of this account has named.
     @inline(__always)
-    mutating func reply(_ payload: UnsafeRawBufferPointer, to inbox: UnsafeRawBufferPointer) {
-        let message = NATSPublish(subject: inbox, payload: payload)
-        send(message, by: nil, to: space.table.onlyMatch(inbox))
+    mutating func reply(
+        _ payload: UnsafeRawBufferPointer,
+        to inbox: UnsafeRawBufferPointer,
+        of client: NATSClient
+    ) {
+        let only = space.table.onlyMatch(inbox, reusing: &client.acknowledgements.lastMatch)
+        send(NATSPublish(subject: inbox, payload: payload), by: nil, to: only)
     }
 
     /// Sends a message that is routed by `target`, or by its subject if that is `nil`.

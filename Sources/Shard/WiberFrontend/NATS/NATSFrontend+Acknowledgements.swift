@@ -74,7 +74,9 @@ extension NATSFrontend {
                 let isDelayed = client.acknowledgements.isDelayed(number)
                 if isDelayed { stream = DelayQueue.name(for: stream) }
                 let json = json(of: reply, at: number - numbers.lowerBound, stream)
-                if !json.isEmpty { json.withUnsafeBytes { sender.reply($0, to: inbox) } }
+                if !json.isEmpty {
+                    json.withUnsafeBytes { sender.reply($0, to: inbox, of: client) }
+                }
             }
         }
         let start = acknowledgementStart(group)
@@ -84,7 +86,7 @@ extension NATSFrontend {
             client.visitReplies(numbers) { number, inbox in
                 let sequence = Sequence(first.rawValue &+ (number - numbers.lowerBound))
                 let json = NATSWriter.acknowledgement(sequence, in: buffer, after: start.count)
-                sender.reply(json, to: inbox)
+                sender.reply(json, to: inbox, of: client)
             }
         }
     }

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberSubject
 
 /// The topics and reply subjects of a client's stored publishes that await their outcome.
 ///
@@ -21,6 +22,8 @@ struct PendingAcknowledgements {
     private var subjects: [UInt8] = []
     /// The place of the first byte of `subjects`.
     private var base = 0
+    /// The match of the last reply subject, in the table of the client's account.
+    var lastMatch = PrefixMatch()
 
     /// The number of publishes from the oldest unanswered one on.
     var count: Int { entries.count }

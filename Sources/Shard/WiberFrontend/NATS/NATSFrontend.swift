@@ -71,7 +71,9 @@ final class NATSFrontend {
     func receive(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
         guard !client.isClosing else { return }
         client.lastHeard = shard.now
-        router.hub.touch(client)
+        if client.codec != nil { router.hub.touch(client) }
+        // Most publishes get no output in this turn, so their client needs no flush.
+        defer { if !client.output.isEmpty { router.hub.touch(client) } }
         if client.isHeld {
             client.inbox.appendInput(bytes)
         } else if client.inbox.isEmpty {

@@ -160,7 +160,9 @@ extension TopicConfiguration {
         /// The origins that are in the same cluster and account.
         public var localOrigins: [Origin] { origins.filter { !$0.isRemote } }
         /// Whether the topic is a mirror or has sources.
-        @inlinable public var hasOrigins: Bool { mirror != nil || !sources.isEmpty }
+        @inlinable public var hasOrigins: Bool {
+            if case .some = mirror { true } else { !sources.isEmpty }
+        }
 
         /// The lowest feature level that can store these settings.
         public var level: FeatureLevel {

@@ -183,7 +183,7 @@ final class PublishAdmission: TopicComponent {
         return Context(
             slot: slot,
             group: group,
-            rules: PublishRules(group.configuration),
+            rules: groups.withSettings(slot) { PublishRules($0) },
             allowance: quotas.allowance(slot),
             now: now
         )

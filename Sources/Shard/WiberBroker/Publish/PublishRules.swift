@@ -23,8 +23,10 @@ struct PublishRules {
     private let timeToLiveDefault: UInt64?
 
     init(_ topic: borrowing TopicConfiguration) {
+        // The comparison with `nil` copies the standby, so it comes last.
+        let isCopy = topic.isMirror || topic.isInert && topic.standby != nil
         refusal =
-            topic.isMirror || topic.standby != nil
+            isCopy
             ? .mirror : topic.isRestoring ? .restoring : topic.stream.isSealed ? .sealed : nil
         dedup = DedupRule(topic)
         isDelayQueue = topic.stream.isDelayQueue

@@ -108,7 +108,7 @@ package final class NamedSchedules: TopicComponent {
 
     /// Replans the schedules after an election or a step back, if their timestamps are far ahead.
     package func sweep(_ slot: GroupSlot) {
-        guard groups[slot].configuration.holdsSchedules, groups[slot].isLeader,
+        guard groups[slot].isLeader, groups.withSettings(slot, { $0.holdsSchedules }),
             !groups[slot].configuration.isInert
         else { return }
         let now = shard.clock.estimate.wholeSeconds

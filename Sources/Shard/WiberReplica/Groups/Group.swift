@@ -1,4 +1,4 @@
-package import WiberBase
+public import WiberBase
 package import WiberRaft
 package import WiberTime
 public import WiberTopic
@@ -13,7 +13,7 @@ public import WiberTopic
 @usableFromInline
 package final class Group {
     package let id: GroupID
-    package internal(set) var configuration: TopicConfiguration
+    @usableFromInline package internal(set) var configuration: TopicConfiguration
     /// A digest of ``configuration`` for standbys; `nil` until one needs it, and after a change.
     package internal(set) var settingsDigest: UInt64?
     /// The account that owns the topic.

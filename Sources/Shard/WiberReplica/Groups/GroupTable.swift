@@ -153,6 +153,16 @@ package final class GroupTable {
         return lend(&groups[slot].topic)
     }
 
+    /// Lends a topic's settings to `body`, under the same rule as ``withTopic(_:_:)``.
+    @inlinable
+    package func withSettings<Value>(
+        _ slot: GroupSlot,
+        _ body: (TopicConfiguration) -> Value
+    ) -> Value {
+        func lend(_ settings: inout TopicConfiguration) -> Value { body(settings) }
+        return lend(&groups[slot].configuration)
+    }
+
     /// The messages that a topic retains now, through which readers get those of a chunk.
     package func contents(_ slot: GroupSlot) -> TopicContents { withTopic(slot) { $0.contents } }
 

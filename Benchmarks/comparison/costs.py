@@ -20,7 +20,7 @@ COUNTED = {
     "Allocations": "malloc|calloc|realloc",
     "Retains and releases": "swift_(retain|release)(_n)?",
     "Exclusivity checks": "swift_beginAccess",
-    "System calls": r"(read|write|writev|pwrite(64)?|fdatasync|epoll_wait|epoll_ctl|timerfd_settime"
+    "System calls": r"(read|write|writev|pwrite\w*|fdatasync|epoll_wait|epoll_ctl|timerfd_settime"
     r"|__futex_abstimed_wait_cancelable64)",
     "Wake-ups": "epoll_wait|__futex_abstimed_wait_cancelable64",
     "Turns": r"\$s9WiberNode9ShardCoreC7endTurn2at.*",

@@ -223,7 +223,7 @@ public final class PosixDisk: Disk {
     /// Whether a call is waiting for a free file descriptor.
     var isOutOfDescriptors: Bool { threadsWithoutDescriptor.load(ordering: .relaxed) > 0 }
 
-    private func open(_ path: String, flags: Int32) throws(DiskError) -> OpenFile {
+    func open(_ path: String, flags: Int32) throws(DiskError) -> OpenFile {
         if let file = files.use(path) { return file }
         let version = files.version
         let descriptor = openDescriptor(path, flags: flags)

@@ -17,6 +17,8 @@ public protocol Disk: AnyObject, Sendable {
     ///
     /// A missing file is an error. Recreating it would hide the loss of its contents.
     func write(_ path: String, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError)
+    /// Writes several arrays, one directly after the other.
+    func write(_ path: String, at offset: Int, parts: [[UInt8]]) throws(DiskError)
     /// Creates or replaces a file with `size` zero bytes, which are written and not only reserved.
     func createZeroed(_ path: String, size: Int) throws(DiskError)
     /// Sets a file's size, in bytes.
@@ -45,6 +47,11 @@ extension Disk {
         } catch {
             guard error.isMissing else { throw error }
         }
+    }
+
+    /// Joins the arrays, and writes them with one call.
+    public func write(_ path: String, at offset: Int, parts: [[UInt8]]) throws(DiskError) {
+        try write(path, at: offset, parts.reduce(into: [UInt8]()) { $0 += $1 })
     }
 
     /// Writes all of an array, and throws if the file does not exist.

@@ -37,16 +37,16 @@ enum DiskStep: Sendable {
 
     /// The approximate limit on the bytes in one `write` call.
     static let pieceTarget = 4 << 20
-    /// The size above which a chunk gets a `write` call of its own, because a copy costs more.
-    private static let copiedBytesMax = 256 << 10
 
     func run(on disk: any Disk) throws(DiskError) {
         switch self {
         case .write(let path, let offset, let bytes): try disk.write(path, at: offset, bytes)
         case .batch(let path, let offset, let batch):
-            try Self.write(batch, to: path, at: offset, on: disk)
+            var writer = ChunkWriter(to: path, at: offset, on: disk, head: batch.head)
+            try writer.write(batch.chunks, padding: batch.paddedLength - batch.length)
         case .chunks(let path, let offset, let chunks):
-            try Self.write(chunks, to: path, at: offset, on: disk)
+            var writer = ChunkWriter(to: path, at: offset, on: disk)
+            try writer.write(chunks)
         case .create(let path): try disk.create(path)
         case .createZeroed(let path, let size): try disk.createZeroed(path, size: size)
         case .sync(let path):
@@ -93,56 +93,5 @@ enum DiskStep: Sendable {
         try disk.overwrite(summary, 0..<Int.max)
         try disk.sync(summary)
         try disk.remove(summary)
-    }
-
-    /// Writes a batch with one call, or in pieces if it is large, to bound memory use.
-    private static func write(
-        _ batch: Batch,
-        to path: String,
-        at offset: Int,
-        on disk: any Disk
-    ) throws(DiskError) {
-        var piece = batch.head
-        piece.reserveCapacity(min(batch.paddedLength, pieceTarget + copiedBytesMax))
-        let end = try write(batch.chunks, after: &piece, to: path, at: offset, on: disk)
-        piece.append(contentsOf: repeatElement(0, count: batch.paddedLength - batch.length))
-        try disk.write(path, at: end, piece)
-    }
-
-    private static func write(
-        _ chunks: [Chunk],
-        to path: String,
-        at offset: Int,
-        on disk: any Disk
-    ) throws(DiskError) {
-        var piece: [UInt8] = []
-        let length = chunks.reduce(0) { $0 + $1.bytes.count }
-        piece.reserveCapacity(min(length, pieceTarget + copiedBytesMax))
-        let end = try write(chunks, after: &piece, to: path, at: offset, on: disk)
-        if !piece.isEmpty { try disk.write(path, at: end, piece) }
-    }
-
-    /// Gathers chunks in `piece` and writes it whenever it is full; a long chunk is not copied.
-    ///
-    /// - Returns: The offset for the bytes that remain in `piece`.
-    private static func write(
-        _ chunks: [Chunk],
-        after piece: inout [UInt8],
-        to path: String,
-        at start: Int,
-        on disk: any Disk
-    ) throws(DiskError) -> Int {
-        var offset = start
-        for chunk in chunks {
-            let isCopied = chunk.bytes.count <= copiedBytesMax
-            if isCopied { piece += chunk.bytes }
-            guard piece.count >= pieceTarget || !isCopied else { continue }
-            for bytes in [piece, isCopied ? [] : chunk.bytes] where !bytes.isEmpty {
-                try disk.write(path, at: offset, bytes)
-                offset += bytes.count
-            }
-            piece.removeAll(keepingCapacity: true)
-        }
-        return offset
     }
 }

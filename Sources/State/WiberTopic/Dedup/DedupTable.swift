@@ -35,7 +35,7 @@ struct DedupTable {
         pages[(head + offset) / Self.pageSize][(head + offset) % Self.pageSize]
     }
 
-    @inline(never)
+    @inline(never)  // Inlined, it would copy the table.
     func prefetch(_ digest: Digest128) { fingerprints.prefetch(digest.hash(seed: budget.seed)) }
 
     /// The newest entry with this digest in the log up to `index`.

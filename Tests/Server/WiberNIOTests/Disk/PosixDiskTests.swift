@@ -36,6 +36,18 @@ struct PosixDiskTests {
         #expect(try disk.list("missing") == [])
     }
 
+    @Test(arguments: [
+        [], [5], [3, 0, 9_000], Array(1...200), [7, 600_000, 1_100_000, 300_000, 1],
+    ])
+    func `parts are written one after the other`(lengths: [Int]) throws {
+        let disk = PosixDisk(root: makeRoot())
+        let parts = lengths.enumerated().map { [UInt8](repeating: UInt8($0 + 1), count: $1) }
+        try disk.create("a")
+        try disk.write("a", at: 3, parts: parts)
+        let isEqual = try disk.read("a", at: 3, count: 4 << 20) == parts.reduce([], +)
+        #expect(isEqual)
+    }
+
     @Test func `creating a zero-filled file replaces an existing one`() throws {
         let disk = PosixDisk(root: makeRoot())
         try disk.makeDirectory("d")

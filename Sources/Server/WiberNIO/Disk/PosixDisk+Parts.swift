@@ -1,0 +1,58 @@
+import Glibc
+public import WiberLog
+
+extension PosixDisk {
+    /// The most arrays in one call, each of which takes a level of recursion.
+    private static let partsMax = 64
+
+    /// Writes with `pwritev`, so that the arrays need not be joined first.
+    public func write(_ path: String, at offset: Int, parts: [[UInt8]]) throws(DiskError) {
+        let isBulk = Self.isBulk(path, count: parts.reduce(0) { $0 + $1.count })
+        var (rest, start) = (parts[...], offset)
+        while let first = rest.first {
+            var (count, length) = (1, first.count)
+            for part in rest.prefix(Self.partsMax).dropFirst() {
+                guard length + part.count <= Self.bulkPieceBytes else { break }
+                count += 1
+                length += part.count
+            }
+            if count == 1 {
+                try write(path, at: start, first)
+            } else {
+                try write(rest.prefix(count), to: start..<(start + length), path, isBulk: isBulk)
+            }
+            rest = rest.dropFirst(count)
+            start += length
+        }
+    }
+
+    private func write(
+        _ parts: ArraySlice<[UInt8]>,
+        to range: Range<Int>,
+        _ path: String,
+        isBulk: Bool
+    ) throws(DiskError) {
+        let file = try open(path, flags: O_RDWR)
+        var vectors: [iovec] = []
+        vectors.reserveCapacity(parts.count)
+        // An array lends its bytes only inside a closure.
+        func lend(from index: Int) -> Int {
+            guard index < parts.endIndex else {
+                return pwritev(file.descriptor, vectors, Int32(parts.count), range.lowerBound)
+            }
+            return parts[index].withUnsafeBytes { bytes in
+                let start = UnsafeMutableRawPointer(mutating: bytes.baseAddress)
+                vectors.append(iovec(iov_base: start, iov_len: bytes.count))
+                return lend(from: index + 1)
+            }
+        }
+        let result = calls.track("write", path) { lend(from: parts.startIndex) }
+        guard result >= 0 || errno == EINTR else { throw failure("write", path) }
+        let written = max(0, result)
+        if written < range.count {
+            let rest = Array(parts.joined().dropFirst(written))
+            try write(path, at: range.lowerBound + written, rest)
+        }
+        if isBulk { try writeBack(range, of: file, path) }
+    }
+}

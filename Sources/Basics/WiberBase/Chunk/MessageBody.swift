@@ -143,24 +143,24 @@ public struct MessageBody {
         bytes.append(flags | ownFlags)
         if let subject {
             bytes.appendInteger(UInt16(subject.count))
-            bytes.append(contentsOf: subject)
+            bytes.appendBytes(subject)
         }
         if let eventTime { bytes.appendInteger(eventTime.rawValue) }
         if let id {
             bytes.appendInteger(UInt16(id.count))
-            bytes.append(contentsOf: id)
+            bytes.appendBytes(id)
         }
         if let headers {
             bytes.appendInteger(UInt32(headers.count))
-            bytes.append(contentsOf: headers)
+            bytes.appendBytes(headers)
         }
         if let timeToLive { bytes.appendInteger(timeToLive) }
         if let internalID {
             bytes.appendInteger(UInt16(internalID.count))
-            bytes.append(contentsOf: internalID)
+            bytes.appendBytes(internalID)
         }
         if hops > 0 { bytes.append(hops) }
-        bytes.append(contentsOf: payload)
+        bytes.appendBytes(payload)
     }
 }
 

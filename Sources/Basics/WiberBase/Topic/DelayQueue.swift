@@ -65,8 +65,9 @@ extension TopicConfiguration {
     @inlinable public var copiesMessages: Bool { stream.copying.hasOrigins || stream.hasDelayQueue }
 
     /// Whether the topic is the delay queue of a job queue, which also has its named schedules.
-    public var holdsSchedules: Bool {
-        (stream.queue ?? standby?.settings.stream.queue)?.part == .delayed
+    @inlinable public var holdsSchedules: Bool {
+        if let part = stream.queue?.part { return part == .delayed }
+        return isInert && standby?.settings.stream.queue?.part == .delayed
     }
 
     /// Whether the leader acts on the timers of messages.

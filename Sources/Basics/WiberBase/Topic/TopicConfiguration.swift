@@ -23,7 +23,9 @@ public struct TopicConfiguration: Equatable, Sendable {
             self.maxPerSubject = maxPerSubject
         }
         /// Whether no limit deletes from the head of the topic; ignores ``maxPerSubject``.
-        public var isUnlimited: Bool { maxAge == nil && maxBytes == nil && maxMessages == nil }
+        @inlinable public var isUnlimited: Bool {
+            maxAge == nil && maxBytes == nil && maxMessages == nil
+        }
     }
 
     /// The key by which duplicate messages are detected.

@@ -17,7 +17,7 @@ struct LastID {
         self.sequence = sequence
         hasID = id != nil
         bytes.removeAll(keepingCapacity: true)
-        if let id { bytes.append(contentsOf: id) }
+        if let id { bytes.appendBytes(id) }
     }
 
     var text: String { String(decoding: bytes, as: UTF8.self) }

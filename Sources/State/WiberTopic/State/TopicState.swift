@@ -34,7 +34,7 @@ public struct TopicState {
     /// A purge deletes the messages before this sequence.
     ///
     /// Only the leader uses it.
-    var purgeTarget = Sequence.zero
+    @usableFromInline var purgeTarget = Sequence.zero
 
     var removals = Removals()
     var unfinishedRollups = UnfinishedRollups()
@@ -116,7 +116,7 @@ public struct TopicState {
     public mutating func endPurge() { purgeTarget = .zero }
 
     /// Whether a retention limit or a purge can delete messages from the head.
-    public var mayTrim: Bool {
+    @inlinable @inline(__always) public var mayTrim: Bool {
         !configuration.isRestoring
             && (!configuration.retention.isUnlimited && !limitsWait
                 || purgeTarget > tail.firstSequence)

@@ -164,11 +164,16 @@ struct Removals {
             if isRetained {
                 messages += 1
                 bytes += UInt64(row.length)
-                finished.insert(row.sequence)
+                if isErasing { finished.insert(row.sequence) }
             }
             if rollupQueue.popFirst() == nil { queue.popFirst() }
-            queued.remove(row.sequence)
-            queuedErasures.remove(row.sequence)
+            if isErasing || !isRetained { queued.remove(row.sequence) }
+            if isErasing { queuedErasures.remove(row.sequence) }
+        }
+        // Ordinary removals change sets a range at a time.
+        for removal in removals where !removal.isErasing {
+            finished.insert(removal)
+            queued.remove(removal)
         }
         return (removals, messages, bytes)
     }

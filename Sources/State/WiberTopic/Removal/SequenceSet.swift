@@ -119,9 +119,14 @@ struct SequenceSet {
             let values = Self.values(of: blocks).clamped(to: wanted)
             found += values.upperBound - values.lowerBound
         }
-        for key in partialKeys(in: keys) {
+        func add(_ key: UInt64) {
             let values = Self.values(of: key..<key + 1).clamped(to: wanted)
             found += UInt64(partial[key]?.count(in: Self.bits(values)) ?? 0)
+        }
+        if keys.count <= partial.count + 8 {
+            for key in keys { add(key) }
+        } else {
+            for key in partialKeys(in: keys) { add(key) }
         }
         return found
     }
@@ -248,7 +253,7 @@ private struct Bitmap {
 
     func encode(into bytes: inout [UInt8]) { for word in words { bytes.appendInteger(word) } }
 
-    func contains(_ bit: Int) -> Bool { words[bit / 64] & (1 << (bit % 64)) != 0 }
+    func contains(_ bit: Int) -> Bool { words[bit >> 6] & (1 &<< bit) != 0 }
 
     func word(at bit: Int) -> UInt64 { words[bit / 64] }
 
@@ -266,10 +271,18 @@ private struct Bitmap {
     }
 
     func count(in bits: Range<Int>) -> Int {
-        guard bits.count < SequenceSet.size else { return count }
+        guard bits.count <= SequenceSet.size / 2 else {
+            let after = bits.upperBound..<SequenceSet.size
+            return count - count(in: 0..<bits.lowerBound) - count(in: after)
+        }
+        guard !bits.isEmpty else { return 0 }
+        let (first, last) = (bits.lowerBound, bits.upperBound - 1)
+        // A loop without masks can be vectorized.
         var found = 0
-        Self.forEachWord(bits) { index, mask in found += (words[index] & mask).nonzeroBitCount }
-        return found
+        for index in (first >> 6)..<(last >> 6) { found &+= words[index].nonzeroBitCount }
+        let before = words[first >> 6] & ~(UInt64.max &<< first)
+        let rest = words[last >> 6] & (UInt64.max &>> (63 - (last & 63)))
+        return found - before.nonzeroBitCount + rest.nonzeroBitCount
     }
 
     /// Sets or clears bits, and returns how many have changed.
@@ -288,7 +301,7 @@ private struct Bitmap {
         var bit = bits.lowerBound
         while bit < bits.upperBound {
             let end = min(bits.upperBound, (bit | 63) + 1)
-            visit(bit / 64, (UInt64.max >> (64 - (end - bit))) << (bit % 64))
+            visit(bit >> 6, (UInt64.max &>> (64 - (end - bit))) &<< bit)
             bit = end
         }
     }

@@ -74,7 +74,7 @@ public enum NATSHeaders {
             let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
             start = end + 1
             guard line.count > key.count, line[key.count] == UInt8(ascii: ":"),
-                line.starts(with: key)
+                line.starts(withBytes: key)
                     || ignoresCase && line.starts(with: key, by: { lower($0) == lower($1) })
             else { continue }
             return trimmed(line[(key.count + 1)...])
@@ -91,21 +91,8 @@ public enum NATSHeaders {
         dropping isDropped: (_ line: Slice<UnsafeRawBufferPointer>) -> Bool,
         adding fields: [(name: String, value: [UInt8])]
     ) -> [UInt8] {
-        var block: [UInt8] = []
-        if let headers {
-            block.reserveCapacity(headers.count)
-            var start = 0
-            while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start)
-            {
-                var line = headers[start..<end]
-                start = end + 1
-                if line.last == UInt8(ascii: "\r") { line.removeLast() }
-                guard !line.isEmpty, block.isEmpty || !isDropped(line) else { continue }
-                block.append(contentsOf: UnsafeRawBufferPointer(rebasing: line))
-                block.appendLiteral("\r\n")
-            }
-        }
-        if block.isEmpty { block.appendLiteral("NATS/1.0\r\n") }
+        let length = fields.reduce(2) { $0 + $1.name.utf8.count + $1.value.count + 4 }
+        var block = lines(of: headers, dropping: isDropped, reserving: length)
         for (name, value) in fields {
             block += name.utf8
             block.appendLiteral(": ")
@@ -113,6 +100,37 @@ public enum NATSHeaders {
             block.appendLiteral("\r\n")
         }
         block.appendLiteral("\r\n")
+        return block
+    }
+
+    /// Returns the start of a rewritten block, with capacity for `spare` more bytes.
+    static func lines(
+        of headers: UnsafeRawBufferPointer?,
+        dropping isDropped: (_ line: Slice<UnsafeRawBufferPointer>) -> Bool,
+        reserving spare: Int
+    ) -> [UInt8] {
+        var block: [UInt8] = []
+        block.reserveCapacity((headers?.count ?? 10) + spare)
+        if let headers {
+            // The lines in `copied..<start` stay as they are, and are appended together.
+            var (copied, start, isFirst) = (0, 0, true)
+            while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start)
+            {
+                let hasReturn = end > start && headers[end - 1] == UInt8(ascii: "\r")
+                let line = headers[start..<(hasReturn ? end - 1 : end)]
+                let isKept = !line.isEmpty && (isFirst || !isDropped(line))
+                if isKept { isFirst = false }
+                if !isKept || !hasReturn {
+                    let part = headers[copied..<(isKept ? end : start)]
+                    block.append(contentsOf: UnsafeRawBufferPointer(rebasing: part))
+                    if isKept { block.appendLiteral("\r\n") }
+                    copied = end + 1
+                }
+                start = end + 1
+            }
+            if copied < start { block += UnsafeRawBufferPointer(rebasing: headers[copied..<start]) }
+        }
+        if block.isEmpty { block.appendLiteral("NATS/1.0\r\n") }
         return block
     }
 
@@ -125,7 +143,9 @@ public enum NATSHeaders {
     }
 
     static func trimmed(_ text: Slice<UnsafeRawBufferPointer>) -> UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(rebasing: text.base[trimmed(text.base, text.indices)])
+        // `text.indices` would call unspecialized generic code.
+        let range = trimmed(text.base, text.startIndex..<text.endIndex)
+        return UnsafeRawBufferPointer(rebasing: text.base[range])
     }
 
     private static func lower(_ byte: UInt8) -> UInt8 {
@@ -133,4 +153,27 @@ public enum NATSHeaders {
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool { byte == 32 || byte == 9 || byte == 13 }
+}
+
+extension UnsafeRawBufferPointer {
+    /// The same as `starts(with:)`, without the cost of iterating over a `String`.
+    @inlinable
+    package func starts(withName name: StaticString) -> Bool {
+        starts(withBytes: Self(start: name.utf8Start, count: name.utf8CodeUnitCount))
+    }
+
+    /// The same as `starts(with:)`, but compares eight bytes at a time.
+    @inlinable
+    func starts(withBytes prefix: UnsafeRawBufferPointer) -> Bool {
+        guard count >= prefix.count else { return false }
+        var offset = 0
+        while offset + 8 <= prefix.count,
+            loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+                == prefix.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+        {
+            offset += 8
+        }
+        while offset < prefix.count, self[offset] == prefix[offset] { offset += 1 }
+        return offset == prefix.count
+    }
 }

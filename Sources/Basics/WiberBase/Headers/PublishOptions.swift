@@ -82,7 +82,7 @@ public struct PublishOptions: Sendable {
                 guard let header = Header(rawValue: number), case let name = header.name,
                     case let count = name.utf8CodeUnitCount, line.count > count,
                     line[count] == UInt8(ascii: ":"),
-                    (0..<count).allSatisfy({ line[$0] == name.utf8Start[$0] })
+                    line.starts(withName: name)
                 else { continue }
                 self = header
                 return
@@ -113,6 +113,9 @@ public struct PublishOptions: Sendable {
     /// Whether no header but the ID and the expected topic occurs.
     @inlinable
     public var isPlain: Bool { present.all & ~(Header.id.bit | Header.expectedTopic.bit) == 0 }
+
+    /// Whether a node acts on no header but the ID.
+    public var hasOnlyID: Bool { present.all & ~Header.id.bit == 0 && !hasWiberHeader }
 
     /// Whether the message is an increment, is delayed, or sets or cancels a schedule.
     @inlinable
@@ -150,9 +153,10 @@ public struct PublishOptions: Sendable {
             defer { start = end + 1 }
             guard line.count > 5, line[4] == UInt8(ascii: "-") || line[5] == UInt8(ascii: "-")
             else { continue }
-            if line[0] == UInt8(ascii: "W"), line.starts(with: "Wiber-".utf8) {
+            if line.starts(withName: "Wiber-") {
                 // Every job gets this header, which says nothing about its publisher.
-                if !line.starts(with: "Wiber-Job-Id:".utf8) { hasWiberHeader = true }
+                if line.starts(withName: "Wiber-Job-Id:") { continue }
+                hasWiberHeader = true
             }
             guard let header = Header(line: line), present.all & header.bit == 0 else { continue }
             let value = NATSHeaders.trimmed(

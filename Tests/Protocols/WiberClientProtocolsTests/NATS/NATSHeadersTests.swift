@@ -32,6 +32,21 @@ struct NATSHeadersTests {
         #expect(value(headers) == expected)
     }
 
+    @Test(arguments: [
+        ("", "NATS/1.0\r\n"), ("\r\nX\r\nX: 1\r\nA: 1\r\n\r\n", "X\r\nA: 1\r\n"),
+        ("V\r\nA: 1\nX: 1\n\nB: 2\r\nC: 3\r\nD", "V\r\nA: 1\r\nB: 2\r\nC: 3\r\n"),
+    ])
+    func `a rewrite keeps the first line, and ends each line alike`(given: String, kept: String) {
+        let block = Array(given.utf8).withUnsafeBytes { headers in
+            NATSHeaders.rewritten(
+                headers,
+                dropping: { $0.first == UInt8(ascii: "X") },
+                adding: [("N", Array("4".utf8))]
+            )
+        }
+        #expect(String(decoding: block, as: UTF8.self) == kept + "N: 4\r\n\r\n")
+    }
+
     @Test func `acknowledgements have JetStream's form`() {
         var bytes: [UInt8] = []
         NATSWriter.acknowledgement("s", Sequence(7), isDuplicate: false, into: &bytes)

@@ -13,7 +13,9 @@ struct SubjectOrderTests {
         // Many keys are prefixes of each other, or differ only in zeros.
         func draw() -> [UInt8] {
             let bytes: [UInt8] = [0, 0, 1, 255]
-            return (0..<random.next() % 14).map { _ in bytes[Int(random.next() % 4)] }
+            // A long shared start makes abbreviations equal.
+            let shared = [UInt8](repeating: 1, count: Int(random.next() % 3) * 9)
+            return shared + (0..<random.next() % 14).map { _ in bytes[Int(random.next() % 4)] }
         }
         for round in 0..<8 {
             for _ in 0..<1_000 {

@@ -21,7 +21,7 @@ struct ByteMap<Value: Sendable>: Sendable {
 
     /// The value of the entry with this number.
     subscript(number: Int) -> Value {
-        get { entries[number].value }
+        _read { yield entries[number].value }
         _modify { yield &entries[number].value }
     }
 
@@ -42,11 +42,10 @@ struct ByteMap<Value: Sendable>: Sendable {
     mutating func remove(_ number: Int) {
         index.remove(hashOfKey(number), number)
         let last = entries.count - 1
-        if number != last {
-            index.renumber(hashOfKey(last), from: last, to: number)
-            entries.swapAt(number, last)
-        }
-        entries.removeLast()
+        if number != last { index.renumber(hashOfKey(last), from: last, to: number) }
+        // `swapAt` and `removeLast` would copy the entries instead of moving them.
+        let moved = entries.remove(at: last)
+        if number != last { entries[number] = moved }
         entries.releaseSpareCapacity()
     }
 

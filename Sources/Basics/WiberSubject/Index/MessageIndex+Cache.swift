@@ -34,6 +34,13 @@ extension MessageIndex {
         let range = extraction.range
         var steps = 0
         order.forEach(from: start.subject, of: entries) { number in
+            // Most subjects of a large cache are in files already, so their names are not read.
+            if entries[number].rows.last?.sequence ?? .zero < range.lowerBound,
+                steps + Self.subjectSteps < most
+            {
+                steps += Self.subjectSteps
+                return true
+            }
             let subject = entries.key(number)
             let first = steps == 0 && subject == start.subject ? start.next : range.lowerBound
             let all = rows(number, from: first, before: range.upperBound)

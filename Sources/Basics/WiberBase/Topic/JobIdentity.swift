@@ -24,36 +24,61 @@ public struct JobIdentity: Hashable, Sendable {
 
     /// Returns the ID of a job whose publisher has given it none.
     public static func generatedID(_ sequence: Sequence, isDelayed: Bool) -> [UInt8] {
-        Array((isDelayed ? "@d\(sequence.rawValue)" : "@\(sequence.rawValue)").utf8)
+        var id: [UInt8] = []
+        id.reserveCapacity(22)
+        id.appendLiteral(isDelayed ? "@d" : "@")
+        id.appendDecimal(sequence.rawValue)
+        return id
     }
 
-    /// Returns a header block with a job's ID, given one without.
-    public static func headers(_ given: UnsafeRawBufferPointer?, id: [UInt8]) -> [UInt8] {
-        NATSHeaders.rewritten(given, dropping: { _ in false }, adding: [(JobQueue.idHeader, id)])
+    /// Returns a header block with a job's ID, and without the lines that `isDropped` selects.
+    public static func headers(
+        _ given: UnsafeRawBufferPointer?,
+        id: UnsafeRawBufferPointer,
+        dropping isDropped: (_ line: Slice<UnsafeRawBufferPointer>) -> Bool = { _ in false }
+    ) -> [UInt8] {
+        var block = NATSHeaders.lines(of: given, dropping: isDropped, reserving: id.count + 18)
+        block.appendLiteral("Wiber-Job-Id: ")
+        block.append(contentsOf: id)
+        block.appendLiteral("\r\n\r\n")
+        return block
     }
 
     /// Returns whether a key is one subject token that a request can name.
     public static func isValid(key: some Collection<UInt8>) -> Bool {
         (1...keyLengthMax).contains(key.count)
             && !key.contains { $0 <= 0x20 || $0 == UInt8(ascii: ".") }
-            && !key.elementsEqual("*".utf8) && !key.elementsEqual(">".utf8)
+            && (key.count > 1 || key.first != UInt8(ascii: "*") && key.first != UInt8(ascii: ">"))
     }
 
     /// The name under which the subject index lists the job: a dot, the key, a space and the ID.
     ///
     /// No subject has a space, and no pattern matches the empty first token.
-    public var indexName: [UInt8] { Self.indexName(key: key, id: id) }
-
-    static func indexName(key: some Collection<UInt8>, id: some Collection<UInt8>) -> [UInt8] {
-        var isKeyed = true
-        if Mutant.jobIDIgnoresKey.isOn { isKeyed = false }
+    public var indexName: [UInt8] {
         var name: [UInt8] = []
-        name.reserveCapacity(key.count + id.count + 2)
-        name.append(UInt8(ascii: "."))
-        if isKeyed { name.append(contentsOf: key) }
-        name.append(UInt8(ascii: " "))
-        name.append(contentsOf: id)
+        key.withUnsafeBytes { key in
+            id.withUnsafeBytes { id in Self.withName(key: key, id: id, nil) { name = Array($0) } }
+        }
         return name
+    }
+
+    /// Lends an ``indexName`` to `use`, in which an outcome replaces the dot.
+    static func withName(
+        key: UnsafeRawBufferPointer,
+        id: UnsafeRawBufferPointer,
+        _ outcome: JobOutcome?,
+        _ use: (UnsafeRawBufferPointer) -> Void
+    ) {
+        var key = key
+        if Mutant.jobIDIgnoresKey.isOn { key = UnsafeRawBufferPointer(start: nil, count: 0) }
+        let length = key.count + id.count + 2
+        withUnsafeTemporaryAllocation(byteCount: length, alignment: 1) { name in
+            name[0] = outcome?.rawValue ?? UInt8(ascii: ".")
+            UnsafeMutableRawBufferPointer(rebasing: name[1...]).copyMemory(from: key)
+            name[key.count + 1] = UInt8(ascii: " ")
+            UnsafeMutableRawBufferPointer(rebasing: name[(key.count + 2)...]).copyMemory(from: id)
+            use(UnsafeRawBufferPointer(rebasing: name[..<length]))
+        }
     }
 }
 

@@ -4,7 +4,8 @@ public struct JobReader: Sendable {
 
     /// The topic's part in its queue.
     public let queue: JobQueue
-    private let ownSubject: [UInt8]
+    /// The subject of a message that has none.
+    public let ownSubject: [UInt8]
 
     /// Creates the reader for a topic or its standby, or returns `nil` for an ordinary topic.
     public init?(_ topic: borrowing TopicConfiguration) {
@@ -21,19 +22,28 @@ public struct JobReader: Sendable {
         return withSubject(of: body) { key(in: $0).map { JobIdentity(key: $0, id: id) } }
     }
 
-    /// Returns the ``JobIdentity/indexName`` of a stored message, if it is a job.
-    public func indexName(of body: MessageBody) -> [UInt8]? {
-        Self.id(of: body).flatMap { indexName(of: body, id: $0, isStored: true) }
+    /// Lends the ``JobIdentity/indexName`` of a stored message to `use`, if it is a job.
+    ///
+    /// With an outcome, the name is that of the job's remnant.
+    public func withIndexName(
+        of body: MessageBody,
+        outcome: JobOutcome? = nil,
+        _ use: (UnsafeRawBufferPointer) -> Void
+    ) {
+        guard let id = Self.id(of: body) else { return }
+        withIndexName(of: body, id: id, isStored: true, outcome: outcome, use)
     }
 
-    /// Returns the name of an ID under the key of a stored message, or of a publish.
-    public func indexName(
+    /// Lends the name of an ID under the key of a stored message or a publish, if it has a key.
+    public func withIndexName(
         of body: MessageBody,
         id: UnsafeRawBufferPointer,
-        isStored: Bool
-    ) -> [UInt8]? {
+        isStored: Bool,
+        outcome: JobOutcome? = nil,
+        _ use: (UnsafeRawBufferPointer) -> Void
+    ) {
         withSubject(of: body, isStored: isStored) { subject in
-            key(in: subject).map { JobIdentity.indexName(key: $0, id: id) }
+            key(in: subject).map { JobIdentity.withName(key: $0, id: id, outcome, use) }
         }
     }
 
@@ -45,9 +55,15 @@ public struct JobReader: Sendable {
     /// In a queue without keys, the result is empty.
     public func key(in subject: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         guard queue.keyToken > 0 else { return UnsafeRawBufferPointer(start: nil, count: 0) }
-        var rest = subject[...]
-        for _ in 1..<queue.keyToken { rest = rest.drop { $0 != Self.dot }.dropFirst() }
-        let key = UnsafeRawBufferPointer(rebasing: rest.prefix { $0 != Self.dot })
+        var start = 0
+        for _ in 1..<queue.keyToken {
+            guard let end = ByteSearch.firstIndex(of: Self.dot, in: subject, from: start) else {
+                return nil
+            }
+            start = end + 1
+        }
+        let end = ByteSearch.firstIndex(of: Self.dot, in: subject, from: start) ?? subject.count
+        let key = UnsafeRawBufferPointer(rebasing: subject[start..<end])
         return JobIdentity.isValid(key: key) ? key : nil
     }
 

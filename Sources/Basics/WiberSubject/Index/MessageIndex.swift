@@ -101,15 +101,19 @@ public struct MessageIndex: Sendable {
     /// Lists the last message under a second name, which starts with a dot (decision 125).
     ///
     /// Only a walk of exactly that name finds the row.
-    public mutating func addAlias(_ name: [UInt8], _ row: Row, isNew: Bool) {
+    public mutating func addAlias(_ name: UnsafeRawBufferPointer, _ row: Row, isNew: Bool) {
         invariant(row.sequence.next == next, "an alias of \(row.sequence) before \(next)")
-        _ = name.withUnsafeBytes { add(row, to: $0, isNew: isNew) }
+        _ = add(row, to: name, isNew: isNew)
     }
 
     private mutating func add(_ row: Row, to subject: UnsafeRawBufferPointer, isNew: Bool) -> Int {
         let number = findOrAdd(subject)
         let isUnwritten = entries[number].rows.last.map { $0.sequence >= storedBefore } ?? false
-        entries[number].rows.append(row)
+        if entries[number].rows.isEmpty {
+            entries[number].rows = [row]  // This costs half as much as growing an empty array.
+        } else {
+            entries[number].rows.append(row)
+        }
         entries[number].wasUsed = true
         if !isNew { entries[number].epoch = 0 }
         byteCount += Self.rowSize
@@ -324,7 +328,10 @@ public struct MessageIndex: Sendable {
     }
 
     private mutating func compact(_ number: Int, _ isGone: (Sequence) -> Bool) {
-        changeRows(number) { $0.removeAll { isGone($0.sequence) } }
+        let head = entries[number].head
+        changeRows(number) { rows in
+            if head == rows.count { rows = [] } else { rows.removeAll { isGone($0.sequence) } }
+        }
         entries[number].kept = entries[number].rows.count
         removeIfEmpty(number)
     }

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberPeerProtocol
+import WiberReplica
 import WiberSubject
 
 /// Checks a publish to a topic of a job queue, and gives a new job its ID (decision 125).
@@ -19,16 +20,10 @@ struct JobRules {
         "Wiber-Schedule",
     ]
 
-    private let reader: JobReader
-    private let name: ByteString
-    private let ownSubject: [UInt8]
+    let reader: JobReader
+    let group: Group
 
-    init?(_ topic: borrowing TopicConfiguration) {
-        guard let reader = JobReader(topic) else { return nil }
-        self.reader = reader
-        name = topic.name
-        ownSubject = topic.defaultSubject.utf8
-    }
+    private var name: ByteString { group.configuration.name }
 
     /// Returns `true` for a valid new job, and `false` for a message of the queue itself.
     func isNewJob(_ publish: PublishRun.Publish) throws(PublishRefusal) -> Bool {
@@ -37,6 +32,7 @@ struct JobRules {
         guard body.internalID == nil, reader.queue.part != .dead else {
             throw Self.refusal("topic \(name) belongs to a job queue. Use another topic")
         }
+        let ownSubject = reader.ownSubject
         if let problem = ownSubject.withUnsafeBytes({ problem(ofSubject: body.subject ?? $0) })
             ?? body.id.flatMap(Self.problem(ofID:)) ?? Self.problem(ofHeadersIn: publish)
         {
@@ -48,20 +44,21 @@ struct JobRules {
     /// Adds the header with the ID of a new job, which will have `sequence`.
     func addID(
         of body: MessageBody,
-        at sequence: Sequence,
+        at sequence: @autoclosure () -> Sequence,
         to rewrite: inout Rewrite
     ) throws(PublishRefusal) {
-        let isDelayed = reader.queue.part == .delayed
-        let id =
-            body.id.map { Array($0) } ?? JobIdentity.generatedID(sequence, isDelayed: isDelayed)
-        func stamped(_ headers: UnsafeRawBufferPointer?) -> [UInt8] {
-            NATSHeaders.rewritten(
-                headers,
-                dropping: { body.hops > 0 && Self.serverHeader(in: $0) != nil },
-                adding: [(JobQueue.idHeader, id)]
-            )
+        func stamped(with id: UnsafeRawBufferPointer) -> [UInt8] {
+            func stamped(_ headers: UnsafeRawBufferPointer?) -> [UInt8] {
+                JobIdentity.headers(headers, id: id) {
+                    body.hops > 0 && Self.serverHeader(in: $0) != nil
+                }
+            }
+            return rewrite.headers?.withUnsafeBytes(stamped) ?? stamped(body.headers)
         }
-        let headers = rewrite.headers?.withUnsafeBytes(stamped) ?? stamped(body.headers)
+        let isDelayed = reader.queue.part == .delayed
+        let headers =
+            body.id.map(stamped)
+            ?? JobIdentity.generatedID(sequence(), isDelayed: isDelayed).withUnsafeBytes(stamped)
         guard headers.count <= Self.headersMax else {
             throw Self.refusal("its headers exceed 48 KiB. Move their data to the payload")
         }
@@ -105,7 +102,7 @@ struct JobRules {
     private static func problem(ofHeadersIn publish: PublishRun.Publish) -> String? {
         guard let headers = publish.body.headers, !headers.isEmpty else { return nil }
         // A rewrite keeps the first line, whatever it has.
-        guard headers.starts(with: "NATS/1.0".utf8) else {
+        guard headers.starts(withName: "NATS/1.0") else {
             return "its headers must start with NATS/1.0"
         }
         if !publish.options.isPlain, let header = refusedHeaders.first(where: publish.options.has) {
@@ -124,7 +121,9 @@ struct JobRules {
     }
 
     private static func serverHeader(in line: Slice<UnsafeRawBufferPointer>) -> String? {
-        guard NATSHeaders.line(line, spells: "Wiber-") else { return nil }
+        guard (line.first { $0 > 0x20 } ?? 0) | 0x20 == UInt8(ascii: "w"),
+            NATSHeaders.line(line, spells: "Wiber-")
+        else { return nil }
         return serverHeaders.first { NATSHeaders.line(line, spells: $0) }
     }
 

@@ -122,8 +122,7 @@ package final class JobStore {
             // Log time falls behind in an idle topic, which would shorten the remnant's life.
             let isTrusted = !shard.clock.refusesPublishes(as: shard.selfID)
             let time = isTrusted ? clocks.messageTime(slot) : clocks.logTime(slot)
-            let digester = shard.digester
-            topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time, digester) }
+            topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time) }
         } else {
             for job in jobs { topics[slot].remove(job.sequence, length: job.length) }
         }

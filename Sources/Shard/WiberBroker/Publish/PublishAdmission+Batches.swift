@@ -126,12 +126,7 @@ extension PublishAdmission {
         defer { rewriter.batch = [:] }
         for (publish, key) in zip(run.publishes, run.keys) {
             try checkSize(of: publish, context)
-            let rewrite = try rewriter.rewrite(
-                publish,
-                after: resolved.count,
-                now: context.now,
-                context.slot
-            )
+            let rewrite = try rewriter.rewrite(publish, after: resolved.count, context)
             try rewrite.apply(to: publish.body) { rewritten throws(PublishRefusal) in
                 var body = rewritten
                 let start = bytes.count

@@ -266,9 +266,9 @@ final class PublishAdmission: TopicComponent {
         guard context.rules.rewrites || publish.options.usesFeature else {
             return try store(publish.body, publish.options, nil, key, &context, &outcomes)
         }
-        let rewrite = try rewriter.rewrite(publish, now: context.now, context.slot)
+        let rewrite = try rewriter.rewrite(publish, context)
         try rewrite.apply(to: publish.body) { body throws(PublishRefusal) in
-            let options = rewrite.headers == nil ? publish.options : PublishOptions(body.headers)
+            let options = rewrite.options(of: body, given: publish.options)
             try store(body, options, rewrite, key, &context, &outcomes)
         }
     }

@@ -53,21 +53,21 @@ final class PublishRewriter {
         return (try? message(needed, slot)) != nil || !isLive(needed, slot)
     }
 
-    /// Returns the changes to a publish that arrives at the time `now`.
+    /// Returns the changes to a publish.
     ///
     /// `count` is the number of earlier messages in its atomic batch.
     func rewrite(
         _ publish: PublishRun.Publish,
         after count: Int = 0,
-        now: Timestamp,
-        _ slot: GroupSlot
+        _ context: borrowing PublishAdmission.Context
     ) throws(PublishRefusal) -> Rewrite {
-        guard let rules = JobRules(groups[slot].configuration), try rules.isNewJob(publish) else {
-            return try applyFeatures(publish, now: now, slot)
-        }
-        var rewrite = try applyFeatures(publish, now: now, slot)
-        let next = groups.withTopic(slot) { $0.admittedNextSequence }
-        try rules.addID(
+        let (slot, group) = (context.slot, context.group)
+        let rules = context.rules.dedup.jobs.map { JobRules(reader: $0, group: group) }
+        let isNewJob = try rules?.isNewJob(publish) == true
+        var rewrite = try applyFeatures(publish, now: context.now, slot)
+        guard isNewJob else { return rewrite }
+        var next: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }
+        try rules?.addID(
             of: publish.body,
             at: Sequence(next.rawValue &+ UInt64(count)),
             to: &rewrite

@@ -15,13 +15,21 @@ struct Rewrite {
     /// The message with the counter's old value.
     var superseded = Sequence.zero
 
+    /// Returns the options that apply when the changed message is stored.
+    func options(of changed: MessageBody, given original: PublishOptions) -> PublishOptions {
+        guard headers != nil else { return original }
+        // The body has its ID already, and only a feature's header causes further options.
+        return PublishOptions(original.hasOnlyID ? nil : changed.headers)
+    }
+
     /// Lends the changed message to `use`; the original's payload is not copied.
     func apply<Value, Failure: Error>(
         to original: MessageBody,
         _ use: (MessageBody) throws(Failure) -> Value
     ) throws(Failure) -> Value {
-        try ((subject ?? []) + (headers ?? []) + (payload ?? [])).withUnsafeBufferPointer {
-            buffer throws(Failure) in
+        let isJoined = subject != nil || payload != nil
+        let bytes = isJoined ? (subject ?? []) + (headers ?? []) + (payload ?? []) : headers ?? []
+        return try bytes.withUnsafeBufferPointer { buffer throws(Failure) in
             var (body, rest) = (original, UnsafeRawBufferPointer(buffer)[...])
             func take(_ part: [UInt8]) -> UnsafeRawBufferPointer {
                 defer { rest = rest.dropFirst(part.count) }

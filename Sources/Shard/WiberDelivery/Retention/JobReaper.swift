@@ -84,13 +84,16 @@ final class JobReaper {
     }
 
     private func note(_ message: Message, _ outcome: JobOutcome) {
-        guard let job = reader.identity(of: message.body) else {
+        var digest: Digest128?
+        let digester = context.shard.digester
+        reader.withIndexName(of: message.body, outcome: outcome) { digest = digester($0) }
+        guard let digest else {
             // An imported message has not passed the checks of a publish.
             let length = UInt32(clamping: message.length)
             return context.lower.broker.purger.remove(message.sequence, length: length, slot)
         }
         unlogged.append(
-            EndedJob(job, sequence: message.sequence, length: message.length, outcome: outcome)
+            EndedJob(digest, sequence: message.sequence, length: message.length, outcome: outcome)
         )
     }
 }

@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberDelivery
 import WiberJetStream
+import WiberShardContext
 import WiberTopic
 
 /// Finds or cancels the jobs with one ID, in the topic that this node leads.
@@ -86,7 +87,7 @@ final class PartSearch {
     private func remove(_ job: PartReader.Stored, _ entry: PartReply.Entry) {
         let sequence = Sequence(entry.sequence)
         let ended = EndedJob(
-            job.identity,
+            job.identity.digest(.canceled, task.shard.digester),
             sequence: sequence,
             length: job.length,
             outcome: .canceled

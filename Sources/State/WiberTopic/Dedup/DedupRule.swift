@@ -5,7 +5,8 @@ public import WiberBase
 /// In a job queue, a digest also covers the job's key, so that tenants share no IDs (decision 125).
 public struct DedupRule {
     private let key: TopicConfiguration.DedupKey
-    private let jobs: JobReader?
+    /// The reader of the topic's jobs, or `nil` unless it is a part of a job queue.
+    public let jobs: JobReader?
 
     /// Creates the rule of a topic.
     public init(_ topic: borrowing TopicConfiguration) {
@@ -19,9 +20,11 @@ public struct DedupRule {
     /// Returns the digest of a publish or a stored message, or `nil` if it is not deduplicated.
     public func digest(of body: MessageBody, _ digester: Digester) -> Digest128? {
         guard let jobs, body.internalID == nil else { return key.digest(of: body, digester) }
+        guard let id = body.id else { return nil }
+        var digest: Digest128?
         // A delayed job gets its timer together with the prefix of its subject.
-        let name = body.id.flatMap { jobs.indexName(of: body, id: $0, isStored: body.timer != nil) }
-        return name?.withUnsafeBytes(digester)
+        jobs.withIndexName(of: body, id: id, isStored: body.timer != nil) { digest = digester($0) }
+        return digest
     }
 
     /// Calls `visit` for each deduplicated message of a chunk, from the time `start` on.

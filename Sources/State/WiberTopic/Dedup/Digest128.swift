@@ -16,9 +16,7 @@ public struct Digest128: Hashable, Sendable {
 
     /// Lends the body that stands for a deleted message with this digest.
     public func withRemnant<Value>(_ body: (MessageBody) -> Value) -> Value {
-        var bytes: [UInt8] = []
-        for half in [high, low] { bytes.appendInteger(half) }
-        return bytes.withUnsafeBytes { digest in
+        withUnsafeBytes(of: (high.littleEndian, low.littleEndian)) { digest in
             var remnant = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
             (remnant.internalID, remnant.hops) = (digest, .max)
             return body(remnant)

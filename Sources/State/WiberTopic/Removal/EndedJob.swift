@@ -12,11 +12,13 @@ public struct EndedJob: Sendable {
     public let length: UInt32
     /// The way in which the job has ended.
     public let outcome: JobOutcome
-    private let job: JobIdentity
+    private let digest: Digest128
 
     /// Describes the end of the message at `sequence`, whose encoded body has `length` bytes.
-    public init(_ job: JobIdentity, sequence: Sequence, length: Int, outcome: JobOutcome) {
-        self.job = job
+    ///
+    /// `digest` is that of the job's identity with `outcome`.
+    public init(_ digest: Digest128, sequence: Sequence, length: Int, outcome: JobOutcome) {
+        self.digest = digest
         self.sequence = sequence
         self.length = UInt32(clamping: length)
         self.outcome = outcome
@@ -30,16 +32,16 @@ public struct EndedJob: Sendable {
     public static func replace(
         _ jobs: ArraySlice<EndedJob>,
         in topic: inout TopicState,
-        wall: Timestamp,
-        _ digester: Digester
+        wall: Timestamp
     ) {
         invariant(topic.isBuilderEmpty, "remnants beside open messages")
         invariant(jobs.count <= countMax, "\(jobs.count) remnants in one chunk")
         var conditions = PublishConditions()
         conditions.isExempt = true
         var remnants: [MessageIndex.Row] = []
+        remnants.reserveCapacity(jobs.count)
         for ended in jobs where topic.isLive(ended.sequence) {
-            let digest = ended.job.digest(ended.outcome, digester)
+            let digest = ended.digest
             topic.removals.addRolledUp(.init(sequence: ended.sequence, length: ended.length))
             digest.withRemnant { body in
                 let result = topic.admit(body, digest: digest, wall: wall, conditions: conditions)

@@ -165,6 +165,7 @@ struct TopicSubjects {
         new.unwritten = isLasting ? index?.unwrittenBytes ?? 0 : 0
         new.small = new.total <= budget.smallBytes ? new.total : 0
         new.optional = isRequired ? 0 : new.total - new.small
+        guard new != charged else { return }
         budget.change(from: charged, to: new, in: account)
         charged = new
     }
@@ -253,7 +254,7 @@ struct TopicSubjects {
             return nil
         }
         let number = append(body.subject, row, isNew: isNew)
-        if let name = jobs.indexName(of: body) { index?.addAlias(name, row, isNew: isNew) }
+        jobs.withIndexName(of: body) { index?.addAlias($0, row, isNew: isNew) }
         return number
     }
 

@@ -14,7 +14,8 @@ struct JobIdentityTests {
     }
 
     private func withBody<Value>(_ subject: String, _ use: (MessageBody) -> Value) -> Value {
-        let parts = [Array(subject.utf8), JobIdentity.headers(nil, id: job.id), job.id]
+        let headers = job.id.withUnsafeBytes { JobIdentity.headers(nil, id: $0) }
+        let parts = [Array(subject.utf8), headers, job.id]
         return Array(parts.joined()).withUnsafeBytes { bytes in
             var body = MessageBody(payload: bytes)
             body.subject = .init(rebasing: bytes.prefix(parts[0].count))
@@ -66,7 +67,7 @@ struct JobIdentityTests {
             let row = MessageIndex.Row(sequence: Sequence(number), length: 1)
             let subject = Array((number == 1 ? "$before" : "mail.acme").utf8)
             _ = subject.withUnsafeBytes { index.append($0, row, isNew: true) }
-            index.addAlias(Array(".acme \(number)".utf8), row, isNew: true)
+            Array(".acme \(number)".utf8).withUnsafeBytes { index.addAlias($0, row, isNew: true) }
         }
         var walk = SubjectWalk(pattern: Array(">".utf8))
         var count = 0

@@ -86,8 +86,9 @@ package final class ConsumerService: InterestOracle, TopicComponent {
 
     /// Takes over the consumers of a topic, if this node has become ready to.
     package func endTurn(of slot: GroupSlot) {
-        if let topic = topics[slot] { return topic.followPolicy() }
         let group = groups[slot]
+        guard group.isLeader else { return }
+        if let topic = topics[slot] { return topic.followPolicy() }
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
             !group.configuration.isRestoring, !group.awaitsReopening,
             let logged = consumerLog.consumers(slot),

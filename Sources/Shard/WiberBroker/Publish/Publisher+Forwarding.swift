@@ -1,6 +1,5 @@
 package import WiberBase
 package import WiberPeerProtocol
-import WiberRaft
 import WiberReplica
 import WiberShardContext
 import WiberTransport
@@ -25,9 +24,9 @@ extension Publisher {
     package func receive(_ forward: ForwardPublish, from node: NodeID) {
         var term = forward.term  // Zero if the sender has no replica.
         if Mutant.staleForwardTaken.isOn { term = .zero }
-        guard let slot = groups.slotOfGroup[forward.group], let raft = groups[slot].raft,
-            raft.role == .leader || groups[slot].isFirstCandidate,
-            term == .zero || raft.currentTerm == term,
+        guard let slot = groups.slotOfGroup[forward.group],
+            groups[slot].isLeader || groups[slot].isFirstCandidate,
+            term == .zero || groups[slot].term == term,
             !shard.isStopping,
             // This limit is higher than the one for clients, because later batches could overtake a
             // refused one.
@@ -125,7 +124,7 @@ extension Publisher {
 
     /// Tries the next replica if this node has none and cannot reach the presumed leader.
     func tryAnotherReplica(_ slot: GroupSlot) {
-        guard groups[slot].raft == nil, outboxes[slot].outstandingForwards == 0,
+        guard !groups[slot].hasReplica, outboxes[slot].outstandingForwards == 0,
             let hint = groups[slot].leaderHint
         else { return }
         if let peerIndex = peers.index(of: hint), peers[peerIndex].canReply { return }
@@ -152,7 +151,7 @@ extension Publisher {
         for (slot, batches) in repeated.sorted(by: { $0.key < $1.key }) { restore(batches, slot) }
     }
 
-    /// Lets the batches behind a forwarded one proceed, and returns its topic unless that is deleted.
+    /// Lets the batches behind a forwarded one proceed, and returns its topic if that exists.
     @discardableResult
     private func didRemove(_ forward: OutstandingForward) -> GroupSlot? {
         guard let slot = groups.slotOfGroup[forward.group] else { return nil }
@@ -174,7 +173,7 @@ extension Publisher {
     /// Returns a refused batch to its original position in the outbox, with its original deadline.
     private func retry(_ forward: OutstandingForward) {
         guard let slot = groups.slotOfGroup[forward.group] else { return failUnknown(forward) }
-        if groups[slot].raft == nil, let target = outboxes[slot].forwardTarget {
+        if !groups[slot].hasReplica, let target = outboxes[slot].forwardTarget {
             groups.setLeaderHint(nextReplica(slot, forward.node), slot)
             outboxes[slot].refusedTerm = max(outboxes[slot].refusedTerm, target.term)
         }

@@ -313,7 +313,7 @@ package final class Publisher: TopicComponent {
     ///
     /// A node without a replica takes it from the leader's report, until a refusal disproves that.
     func forwardTerm(_ slot: GroupSlot) -> Term {
-        if let term = groups[slot].raft?.currentTerm { return term }
+        if let term = groups[slot].term { return term }
         let reported = reports.received(slot)?.term ?? .zero
         return reported > outboxes[slot].refusedTerm ? reported : .zero
     }

@@ -23,7 +23,7 @@ package final class TimeEntryWriter: TopicComponent {
 
     /// Raises the alarm for timestamps in the future, and proposes a time entry if one is due.
     package func sweep(_ slot: GroupSlot) {
-        guard groups[slot].raft != nil, slot != .meta else { return }
+        guard groups[slot].hasReplica, slot != .meta else { return }
         let lead = shard.clock.lead(of: clocks.updatedClock(slot))
         if lead != nil { groups.requestSweep(of: slot) }
         if clocks.setAlarm(lead != nil, slot), let lead {
@@ -46,9 +46,9 @@ package final class TimeEntryWriter: TopicComponent {
     }
 
     private func isTimeEntryDue(_ slot: GroupSlot) -> Bool {
-        guard let since = groups[slot].topic.awaitsTimeEntrySince, groups[slot].isLeader,
-            groups[slot].raft?.refusal == nil, !groups[slot].configuration.isInert,
-            !shard.isStopping
+        guard groups[slot].acceptsProposals,
+            let since = groups.withTopic(slot, { $0.awaitsTimeEntrySince }),
+            !groups[slot].configuration.isInert, !shard.isStopping
         else { return false }
         return clocks.logTime(slot).rawValue >= since.rawValue
             &+ ReorderWindow.quietTime.nanoseconds

@@ -63,7 +63,7 @@ package final class Relocator: TopicComponent {
     /// Starts or continues a pass, if this node leads the topic.
     package func sweep(_ slot: GroupSlot) {
         // In a tiered topic, the archive frees the old segments.
-        guard groups[slot].isLeader, let term = groups[slot].raft?.currentTerm,
+        guard groups[slot].isLeader, let term = groups[slot].term,
             !groups[slot].configuration.isTiered, groups.withTopic(slot, { $0.archive.isEmpty })
         else {
             return reset(slot)
@@ -185,7 +185,7 @@ package final class Relocator: TopicComponent {
 
     private func isCurrent(_ state: State, _ slot: GroupSlot) -> Bool {
         states[slot] === state && groups[slot].isLeader
-            && groups[slot].raft?.currentTerm == state.term
+            && groups[slot].term == state.term
     }
 
     private func add(_ chunks: [Chunk], for sequence: Sequence, _ state: State, _ slot: GroupSlot) {

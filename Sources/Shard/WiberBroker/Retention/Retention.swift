@@ -111,10 +111,10 @@ package final class Retention: TopicComponent {
         loadHead(slot)
 
         guard groups[slot].raft?.refusal == nil, !announceIfDue(slot) else { return }
-        guard groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft,
+        guard groups[slot].topic.isBuilderEmpty, let next = groups[slot].nextEntry,
             // Acknowledgements can keep state entries in flight all the time.
             groups[slot].applied.rawValue + consumerLog.unappliedCount(slot)
-                == raft.lastIndex.rawValue
+                == next.index.previous.rawValue
         else { return }
         proposeTrim(slot)
     }
@@ -350,7 +350,7 @@ package final class Retention: TopicComponent {
         if groups[slot].memberID != nil, log.groups.hasClosedSegment(groups[slot].id) {
             groups.requestSweep(of: slot)
         }
-        if groups[slot].raft != nil, states[slot].replicatedTo > .zero {
+        if groups[slot].hasReplica, states[slot].replicatedTo > .zero {
             closer.syncSuccessor(slot)
             trimFiles(slot)
         }

@@ -79,9 +79,10 @@ package final class CatchUpThrottle: TopicComponent {
     /// Measures the lagging followers of a topic that this node leads, and updates its rate.
     package func sweep(_ slot: GroupSlot) {
         let group = groups[slot]
-        guard group.isLeader, group.id != .meta, let raft = group.raft else { return }
+        guard group.isLeader, group.id != .meta else { return }
         // An idle topic has no publishes to hold back, and a returning follower does not wake it.
-        guard topics[slot] != nil || groups.isActive(slot) else { return }
+        guard topics[slot] != nil || peers.count > 1 && groups.isActive(slot), let raft = group.raft
+        else { return }
         var topic = topics[slot] ?? Topic(swept: (shard.now, group.proposedBytes))
         let (growth, known) = (topic.growth(to: group.proposedBytes), topic.followers)
         var formerRate = known.lazy.compactMap(\.gain.limit?.formerRate).max()

@@ -43,7 +43,6 @@ extension MessageGate {
         var subject = run.messages[0].subject
         // A permission to reply is used up by each message.
         guard let client = origin.sender, !client.options.isVerbose,
-            !APIDispatcher.mayTake(subject),
             origin.permit?.permissions.responses == nil,
             isOrdinary(run.messages[0], run.options[0], client),
             let sizeMax = capture == nil ? router.runPayloadMax(subject, in: client.space) : .max,

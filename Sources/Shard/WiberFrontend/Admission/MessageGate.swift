@@ -203,7 +203,9 @@ final class MessageGate {
     ) -> Value {
         var shown = draft.message
         if let subject = draft.shownSubject { shown.subject = subject }
-        let isDirect = draft.origin.kind == .client && draft.trace == nil
+        let isDirect =
+            draft.origin.kind == .client && draft.trace == nil
+            && !APIDispatcher.mayTake(shown.subject)
         let capture = isDirect ? router.soleCapture(of: shown.subject, in: draft.origin.space) : nil
         guard isDirect, !following.isEmpty, !draft.isMapped else {
             return withUnsafePointer(to: shown) { message in

@@ -67,7 +67,7 @@ extension NATSScanner {
         /// Returns the next token, or `nil` unless a space or carriage return follows it.
         mutating func word() -> Range<Int>? {
             let start = position
-            while position < limit, bytes[position] > UInt8(ascii: " ") { position += 1 }
+            skipToken()
             guard position < limit, position > start else { return nil }
             let word = start..<position
             switch bytes[position] {
@@ -77,6 +77,20 @@ extension NATSScanner {
             }
             position += 1
             return word
+        }
+
+        /// Advances to the next space or control character, or else to the limit.
+        @inline(__always)
+        private mutating func skipToken() {
+            while position + 8 <= limit {
+                let word = bytes.loadUnaligned(fromByteOffset: position, as: UInt64.self)
+                    .littleEndian
+                // The lowest bit marks the first byte below 0x21 (Warren, Hacker's Delight, 6-1).
+                let ends = (word &- 0x2121_2121_2121_2121) & ~word & 0x8080_8080_8080_8080
+                position += ends.trailingZeroBitCount / 8
+                if ends != 0 { return }
+            }
+            while position < limit, bytes[position] > UInt8(ascii: " ") { position += 1 }
         }
 
         /// The offset after the line feed, or `nil` if no line feed follows.

@@ -34,7 +34,7 @@ public struct FrameReader: Sendable {
         return damage == nil
     }
 
-    /// Returns the frames that `bytes` complete, up to any ``damage``, without copying Raft messages.
+    /// Returns the frames that `bytes` complete before any ``damage``, and lends Raft messages.
     public mutating func readInPlace(_ bytes: UnsafeRawBufferPointer) -> [ReceivedFrame] {
         guard damage == nil else { return [] }
         stamp = .zero

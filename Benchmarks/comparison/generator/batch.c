@@ -1,6 +1,5 @@
 // A connection that publishes one batch with fast ingest, and obeys the server's flow control.
 #include <err.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -108,10 +107,7 @@ static long count_messages(struct batch *b) {
     c->output = b->buffer;
     c->unwritten = sprintf(b->buffer, "PUB $JS.API.STREAM.INFO.%.100s _INBOX.c%d.info 0\r\n\r\n",
                            options.stream, c->id);
-    for (b->count = -1; b->count < 0; connection_receive(c)) {
-        struct pollfd socket = {c->socket, connection_send(c) ? POLLIN | POLLOUT : POLLIN, 0};
-        if (poll(&socket, 1, PATIENCE * 1000) < 1) errx(1, "the server did not describe the stream");
-    }
+    for (b->count = -1; b->count < 0;) connection_wait(c);
     return b->count;
 }
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -81,8 +82,22 @@ void connection_receive(struct connection *c) {
         if (!count) return;
         progress.received_at = now();
         c->received += count;
-        parse_input(c);
+        if (options.amqp) amqp_parse_input(c);
+        else parse_input(c);
     } while (c->tls && SSL_has_pending(c->tls));
+}
+
+void connection_wait(struct connection *c) {
+    struct pollfd socket = {c->socket, connection_send(c) ? POLLIN | POLLOUT : POLLIN, 0};
+    if (poll(&socket, 1, PATIENCE * 1000) < 1) errx(1, "the server did not reply");
+    connection_receive(c);
+}
+
+void connection_flush(struct connection *c) {
+    while (connection_send(c)) continue;
+    c->output = "PING\r\n";
+    c->unwritten = strlen(c->output);
+    for (c->is_ready = false; !c->is_ready;) connection_wait(c);
 }
 
 // The server is on this machine, so its certificate is not verified.
@@ -96,13 +111,17 @@ static void start_tls(struct connection *c) {
     if (SSL_connect(c->tls) != 1) errx(1, "the TLS handshake failed");
 }
 
-void connection_open(struct connection *c, int id) {
+void connection_dial(struct connection *c, int id) {
     struct sockaddr_in address = {AF_INET, htons(options.port), {htonl(INADDR_LOOPBACK)}, {0}};
     c->id = id;
     c->socket = socket(AF_INET, SOCK_STREAM, 0);
     if (connect(c->socket, (void *)&address, sizeof address))
         err(1, "cannot connect to port %ld", options.port);
     setsockopt(c->socket, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+}
+
+void connection_open(struct connection *c, int id) {
+    connection_dial(c, id);
     if (options.tls) start_tls(c);
 
     char login[256] = "", greeting[512];

@@ -52,6 +52,10 @@ static void print_worst_second(double duration) {
 
 void figures_print(void) {
     double duration = now() - progress.started_at;
+    if (options.warm_up) {
+        printf("{\"steady\":%f,\"steady_seconds\":%f}\n", (progress.stored - progress.warmed) / duration, duration);
+        return;
+    }
     printf("{\"messages\":%ld,\"duplicates\":%ld,\"failed\":%ld", progress.stored, progress.duplicates,
            progress.sent - progress.stored);
     // The publishers of a run with workers finish before the run does.

@@ -8,8 +8,8 @@
 struct options {
     const char *subject, *stream, *consumer, *user, *password;
     long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient, flow;
-    long run, shuffle, backlog, entities, first, expects, fail;
-    double seconds, rate;
+    long run, shuffle, backlog, entities, first, expects, fail, pull, amqp;
+    double seconds, rate, warm_up;
 };
 
 // The counts of all connections together. Times are seconds on the monotonic clock.
@@ -22,6 +22,8 @@ struct progress {
     long granted;
     // The number of messages of the backlog that the workers have received, and the time of the last.
     long drained;
+    // The number of messages of the warm-up.
+    long warmed;
     double started_at, received_at, drained_at;
 };
 
@@ -54,10 +56,16 @@ struct connection {
     char input[256 << 10];
 };
 
+// Connects the socket, and sends nothing.
+void connection_dial(struct connection *, int id);
 void connection_open(struct connection *, int id);
 // Writes up to one buffer, and returns whether the connection has more to write.
 bool connection_send(struct connection *);
 void connection_receive(struct connection *);
+// Sends, waits until this connection can continue, and receives.
+void connection_wait(struct connection *);
+// Returns once a NATS server has read all output.
+void connection_flush(struct connection *);
 // Parses the digits that end just before `end`.
 long number_before(const char *end);
 
@@ -75,6 +83,11 @@ void batch_verify(struct connection *);
 struct connection *events_open(int id);
 
 struct connection *worker_open(int id);
+
+// Opens a publisher or, after `options.connections` of those, a worker. The first ones declare the queues.
+struct connection *amqp_open(int id);
+void amqp_parse_input(struct connection *);
+void amqp_delete_queue(struct connection *);
 
 void figures_prepare(void);
 // Records the acknowledgement that `progress.stored` has just counted.

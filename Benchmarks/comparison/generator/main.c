@@ -4,6 +4,8 @@
 //     generator port=PORT subject=SUBJECT [NAME=VALUE ...]
 //
 //     seconds, messages  Stop publishing when either is reached.
+//     warm_up            First publish for this many seconds, and finish those messages. Only the rate
+//                        of the later ones is reported, up to the last acknowledgement or delivery.
 //     connections        The number of publishers.
 //     window             The number of unacknowledged messages that each publisher may have.
 //     size               The bytes of each payload.
@@ -18,6 +20,7 @@
 //     workers, stream    This many more connections process the messages of that stream. Latency
 //                        then ends at the delivery instead of the acknowledgement.
 //     consumer           The consumer of the workers, by default "worker".
+//     pull               The number of messages that a worker takes at a time, by default 100.
 //     fail=1             The workers answer each message with a nak.
 //     backlog            The workers also drain this many older messages. Each new one has a key of its own,
 //                        which starts with "small".
@@ -28,6 +31,8 @@
 //     expects=1          Give each of these events the sequence of its subject's last one as a condition.
 //     span               Also report the rates of the first and the last `span` of the `messages`.
 //     lenient=1          Count duplicates and refused or unanswered publishes instead of failing.
+//     amqp=1             Use a new quorum queue of RabbitMQ for each topic. Each publisher keeps to one
+//                        queue, and each worker takes one message at a time. There are no keys.
 //     tls=1              Use TLS.
 //     user, password     Log in.
 #include <err.h>
@@ -45,7 +50,7 @@ enum { REPLY_TIMEOUT = 5 };
 
 struct options options = {
     .password = "", .topics = 1, .run = 1, .size = 128, .connections = 1, .window = 1,
-    .messages = 1000000000, .seconds = 1, .consumer = "worker",
+    .messages = 1000000000, .seconds = 1, .consumer = "worker", .pull = 100,
 };
 struct progress progress;
 
@@ -70,14 +75,15 @@ static void parse_option(char *value) {
     OPTION(ids, atol) OPTION(connections, atol) OPTION(window, atol) OPTION(messages, atol)
     OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol) OPTION(flow, atol)
     OPTION(run, atol) OPTION(shuffle, atol) OPTION(backlog, atol) OPTION(consumer, strdup) OPTION(fail, atol)
-    OPTION(entities, atol) OPTION(first, atol) OPTION(expects, atol)
-    OPTION(seconds, atof) OPTION(rate, atof)
+    OPTION(entities, atol) OPTION(first, atol) OPTION(expects, atol) OPTION(pull, atol) OPTION(amqp, atol)
+    OPTION(seconds, atof) OPTION(rate, atof) OPTION(warm_up, atof)
     errx(2, "there is no option '%s'", name);
 }
 
 static void check_options(void) {
     if (!options.port || !options.subject) errx(2, "needs port= and subject=");
-    if (options.workers && (!options.stream || options.topics > 1 || options.size < NUMBER_DIGITS))
+    if (options.amqp && options.topics > options.connections) errx(2, "amqp=1 needs a connection for each topic");
+    if (options.workers && !options.amqp && (!options.stream || options.topics > 1 || options.size < NUMBER_DIGITS))
         errx(2, "workers need stream=, one topic and a size of at least %d", NUMBER_DIGITS);
     if (options.lenient && options.connections * options.topics > 1)
         errx(2, "lenient=1 needs one connection and one topic");
@@ -98,14 +104,15 @@ static void exchange(struct connection **connections, struct pollfd *sockets, un
         if (sockets[index].revents & ~POLLOUT) connection_receive(connections[index]);
 }
 
-static void run(struct connection **connections, unsigned count) {
+static void run(struct connection **connections, unsigned count, double seconds) {
     struct pollfd *sockets = allocate(count, sizeof *sockets);
-    long limit = options.rate ? (long)(options.rate * options.seconds) + 1 : options.messages;
+    long limit = options.rate ? (long)(options.rate * seconds) + 1 : options.messages;
     long done = 0;
     double advanced_at = progress.started_at = now(), abandoned_at = 0;
     for (;;) {
         double time = now(), elapsed = time - progress.started_at;
-        if (!options.rate && progress.sent > 0 && elapsed >= options.seconds) limit = progress.sent;
+        if (!options.rate && progress.sent > progress.warmed && elapsed >= seconds) limit = progress.sent;
+        progress.allowed = options.rate ? fmin(limit, elapsed * options.rate + 1) : limit;
         if (progress.settled >= limit && (!options.workers || progress.delivered >= limit)
             && progress.drained >= options.backlog)
             return;
@@ -120,7 +127,6 @@ static void run(struct connection **connections, unsigned count) {
             publisher_abandon(connections[0]);
             abandoned_at = time;
         }
-        progress.allowed = options.rate ? fmin(limit, elapsed * options.rate + 1) : limit;
         exchange(connections, sockets, count);
     }
 }
@@ -135,8 +141,15 @@ int main(int argc, char **argv) {
     struct connection *(*sender_open)(int) = options.flow ? batch_open : publisher_open;
     if (options.entities) sender_open = events_open;
     for (int id = 0; id < count; id++)
-        connections[id] = id < options.connections ? sender_open(id) : worker_open(id);
-    run(connections, count);
+        connections[id] = options.amqp ? amqp_open(id) : id < options.connections ? sender_open(id) : worker_open(id);
+    if (options.warm_up) run(connections, count, options.warm_up);
+    progress.warmed = progress.sent;
+    run(connections, count, options.seconds);
     figures_print();
     if (options.flow) batch_verify(connections[0]);
+    if (options.amqp) {
+        for (int id = 0; id < options.topics; id++) amqp_delete_queue(connections[id]);
+    } else if (options.warm_up) {
+        for (int id = options.connections; id < count; id++) connection_flush(connections[id]);
+    }
 }

@@ -5,7 +5,7 @@
 
 #include "generator.h"
 
-enum { BATCH = 100, PULL_LENGTH_MAX = 320 };
+enum { PULL_LENGTH_MAX = 320 };
 
 struct worker {
     struct connection connection;
@@ -24,11 +24,11 @@ static void enqueue(struct worker *w, const char *bytes, long length) {
 
 static void pull(struct worker *w) {
     char body[64], request[PULL_LENGTH_MAX];
-    int length = sprintf(body, "{\"batch\":%d,\"expires\":%ld}", BATCH, 1000000000L);
+    int length = sprintf(body, "{\"batch\":%ld,\"expires\":%ld}", options.pull, 1000000000L);
     length = sprintf(request, "PUB $JS.API.CONSUMER.MSG.NEXT.%.100s.%.50s _INBOX.c%d.pull %d\r\n%s\r\n",
                      options.stream, options.consumer, w->connection.id, length, body);
     enqueue(w, request, length);
-    w->awaited = BATCH;
+    w->awaited = options.pull;
 }
 
 static void produce(struct connection *c) {

@@ -235,6 +235,13 @@ systemd_root() {
     mv "$folder/new" "$folder/root"
 }
 
+rabbitmq_broker() {
+    local folder=.build/clients/rabbitmq wanted=Benchmarks/rabbitmq.txt
+    if cmp -s "$wanted" "$folder/rabbitmq.txt"; then return; fi
+    .venv/bin/python scripts/install-programs "$wanted" "$folder"
+    cp "$wanted" "$folder"
+}
+
 mosquitto_broker() {
     install_missing "$needed_by_mosquitto"
     if [ ! -x "$1/mosquitto" ]; then unpack mosquitto usr/sbin/mosquitto "$1"; fi

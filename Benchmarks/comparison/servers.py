@@ -7,11 +7,15 @@ import json
 import os
 import random
 import re
+import resource
 import shutil
+import signal
 import ssl
 import subprocess
+import sys
 import tempfile
 import time
+from functools import cache
 from pathlib import Path
 
 from wibertests.rig.connection import Connection, Message
@@ -45,12 +49,46 @@ def run(*command, timeout=2 * PATIENCE):
     return done.stdout
 
 
+def run_main(main):
+    """Runs a benchmark with all the files that it may open, and cleans up after a signal."""
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    # Like Ctrl-C, these signals unwind the stack, which deletes the servers' data.
+    for number in signal.SIGTERM, signal.SIGHUP:
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit("Interrupted.")
+    except Failure as error:
+        sys.exit(f"The benchmark failed: {error}")
+    except OSError as error:
+        if not error.filename:
+            raise
+        sys.exit(f"Cannot use {error.filename}: {error.strerror}.")
+
+
+def describe_machine(directory):
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    processor = re.sub(r"\((R|TM)\)", "", model[1]) if model else os.uname().machine
+    return (
+        f"{len(os.sched_getaffinity(0))} cores ({processor}) and {run('df', '--output=fstype', directory).split()[-1]}"
+    )
+
+
+@cache
+def build(name, directory, *options):
+    """Builds a C file of this folder, and returns the path of the result."""
+    result = Path(directory).resolve() / name
+    flags = "-std=c11 -D_GNU_SOURCE -O2 -Wall -Wextra -Werror".split()
+    run("gcc", *flags, *options, "-o", result, Path(__file__).with_name(f"{name}.c"))
+    return result
+
+
 def preloading(name, directory):
     """Builds a C file of this folder as a library, and returns the start of a command that preloads it."""
-    library = Path(directory).resolve() / f"{name}.so"
-    flags = "-std=c11 -D_GNU_SOURCE -O2 -Wall -Wextra -Werror -shared -fPIC".split()
-    run("gcc", *flags, "-o", library, Path(__file__).with_name(f"{name}.c"))
-    return ["env", f"LD_PRELOAD={library}"]
+    return ["env", f"LD_PRELOAD={build(name, directory, '-shared', '-fPIC')}"]
 
 
 def retry(action, patience=PATIENCE):

@@ -83,7 +83,7 @@ class Bench:
         for (thread, name), seconds in cluster.thread_seconds().items():
             threads[name] = max(threads.get(name, 0), (seconds - threads_before.get((thread, name), 0)) * scale)
         cpu = (cluster.cpu_seconds() - before) * scale
-        return sample | {"cpu": cpu, "busiest": max(threads.values()), "threads": threads}
+        return sample | {"cpu": cpu, "threads": threads}
 
     def target(self, server, topics=1, has_keys=False, stream=None, via_follower=False):
         cluster = self.cluster(server)

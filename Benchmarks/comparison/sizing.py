@@ -1,47 +1,35 @@
-"""Compare Wiber with nats-server. A run of all rows at full load rewrites the tables in docs/.
+"""Measure the costs of many loads beside nats-server. A run of all rows at full load rewrites docs/scaling.md.
 
 A full run takes about 25 minutes, half of them in the rows long-*. To measure in parts, select rows
 with --rows, and then pass the saved files to --render.
 Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row failed to run.
-`./dev bench all` adds the other benchmarks of docs/benchmarks.md.
-`./dev bench neighbors` measures one account while another floods the cluster.
-`./dev bench fairness` measures the wait of a small tenant beside a flood.
-`./dev bench jobs` measures the rate of a job queue, a status, and a million waiting retries.
-`./dev bench waiting` measures publishers that wait for each acknowledgement, also on a slow disk.
-`./dev bench costs` measures a lone commit, an idle node and a start.
-`./dev bench threads` measures the effect of I/O threads.
-`./dev bench memory` checks that a node with 512 MiB stays below it under a mixed load.
-`./dev bench applications` measures publishers and event streams on the application port.
-`./dev bench growth` measures an event store with up to 20 million subjects.
 """
 
 import argparse
 import json
 import os
 import re
-import resource
-import signal
 import sys
 import time
 from pathlib import Path
 
 from comparison import report
 from comparison.rows import ROWS, SIZES
-from comparison.servers import run
+from comparison.servers import describe_machine, run, run_main
 from comparison.workloads import Bench
 from wibertests.rig.paths import BINARY, NATS_SERVER, ROOT
 
 
 def parse_options():
     names = ", ".join(row.name for row in ROWS)
-    parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__, epilog=f"Rows: {names}")
+    parser = argparse.ArgumentParser(prog="./dev bench sizing", description=__doc__, epilog=f"Rows: {names}")
     add = parser.add_argument
     add("--rows", default="", metavar="REGEX", help="run only the rows whose name matches")
     add("--nodes", type=int, choices=SIZES, help="run only clusters of this size")
     add("--rounds", type=int, default=3, help="repeat all but the long and idle rows this often (default: 3)")
     add("--scale", type=float, default=1, help="multiply durations and counts by this factor; below 1, windows too")
     add("--directory", type=Path, default=ROOT / ".build/bench", help="keep data and raw results here")
-    add("--docs", type=Path, help="rewrite the pages in this directory, even after a partial run")
+    add("--docs", type=Path, help="rewrite scaling.md in this directory, even after a partial run")
     add("--render", type=Path, nargs="+", metavar="FILE", help="report saved results; later files replace rows")
     options = parser.parse_args()
     options.directory = options.directory.resolve()
@@ -61,13 +49,8 @@ def parse_options():
 
 
 def describe_setup(options):
-    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    file_system = run("df", "--output=fstype", options.directory).split()[-1]
-    return (
-        f"Measured on {len(os.sched_getaffinity(0))} cores ({model[1] if model else os.uname().machine})"
-        f" and {file_system}, beside nats-server {run(NATS_SERVER, '--version').split()[-1]}."
-        f" Rounds: {options.rounds}."
-    )
+    machine, version = describe_machine(options.directory), run(NATS_SERVER, "--version").split()[-1]
+    return f"Measured on {machine}, beside nats-server {version}. Rounds: {options.rounds}."
 
 
 def measure_row(row, bench):
@@ -86,8 +69,6 @@ def measure_row(row, bench):
 def measure(options):
     options.directory.mkdir(parents=True, exist_ok=True)
     (options.directory / "servers.log").write_text("")
-    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     note = "" if options.scale == 1 else f"This run had {options.scale:g} times the usual load. "
     results = {"setup": note + describe_setup(options), "scale": options.scale, "rows": {}}
     saved = options.directory / time.strftime("%Y%m%d-%H%M%S.json")
@@ -125,19 +106,11 @@ def main():
     names = {f"{row.name}/{nodes}" for row in ROWS for nodes in row.sizes}
     is_complete = results["scale"] == 1 and names <= set(results["rows"])
     if options.docs or is_complete:
-        report.write(results, options.docs or ROOT / "docs")
+        page = (options.docs or ROOT / "docs") / "scaling.md"
+        report.replace_marked(page, "./dev bench sizing", report.costs(results))
     if failed := [name for name, result in results["rows"].items() if "error" in result]:
         sys.exit(f"These rows failed to run: {', '.join(failed)}")
 
 
 if __name__ == "__main__":
-    # Like Ctrl-C, these signals unwind the stack, which deletes the servers' data.
-    for number in signal.SIGTERM, signal.SIGHUP:
-        if signal.getsignal(number) != signal.SIG_IGN:
-            signal.signal(number, signal.default_int_handler)
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit("Interrupted. The finished rows are saved.")
-    except OSError as error:
-        sys.exit(f"Cannot use {error.filename or 'a file'}: {error.strerror}.")
+    run_main(main)

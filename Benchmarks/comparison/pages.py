@@ -1,0 +1,52 @@
+"""Writes the results of `./dev bench` into docs/benchmarks.md and the README."""
+
+import json
+import textwrap
+
+from comparison import chart
+from comparison.loads import LOADS, PRODUCTS, outcome
+from comparison.report import replace_marked, table
+from comparison.rows import SIZES
+
+
+def setup(results):
+    rounds = f", and is the median of {results['rounds']} rounds" if results["rounds"] > 1 else ""
+    text = f"Measured in one run on {results['machine']}: {', '.join(results['versions'])}."
+    return textwrap.fill(f"{text} Each figure covers {results['seconds']:g} seconds of publishing{rounds}.", 120)
+
+
+def cells(results, load, nodes, products):
+    """Formats the rates of one load. The highest rate among the real servers that sync is bold."""
+    rates = {product: outcome(results, load, nodes, product) for product in products}
+    texts = {product: chart.label(rate) for product, rate in rates.items()}
+    if rivals := [product for product in ("rabbitmq", "nats-sync", "wiber") if not isinstance(rates[product], str)]:
+        best = max(rivals, key=rates.get)
+        texts[best] = f"**{texts[best]}**"
+    return [load.title, *texts.values()]
+
+
+def share_of_floor(results, load, nodes):
+    ours, floor = (outcome(results, load, nodes, product) for product in ("wiber", "floor"))
+    return "" if isinstance(ours, str) or isinstance(floor, str) else f"{ours / floor:.0%}"
+
+
+def tables(results):
+    parts = [setup(results)]
+    for nodes, title in SIZES.items():
+        rows = [[*cells(results, load, nodes, PRODUCTS), share_of_floor(results, load, nodes)] for load in LOADS]
+        parts.append(table([f"{title}, per second", *PRODUCTS.values(), "Wiber ÷ floor"], rows))
+    return "\n\n".join(parts)
+
+
+def summary(results):
+    products = {product: title for product, title in PRODUCTS.items() if product != "floor"}
+    rows = [cells(results, load, 3, products) for load in LOADS]
+    return table(["Three nodes, per second", *products.values()], rows) + "\n\n" + setup(results)
+
+
+def write(results, root):
+    (root / "Benchmarks/results.json").write_text(json.dumps(results, indent=1) + "\n")
+    (root / "docs/images/benchmarks.svg").write_text(chart.draw(results))
+    image = "![A bar chart of the rates in the two tables below](images/benchmarks.svg)"
+    replace_marked(root / "docs/benchmarks.md", "./dev bench", f"{image}\n\n{tables(results)}")
+    replace_marked(root / "README.md", "./dev bench", summary(results))

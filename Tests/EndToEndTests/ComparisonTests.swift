@@ -10,19 +10,18 @@ extension EndToEnd {
             let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
             try files.createDirectory(at: folder, withIntermediateDirectories: true)
             defer { try? files.removeItem(at: folder) }
-            let root = Settings.projectRoot
-            let pages = ["benchmarks.md", "scaling.md"]
-            for page in pages {
-                try Data(contentsOf: root.appending(path: "docs/\(page)"))
-                    .write(to: folder.appending(path: page))
-            }
+            let page = folder.appending(path: "scaling.md")
+            try Data(contentsOf: Settings.projectRoot.appending(path: "docs/scaling.md"))
+                .write(to: page)
             let command = try compare(["--docs", folder.path], in: folder)
             try #require(command.isSuccess, "\(command.errors)")
-            for page in pages {
-                let text = try String(contentsOf: folder.appending(path: page), encoding: .utf8)
-                #expect(text.contains("0.002 times the usual load"), "\(page)")
-            }
-            #expect(files.fileExists(atPath: folder.appending(path: "images/benchmarks.svg").path))
+            let text = try String(contentsOf: page, encoding: .utf8)
+            #expect(text.contains("0.002 times the usual load"))
+        }
+
+        @Test func `the unit tests of the pages and the instruction check pass`() throws {
+            let command = try Command.run(Python.script("comparison.tests"), within: .seconds(180))
+            #expect(command.isSuccess, "\(command.errors)")
         }
 
         @Test func `the rows that need three nodes or differ on them are measured`() throws {
@@ -55,7 +54,7 @@ extension EndToEnd {
         }
 
         @Test(arguments: [
-            ("waiting --part disk --nodes 1 --rounds 1", "64 KiB"),
+            ("overview --nodes 1 --products wiber nats-sync floor --loads topics jobs", "% |"),
             ("fairness --nodes 1 --rounds 1", "all flood"),
             ("jobs --rounds 1", "until a new job runs"),
             ("threads --rounds 1", "Longest turn"),
@@ -100,7 +99,7 @@ extension EndToEnd {
             binary: String? = nil
         ) throws -> Command {
             try Command.run(
-                Python.script("comparison.compare") + [
+                Python.script("comparison.sizing") + [
                     "--nodes", "1", "--rounds", "1", "--scale", "0.002", "--directory", folder.path,
                 ] + options,
                 environment: ["WIBER_BINARY": try binary ?? Settings.binary()],

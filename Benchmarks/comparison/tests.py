@@ -1,0 +1,47 @@
+"""Unit tests of the verdicts and the pages. They start no server."""
+
+import shutil
+import tempfile
+import unittest
+from pathlib import Path
+from xml.etree import ElementTree
+
+from comparison import instructions, pages
+from wibertests.rig.paths import ROOT
+
+
+class InstructionTests(unittest.TestCase):
+    def problems(self, **counts):
+        return list(instructions.problems(counts, {"lone": 1_000, "jobs": 2_000}))
+
+    def test_a_fall_and_a_rise_of_a_tenth_pass(self):
+        self.assertEqual(self.problems(lone=1_100, jobs=500), [])
+
+    def test_a_larger_rise_fails_even_if_another_count_falls(self):
+        [problem] = self.problems(lone=1_101, jobs=500)
+        self.assertIn("'lone' needs 10.1% more", problem)
+
+    def test_a_load_without_a_baseline_fails(self):
+        self.assertEqual(self.problems(new=1), ["The load 'new' has no baseline."])
+
+    def test_an_empty_profile_fails(self):
+        self.assertEqual(self.problems(lone=0), ["Callgrind counted nothing for 'lone'."])
+
+
+class PageTests(unittest.TestCase):
+    def test_every_page_shows_a_loss_a_failure_and_a_missing_cell(self):
+        cells = {"lone/3/wiber": [10, 90, 20], "lone/3/rabbitmq": [99, "failed", 99], "lone/3/nats-sync": [30] * 3}
+        root, names = Path(self.enterContext(tempfile.TemporaryDirectory())), ["README.md", "docs/benchmarks.md"]
+        for folder in "docs/images", "Benchmarks":
+            (root / folder).mkdir(parents=True)
+        for name in names:
+            shutil.copyfile(ROOT / name, root / name)
+        pages.write({"machine": "a test", "versions": [], "seconds": 1, "rounds": 3, "cells": cells}, root)
+        for name in names:
+            self.assertIn("| 1 publisher | 20 | failed | **30** | not run |", (root / name).read_text())
+        labels = set(ElementTree.parse(root / "docs/images/benchmarks.svg").getroot().itertext())
+        self.assertLessEqual({"20", "failed", "30", "not run"}, labels)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -156,7 +156,7 @@ package final class Broker {
     }
 
     /// Fails any requests that this node accepted while it led the group.
-    package func didStepWithoutLeading(_ slot: GroupSlot) {
+    package func didLoseLeadership(_ slot: GroupSlot) {
         guard commits.hasWaiters(slot) || purger.hasPurges(slot) || isImporting(slot) else {
             return
         }

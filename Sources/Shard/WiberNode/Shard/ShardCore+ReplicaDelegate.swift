@@ -20,7 +20,7 @@ extension ShardCore: ReplicaDelegate {
     }
 
     package func didLoseLeadership(_ slot: GroupSlot) {
-        broker.didStepWithoutLeading(slot)
+        broker.didLoseLeadership(slot)
         copies.stopLeading(slot)
         consumers.stopLeading(slot)
     }

@@ -12,8 +12,11 @@ extension Dispatcher {
     /// Ranked requests must compete by priority, and logged deliveries wait for a commit anyway.
     /// A full queue is served at once, because the run may make space for the next request.
     public var collectsPulls: Bool {
-        definition.configuration.priority.policy == .prioritized
-            || logsFirst && pulls.count != definition.configuration.pull.waitingMax
+        // For a plain getter, the caller would copy the whole dispatcher.
+        mutating get {
+            definition.configuration.priority.policy == .prioritized
+                || logsFirst && pulls.count != definition.configuration.pull.waitingMax
+        }
     }
 
     /// The end for ``grantReservations(before:after:)``, or `nil` if no message waits for a commit.

@@ -33,9 +33,7 @@ extension ShardCore: ReplicaDelegate {
             replicas.readIndex.leaderChanged(slot)
         }
         if change.role == .leader { cluster.reports.didBecomeLeader(slot) }
-        if slot == .meta, change.role == .leader {
-            cluster.formation.didBecomeLeader()
-        }
+        if slot == .meta, change.role == .leader { cluster.formation.didBecomeLeader() }
     }
 
     package func willTransfer(_ slot: GroupSlot) { consumers.willHandOver(slot) }

@@ -2,9 +2,7 @@ extension [UInt8] {
     /// Appends an integer, little-endian.
     @inlinable
     public mutating func appendInteger<T: FixedWidthInteger>(_ value: T) {
-        append(addingCapacity: MemoryLayout<T>.size) { span in
-            Swift.withUnsafeBytes(of: value.littleEndian) { span.fill(with: $0) }
-        }
+        Swift.withUnsafeBytes(of: value.littleEndian) { appendBytes($0) }
     }
 
     /// Appends bytes, with half the fixed cost of `append(contentsOf:)`.

@@ -38,13 +38,14 @@ enum CallFault: CaseIterable {
 
     private func injection(at count: Int) -> (calls: String, fault: String) {
         let syncs = "fsync,fdatasync,syncfs"
+        let writes = "pwrite64,pwritev"
         return switch self {
         case .syncFails: (syncs, "error=EIO:when=\(count)")
-        case .writeFails: ("pwrite64", "error=EIO:when=\(count)")
-        case .writeIsEmpty: ("pwrite64", "retval=0:when=\(count)")
+        case .writeFails: (writes, "error=EIO:when=\(count)")
+        case .writeIsEmpty: (writes, "retval=0:when=\(count)")
         case .killedAtSync: (syncs, "signal=KILL:when=\(count)")
-        case .killedAtWrite: ("pwrite64", "signal=KILL:when=\(count)")
-        case .writeIsInterrupted: ("pwrite64", "error=EINTR:when=\(count)+5")
+        case .killedAtWrite: (writes, "signal=KILL:when=\(count)")
+        case .writeIsInterrupted: (writes, "error=EINTR:when=\(count)+5")
         case .syncIsSlow: (syncs, "delay_enter=200000:when=\(count)+2")
         }
     }

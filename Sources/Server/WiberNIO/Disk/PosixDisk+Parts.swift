@@ -48,6 +48,7 @@ extension PosixDisk {
         }
         let result = calls.track("write", path) { lend(from: parts.startIndex) }
         guard result >= 0 || errno == EINTR else { throw failure("write", path) }
+        guard result != 0 || range.isEmpty else { throw failure("write", path, EIO) }
         let written = max(0, result)
         if written < range.count {
             let rest = Array(parts.joined().dropFirst(written))

@@ -364,7 +364,6 @@ struct ExpiryTests {
         let core = try #require(harness.machines[leader].core)
         let slot = try #require(core.slotOfName[Array("news".utf8)])
         core.groups[slot].topic.tailID.forget()
-        core.groups[slot].topic.openChunk.lastID.forget()
         let last = "Nats-Expected-Last-Msg-Id"
         #expect(
             harness.run { harness.publish(client, "news.a", "\(last): a").contains("\"seq\":2") }

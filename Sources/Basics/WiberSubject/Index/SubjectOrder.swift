@@ -9,24 +9,14 @@ struct SubjectOrder<Value: Sendable>: Sendable {
     private static var blockLength: Int { 128 }
 
     private struct Item {
-        /// The halves of ``abbreviation``, which as one field would add four bytes of padding.
-        private var halves: (high: UInt32, low: UInt32)
+        /// The four bytes of the key that follow the block's prefix, padded with zeros.
+        var abbreviation: UInt32
         var number: UInt32
-
-        init(abbreviation: UInt64, number: UInt32) {
-            halves = (UInt32(abbreviation >> 32), UInt32(truncatingIfNeeded: abbreviation))
-            self.number = number
-        }
-
-        /// The eight bytes of the key that follow the block's prefix, padded with zeros.
-        var abbreviation: UInt64 { UInt64(halves.high) << 32 | UInt64(halves.low) }
     }
 
     private struct Block {
         /// The lowest key that belongs here, which is empty for the first block.
-        var start: [UInt8] = [] { didSet { head = SubjectOrder.head(of: start) } }
-        /// The first 16 bytes of `start`, padded with zeros.
-        private(set) var head: (UInt64, UInt64) = (0, 0)
+        var start: [UInt8] = []
         /// The number of bytes that all keys from `start` to the next block's start share.
         var prefixLength = 0
         var items: [Item] = []
@@ -119,21 +109,13 @@ struct SubjectOrder<Value: Sendable>: Sendable {
         guard length != blocks[id].prefixLength else { return }
         blocks[id].prefixLength = length
         for offset in 0..<blocks[id].items.count {
-            let number = blocks[id].items[offset].number
-            let abbreviation = Self.abbreviate(map.key(Int(number)), after: length)
-            blocks[id].items[offset] = Item(abbreviation: abbreviation, number: number)
+            let key = map.key(Int(blocks[id].items[offset].number))
+            blocks[id].items[offset].abbreviation = Self.abbreviate(key, after: length)
         }
     }
 
-    private static func abbreviate(_ key: [UInt8], after length: Int) -> UInt64 {
-        guard length < key.count else { return 0 }
-        return key.withUnsafeBytes {
-            UnsafeRawBufferPointer(rebasing: $0[length...]).start.byteSwapped
-        }
-    }
-
-    private static func head(of key: [UInt8]) -> (UInt64, UInt64) {
-        (abbreviate(key, after: 0), abbreviate(key, after: 8))
+    private static func abbreviate(_ key: [UInt8], after length: Int) -> UInt32 {
+        (length..<length + 4).reduce(0) { $0 << 8 | UInt32($1 < key.count ? key[$1] : 0) }
     }
 
     // MARK: Searching
@@ -147,12 +129,7 @@ struct SubjectOrder<Value: Sendable>: Sendable {
 
     /// The place in `sorted` of the block to which a key belongs.
     private func place(of key: [UInt8]) -> Int {
-        let wanted = Self.head(of: key)
-        return Self.partition(sorted.count - 1) { place in
-            let id = sorted[place + 1]
-            guard blocks[id].head == wanted else { return blocks[id].head < wanted }
-            return !Self.precedes(key, blocks[id].start)
-        }
+        Self.partition(sorted.count - 1) { !Self.precedes(key, blocks[sorted[$0 + 1]].start) }
     }
 
     /// The place of a key's block, and the number of that block's keys that precede the key.

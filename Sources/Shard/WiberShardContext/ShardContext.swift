@@ -32,7 +32,7 @@ package final class ShardContext {
     /// This node's number, which changes only when a new node joins a cluster.
     package var selfID: NodeID { current.selfID }
     /// The seeded random source, whose draws must keep their order for a simulation to replay.
-    package var random: RandomSource
+    package var random: KeyedRandom
     package var diskPace = DiskPace()
 
     /// The host's clocks at the current event.
@@ -62,7 +62,7 @@ package final class ShardContext {
         limits: NodeLimits,
         superblock: Superblock,
         digester: @escaping Digester,
-        seed: UInt64,
+        random: KeyedRandom,
         time: ShardTime
     ) {
         self.configuration = configuration
@@ -75,7 +75,7 @@ package final class ShardContext {
         clock = NodeClock(settings: configuration.clock, time: time)
         work = WorkMeter(budget: limits.turnWork)
         startedAt = time.now
-        random = RandomSource(seed: seed)
+        self.random = random
         let id = superblock.clusterID == .zero ? configuration.nodeID : superblock.nodeID
         current = (time: time, selfID: id, isStopping: false)
         nextToken = Self.firstToken(superblock)

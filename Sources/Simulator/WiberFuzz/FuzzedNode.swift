@@ -64,7 +64,7 @@ final class FuzzedNode {
             // Parts of a node that is dropped while it runs stay in memory, and must not keep its disk.
             reader: { [unowned disk] (plan) throws(LogError) in try plan.run(on: disk) },
             digester: { Digest128(high: UInt64($0.count), low: UInt64(CRC32C.checksum($0))) },
-            seed: 1,
+            random: KeyedRandom(unkeyed: 1),
             time: time
         )
     }

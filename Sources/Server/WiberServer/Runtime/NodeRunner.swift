@@ -466,7 +466,7 @@ package struct NodeRunner: Sendable {
             indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
-            seed: random.next(),
+            random: KeyedRandom(using: &random),
             time: clock.time
         )
     }

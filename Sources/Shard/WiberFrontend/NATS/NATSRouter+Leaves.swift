@@ -96,7 +96,8 @@ extension NATSRouter {
                     else { continue }
                 }
                 total += member.weight
-                if Int.random(in: 0..<total, using: &shard.random) < member.weight { drawn = id }
+                let number = Int.random(in: 0..<total, using: &shard.random.predictable)
+                if number < member.weight { drawn = id }
             }
             if let drawn { return drawn }
         }

@@ -250,7 +250,9 @@ package final class NATSRouter {
         for name in routed.queues {
             guard let queue = matches.queue(named: name) else { continue }
             var id =
-                queue.draw(using: &shard.random) { hub.isReceiver($0, of: subject, from: nil) }
+                queue.draw(using: &shard.random.predictable) {
+                    hub.isReceiver($0, of: subject, from: nil)
+                }
                 ?? drawLeafWorker(of: queue, for: subject, from: routed.origin, mayRoute: false)
             // If the last local worker has just left, forward the message to another node. That
             // node learns of the worker's departure first, so it will not send the message back.
@@ -282,7 +284,13 @@ package final class NATSRouter {
         for subject: UnsafeRawBufferPointer,
         from sender: NATSClient?
     ) -> SubscriptionID? {
-        hub.drawWorker(of: queue, for: subject, from: sender, peers: peers, using: &shard.random)
+        hub.drawWorker(
+            of: queue,
+            for: subject,
+            from: sender,
+            peers: peers,
+            using: &shard.random.predictable
+        )
     }
 
     /// Sends the "no responders" status to a requester, if it subscribes to its reply subject.

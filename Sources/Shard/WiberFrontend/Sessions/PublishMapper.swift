@@ -72,7 +72,9 @@ final class PublishMapper {
 
     private func apply(to subject: UnsafeRawBufferPointer) -> SubjectMapping.Outcome? {
         guard let rule = rule(for: subject) else { return nil }
-        let outcome = rule.apply(to: subject) { UInt32(shard.random.next() % UInt64($0)) }
+        let outcome = rule.apply(to: subject) {
+            UInt32(shard.random.predictable.next() % UInt64($0))
+        }
         shard.work.charge(formatted: subject.count)
         if case .changed(let result) = outcome { shard.work.charge(formatted: result.count) }
         return outcome

@@ -330,7 +330,8 @@ final class SubscriptionSet {
         if lease.record.hasConsumer, !isConsumerCurrent {
             let own = lease.record.subscriptions.ofOwnConsumer
             work.charge(steps: 8 * own.count)
-            window.subscriptions = SubscriptionIndex(own, seed: peer.space.context.node)
+            let seed = peer.space.context.shard.random.tableSeed
+            window.subscriptions = SubscriptionIndex(own, seed: seed)
             return lease.consumers.configureOwn(of: lease.record, for: own) {
                 [self] error in
                 guard error == nil else { return completion(error) }

@@ -62,7 +62,7 @@ public final class ShardCore {
 
     /// Starts a node from the state that was recovered from its disk.
     ///
-    /// `reader` performs blocking reads during the start. All random choices derive from `seed`.
+    /// `reader` performs blocking reads during the start. All random choices derive from `random`.
     ///
     /// - Precondition: `recovery` was returned together with `store`, and `ids` and `indexes` are
     ///   from its disk.
@@ -75,7 +75,7 @@ public final class ShardCore {
         indexes: IndexDirectory,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
         digester: @escaping Digester,
-        seed: UInt64,
+        random: KeyedRandom,
         time: ShardTime
     ) {
         shard = ShardContext(
@@ -83,12 +83,12 @@ public final class ShardCore {
             limits: limits,
             superblock: store.writer.superblock,
             digester: digester,
-            seed: seed,
+            random: random,
             time: time
         )
         storage = Storage(shard, store: store, reader: reader)
         transport = Transport(shard, storage)
-        replicas = Replicas(shard, storage, store.writer, transport, seed: seed)
+        replicas = Replicas(shard, storage, store.writer, transport, seed: random.tableSeed)
         repair = Repair(shard, storage, store.maintenance, transport, replicas)
         cluster = Cluster(shard, storage, store.writer, transport, replicas)
         broker = Broker(shard, storage, transport, replicas, repair, cluster)
@@ -97,7 +97,7 @@ public final class ShardCore {
         jetStream = .init(shard, storage, transport, replicas, cluster, broker, consumers, copies)
         let services: FrontendDependencies =
             .init(shard, storage, transport, replicas, repair, cluster, broker, jetStream)
-        frontend = Frontend(services, consumers, seed: seed)
+        frontend = Frontend(services, consumers, seed: random.tableSeed)
         text = TextService(services, frontend)
         leaves = LeafService(services, frontend)
         monitoring = Monitoring(services, frontend, leaves)

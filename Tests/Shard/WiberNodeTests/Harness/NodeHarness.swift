@@ -199,7 +199,7 @@ final class NodeHarness {
                 indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
-                seed: random.next(),
+                random: KeyedRandom(unkeyed: random.next()),
                 time: time(nodeIndex)
             )
         } catch {

@@ -92,11 +92,6 @@ struct TopicSettingTests {
         #expect(TopicSetting.all.map(\.path).filter { !text.contains("`\($0)`") } == [])
     }
 
-    @Test func `the removed option --archive names its replacement`() {
-        let error = #expect(throws: (any Error).self) { try Options.parse(["--archive"]) }
-        #expect(error.map(Options.message)?.contains("--local-max-age") == true)
-    }
-
     @Test func `the output shows the archive, and the reason why uploads fail`() throws {
         var status = TopicStatus(configuration: TopicConfiguration(name: "orders", replicas: 1))
         var archive = ArchiveStatus(objects: 2, bytes: 3 << 20, end: Sequence(11))

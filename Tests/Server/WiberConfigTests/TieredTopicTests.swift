@@ -37,13 +37,4 @@ struct TieredTopicTests {
         let changed = try TopicRequest.changes(Data(body.utf8)).applied(to: topic)
         #expect(changed.localRetention == .init(maxBytes: 1 << 20))
     }
-
-    @Test func `the removed setting archive names its replacement`() {
-        let text = failure(nodes + archive + "topics: [{ name: t, archive: true }]")
-        #expect(text.contains("rename max_age and max_bytes"))
-        let error = #expect(throws: ConfigurationError.self) {
-            try TopicRequest.changes(Data(#"{"archive":true}"#.utf8))
-        }
-        #expect(error?.problems.map(\.text) == [SettingReader.oldArchiveText])
-    }
 }

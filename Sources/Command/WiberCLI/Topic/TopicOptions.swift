@@ -19,7 +19,6 @@ protocol TopicAction {
 struct TopicOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
     /// The value of each option that was passed, in the form of the HTTP API, by its setting's path.
     private(set) var settings = JSONObject()
-    private var hasOldArchive = false
     private var invalidEntry: String?
 
     private static var table: [TopicSetting] {
@@ -32,8 +31,6 @@ struct TopicOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
         var children = Self.table.map { (label: Optional($0.path), value: Self.option(for: $0)) }
         let one = ArgumentHelp("Like --subjects, for one subject. Can be repeated.")
         children.insert(("subject", Option<[String]>(wrappedValue: [], help: one)), at: 2)
-        // A removed option, which exists only for its error.
-        children.append(("archive", Flag<Bool?>(inversion: .prefixedNo, help: .private)))
         return Mirror(self, children: children)
     }
 
@@ -76,7 +73,6 @@ struct TopicOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
             try values.decode(Option<[String]>.self, forKey: OptionKey(stringValue: label))
                 .wrappedValue
         }
-        hasOldArchive = try flag("archive") != nil
         for setting in Self.table {
             let path = setting.path
             switch setting.kind {
@@ -104,12 +100,6 @@ struct TopicOptions<Action: TopicAction>: ParsableArguments, CustomReflectable {
     }
 
     func validate() throws {
-        if hasOldArchive {
-            throw ValidationError(
-                "Tiering has replaced --archive. Pass --local-max-age and --local-max-bytes in place"
-                    + " of --max-age and --max-bytes, which now delete messages from the archive too."
-            )
-        }
         guard let invalidEntry else { return }
         throw ValidationError("Invalid entry '\(invalidEntry)': use KEY=VALUE.")
     }

@@ -37,13 +37,6 @@ enum WiberMetadata {
         _ metadata: [ByteString: ByteString],
         to topic: inout TopicConfiguration
     ) throws(APIError) -> [ByteString: ByteString] {
-        guard metadata["wiber.archive"] == nil else {
-            throw .invalidStream(
-                "Tiering has replaced the metadata wiber.archive. Remove it, and move max_age and"
-                    + " max_bytes to the metadata wiber.local_max_age and wiber.local_max_bytes."
-                    + " max_age and max_bytes now delete messages from the archive too."
-            )
-        }
         var stored = metadata
         try QueueMetadata.take(from: &stored, into: &topic.stream.queue)
         for (name, setting) in keys {

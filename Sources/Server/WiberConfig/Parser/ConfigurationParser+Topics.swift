@@ -134,10 +134,6 @@ extension ConfigurationParser {
         _ what: String,
         others: [String]
     ) -> (changes: TopicChanges, nodes: [String: Node])? {
-        if let old = node["archive"] {
-            reader.error(old, SettingReader.oldArchiveText)
-            return nil
-        }
         let paths = (TopicSetting.all.map(\.path) + others).map { $0.split(separator: ".") }
         var keys: [String] = []
         for path in paths where !keys.contains(String(path[0])) { keys.append(String(path[0])) }

@@ -4,13 +4,6 @@ import Yams
 
 /// Reads the value of a topic's setting from YAML, by the kind of the setting.
 enum SettingReader {
-    /// The error for the removed setting `archive`.
-    static let oldArchiveText = """
-        Tiering has replaced the topic setting `archive`. Remove it, and rename max_age and \
-        max_bytes in `retention` to local_max_age and local_max_bytes. max_age and max_bytes now \
-        delete messages from the archive too.
-        """
-
     /// The error for a tiered topic in a configuration without an archive.
     static let noArchiveText = """
         The topic cannot be tiered, because the configuration has no `archive`. Add one, or \

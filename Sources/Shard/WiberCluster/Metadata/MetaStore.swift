@@ -153,14 +153,9 @@ package final class MetaStore {
     }
 
     private func undecodableText(_ chunk: Chunk) -> String {
-        guard MetaCommand.hasOldArchive(chunk) else {
-            return "This version (wiber \(shard.configuration.version)) cannot decode entry"
-                + " \(chunk.header.index) of the meta log. Start node"
-                + " \(shard.configuration.nodeName) with the same release as the other nodes."
-        }
-        return "The data directory has a topic with the setting `archive`, which tiering has"
-            + " replaced. With the previous release, run `wiber topic edit --no-archive` and"
-            + " `wiber backup`. Then restore the backup into a new cluster."
+        "This version (wiber \(shard.configuration.version)) cannot decode entry"
+            + " \(chunk.header.index) of the meta log. Start node"
+            + " \(shard.configuration.nodeName) with the same release as the other nodes."
     }
 
     /// Discards the cached ``stateInLog``, because a log has been replaced.

@@ -1,5 +1,4 @@
 public import WiberBase
-import WiberMeta
 
 /// The reason why a backup cannot be read.
 public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
@@ -22,9 +21,6 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
         case .damaged(.invalid("version", let version)):
             "The backup has format version \(version), but this release reads version"
                 + " 3, and \(Block.version) for users. Use the release that wrote it, or take a new backup."
-        case .damaged(MetaCommand.oldArchiveError):
-            "The backup has a topic with the setting `archive`, which tiering has replaced. With"
-                + " the previous release, run `wiber topic edit --no-archive` and take a new backup."
         case .damaged(let error) where error.isUnknownSetting:
             "The backup has a topic setting that this release does not know (\(error)). Use the"
                 + " release that wrote it, or a newer one."

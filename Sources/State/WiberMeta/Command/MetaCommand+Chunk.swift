@@ -11,21 +11,4 @@ extension MetaCommand {
         guard let command else { return nil }
         self = command
     }
-
-    /// Returns whether an entry of the meta log cannot be decoded because of ``oldArchiveError``.
-    public static func hasOldArchive(_ chunk: Chunk) -> Bool {
-        chunk.bytes.withUnsafeBytes { bytes in
-            var reader = ByteReader(bytes, at: ChunkHeader.size)
-            do throws(CodecError) {
-                if chunk.header.kind == .checkpoint {
-                    _ = try CheckpointPiece.decode(&reader)
-                } else {
-                    _ = try decode(&reader)
-                }
-                return false
-            } catch {
-                return error == oldArchiveError
-            }
-        }
-    }
 }

@@ -25,14 +25,9 @@ extension MetaCommand {
     private static let isRestoringFlag: UInt8 = 8
     private static let timeToLiveFlag: UInt8 = 16
     private static let zstdFlag: UInt8 = 32
-    /// The removed setting `archive`, which is refused.
-    private static let oldArchiveFlag: UInt8 = 64
+    /// No release sets this flag, so it is refused.
+    private static let unusedFlag: UInt8 = 64
     private static let replicaGoalFlag: UInt8 = 128
-
-    /// The error for a topic with the removed setting `archive`.
-    ///
-    /// Without that setting, the topic's limits would delete the messages that it meant to keep.
-    public static let oldArchiveError = CodecError.invalid(field: "archive", value: 1)
 
     /// Encodes a topic's configuration without a version, as nodes send it to the meta leader.
     public static func encode(_ topic: TopicConfiguration) -> [UInt8] {
@@ -134,7 +129,7 @@ extension MetaCommand {
         topic.deleteAfterIdle = try limit(&reader)
         topic.retention.maxPerSubject = try limit(&reader)
         let flags = try reader.integer(UInt8.self)
-        guard flags & oldArchiveFlag == 0 else { throw oldArchiveError }
+        guard flags & unusedFlag == 0 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         topic.allowsRollup = flags & rollupFlag != 0
         topic.allowsTimeToLive = flags & timeToLiveFlag != 0
         topic.compression = flags & zstdFlag != 0 ? .zstd : .none

@@ -116,12 +116,6 @@ struct SettingPageTests {
             "[`dead_max_age`](queue-settings.md)",
             "Keep the dead jobs of a queue for this long."
         )
-        page += row(
-            "`wiber.archive`",
-            "Stream",
-            "None",
-            "It is refused, because tiering has replaced it."
-        )
         try expect(page, in: "headers.md")
     }
 

@@ -91,7 +91,7 @@ struct StreamConfigurationTests {
         (#""metadata":{"wiber.local_max_bytes":"0"}"#, "Invalid metadata wiber.local_max_bytes"),
         (#""metadata":{"wiber.local_max_bytes":"1.5G"}"#, "Invalid metadata wiber.local_max_bytes"),
         (#""metadata":{"wiber.local_max_age":"1"}"#, "Invalid metadata wiber.local_max_age"),
-        (#""metadata":{"wiber.archive":"true"}"#, "Tiering has replaced the metadata"),
+        (#""metadata":{"wiber.archive":"true"}"#, "Unknown metadata key"),
         (
             #""max_msgs_per_subject":1,"metadata":{"wiber.local_max_age":"1h"}"#,
             "A topic with a limit per subject, such as a key-value bucket, cannot be tiered"

@@ -185,7 +185,7 @@ struct MetaCommandTests {
         #expect(throws: CodecError.invalid(field: "version", value: 9)) { try read([9] + bytes) }
     }
 
-    @Test func `a topic with the removed setting archive is refused`() throws {
+    @Test func `a topic with an unknown flag is refused`() throws {
         var topic = TopicConfiguration(name: "t", replicas: 1)
         var bytes = MetaCommand.encode(topic)
         topic.allowsRollup = true
@@ -193,12 +193,9 @@ struct MetaCommandTests {
             zip(bytes, MetaCommand.encode(topic)).map(==).firstIndex(of: false)
         )
         bytes[flags] = 64
-        #expect(throws: MetaCommand.oldArchiveError) { try MetaCommand.decodeTopic(bytes) }
-        var header = ChunkHeader()
-        header.kind = .meta
-        let start = MetaCommand.createTopic(topic, replicas: []).encoded.prefix(2)
-        #expect(MetaCommand.hasOldArchive(.control(header, bytes: Array(start) + bytes)))
-        #expect(!MetaCommand.hasOldArchive(.control(header, bytes: Array(start))))
+        #expect(throws: CodecError.invalid(field: "flags", value: 64)) {
+            try MetaCommand.decodeTopic(bytes)
+        }
     }
 
     @Test func `an excessive count is refused`() {

@@ -16,10 +16,38 @@ extension EndToEnd {
         private static let introduction = """
             # Commands
 
-            This page is the output of `--help` for every command. Do not edit it. To update it, \
-            change the help text and run
+            These pages have the output of `--help` for every command. Do not edit them. To update \
+            them, change the help text and run
             `WIBER_REWRITE=1 ./dev test CommandReferenceTests`.
+
+            A command connects to a node's client port. Some commands also need the node's HTTP \
+            port, whose number they learn there.
             """
+
+        /// The options that only the first page describes, with their continuation lines.
+        private static var commonOption: Regex<Substring> {
+            /\n  (?:-h, --help|--version|--json|-s, --server <urls>|-o, --output <format>)  .*(?:\n {26}.*)*/
+        }
+
+        /// The commands by their use of the HTTP port; the longest match of a command's path counts.
+        private static let portUses = [
+            "Needs the HTTP port.": [
+                "topic", "apply", "export", "remote", "cluster", "doctor", "silence", "time",
+                "config reload", "upgrade", "mqtt", "leaf", "account", "user", "console", "restore",
+                "standby",
+            ],
+            "Needs the HTTP port, except to verify a backup.": ["backup"],
+            "Needs the HTTP port only with `--account`.": ["topic ls", "topic info"],
+            "May need the HTTP port to create a missing topic.": ["pub"],
+            "Does not need the HTTP port.": [
+                "sub", "req", "reply", "history", "delayed", "shell", "topic view", "topic promote",
+                "consumer", "queue", "job", "schedule", "kv", "object", "ping", "migrate", "bench",
+            ],
+            "Needs no running node.": [
+                "serve", "cluster up", "config check", "tls", "passwd", "nkey", "archive", "data",
+                "guide", "demo", "sim", "completion", "version",
+            ],
+        ]
 
         @Test func `the reference is the current help, and every command has an example`() throws {
             let pages = try Self.pages(from: [])
@@ -27,13 +55,24 @@ extension EndToEnd {
             for page in pages where page.subcommands.isEmpty {
                 #expect(page.help.contains("Example"), "\(page.title) has no example")
             }
-            let file = Settings.projectRoot.appending(path: "docs/reference/commands.md")
-            let expected = Self.markdown(pages)
+            let folder = Settings.projectRoot.appending(path: "docs/reference")
+            let groups = folder.appending(path: "commands")
+            let files = try Self.files(pages)
             if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
-                try Data(expected.utf8).write(to: file)
+                try FileManager.default.createDirectory(
+                    at: groups,
+                    withIntermediateDirectories: true
+                )
+                for (name, text) in files {
+                    try Data(text.utf8).write(to: folder.appending(path: name))
+                }
             }
-            let isCurrent = try String(contentsOf: file, encoding: .utf8) == expected
-            #expect(isCurrent, "docs/reference/commands.md is stale. Rerun with WIBER_REWRITE=1.")
+            let found = try FileManager.default.contentsOfDirectory(atPath: groups.path)
+            for name in Set(found.map { "commands/\($0)" }).union(files.keys) {
+                let text = try String(contentsOf: folder.appending(path: name), encoding: .utf8)
+                let isCurrent = text == files[name]
+                #expect(isCurrent, "docs/reference/\(name) is stale. Rerun with WIBER_REWRITE=1.")
+            }
         }
 
         /// The help of a command and of all commands below it, in the order of the help.
@@ -53,16 +92,62 @@ extension EndToEnd {
             return [Page(path: path, help: help, subcommands: names)] + below
         }
 
-        private static func markdown(_ pages: [Page]) -> String {
-            let index = pages.filter { !$0.path.isEmpty }.map { page in
-                let indent = String(repeating: "  ", count: page.path.count - 1)
-                return "\(indent)- [\(page.title)](#\(page.title.replacing(" ", with: "-")))"
+        /// The first page and a page for each group of the root's help, by their paths.
+        private static func files(_ pages: [Page]) throws -> [String: String] {
+            var files: [String: String] = [:]
+            var table = "| Group | Commands |\n|---|---|"
+            for group in pages[0].help.matches(of: /([A-Z]+) SUBCOMMANDS:((?:\n.+)+)/) {
+                let file = "commands/\(group.1.lowercased()).md"
+                let title = "\(group.1.capitalized) commands"
+                let names = group.2.matches(of: /\n  ([a-z][a-z-]*)/).map { String($0.1) }
+                let links = names.map { "[\($0)](\(file)#wiber-\($0))" }.joined(separator: ", ")
+                table += "\n| [\(title)](\(file)) | \(links) |"
+                let sections = try pages.filter { names.contains($0.path.first ?? "") }.map(section)
+                let head = """
+                    # \(title)
+
+                    This page is generated from `--help`, without the \
+                    [common options](../commands.md#common-options).
+                    """
+                files[file] = ([head] + sections).joined(separator: "\n\n") + "\n"
             }
-            let sections = pages.map { page in
-                "\(page.path.count > 1 ? "###" : "##") \(page.title)\n\n```text\n\(page.help)\n```"
+            let sample = try #require(pages.first { $0.path == ["ping"] })
+            let options = sample.help.matches(of: commonOption).map { String($0.output) }.joined()
+            files["commands.md"] = """
+                \(introduction)
+
+                \(table)
+
+                ## Common options
+
+                Most commands that connect to a node have these options, and those for \
+                [credentials and TLS](#wiber).
+
+                ```text\(options)
+                ```
+
+                ## wiber
+
+                ```text
+                \(pages[0].help)
+                ```
+
+                """
+            return files
+        }
+
+        private static func section(_ page: Page) throws -> String {
+            var parts = ["\(page.path.count > 1 ? "###" : "##") \(page.title)"]
+            if page.subcommands.isEmpty {
+                let uses = page.path.indices.compactMap { end -> String? in
+                    let name = page.path[...end].joined(separator: " ")
+                    return portUses.first { $0.value.contains(name) }?.key
+                }
+                parts.append(try #require(uses.last, "Add \(page.title) to portUses."))
             }
-            let parts = [introduction, index.joined(separator: "\n")] + sections
-            return parts.joined(separator: "\n\n") + "\n"
+            let help = page.help.replacing(commonOption, with: "")
+                .replacing(/\n\nOPTIONS:(?!\n  -)/, with: "")
+            return (parts + ["```text\n\(help)\n```"]).joined(separator: "\n\n")
         }
     }
 }

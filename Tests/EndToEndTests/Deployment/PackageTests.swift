@@ -115,14 +115,16 @@ extension EndToEnd {
 
         /// The fixed files, and a man page for each command in the reference.
         private func expectedFiles() throws -> [String] {
-            let reference = Settings.projectRoot.appending(path: "docs/reference/commands.md")
-            let pages = try read(reference).split(separator: "\n")
+            let groups = Settings.projectRoot.appending(path: "docs/reference/commands")
+            let texts = try FileManager.default.contentsOfDirectory(atPath: groups.path)
+                .map { try read(groups.appending(path: $0)) }
+            let pages = texts.joined(separator: "\n").split(separator: "\n")
                 .filter { $0.hasPrefix("## wiber") || $0.hasPrefix("### wiber") }
                 .map { $0.split(separator: " ").dropFirst().joined(separator: "-") + ".1.gz" }
             try #require(pages.contains("wiber-topic-add.1.gz"))
             return pages + [
                 "bin/wiber", "completions/wiber", "_wiber", "wiber.fish", "wiber.service",
-                "wiber.yaml", "LICENSE", "third-party-licenses.gz",
+                "wiber.yaml", "LICENSE", "third-party-licenses.gz", "wiber.1.gz",
             ]
         }
 

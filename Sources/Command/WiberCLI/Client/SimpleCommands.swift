@@ -55,7 +55,8 @@ struct Topics: AsyncParsableCommand {
             Examples:
               wiber topics
               wiber topics --json
-            """
+            """,
+        shouldDisplay: false
     )
     @OptionGroup var client: ClientOptions
 
@@ -73,7 +74,8 @@ struct Stats: AsyncParsableCommand {
             Examples:
               wiber stats
               wiber stats notifications --json
-            """
+            """,
+        shouldDisplay: false
     )
     @Argument(help: "The topic. (default: all topics)") var topic: ProtocolToken?
     @OptionGroup var client: ClientOptions

@@ -164,7 +164,8 @@ struct ConsumerCommand: ParsableCommand {
             abstract: "Delete a consumer.",
             discussion: """
                 This deletes the record of which messages were acknowledged, and cannot be undone. \
-                The topic keeps the messages.
+                A topic with interest retention also deletes the messages that only this consumer \
+                needs. Any other topic keeps its messages.
 
                 Examples:
                   wiber consumer rm orders billing

@@ -16,7 +16,7 @@ struct MQTTSessionCommand: ParsableCommand {
 
             Examples:
               wiber mqtt sessions --offline
-              wiber mqtt remove sensor-17
+              wiber mqtt rm sensor-17
             """,
         subcommands: [Sessions.self, Remove.self]
     )
@@ -81,17 +81,17 @@ struct MQTTSessionCommand: ParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "remove",
+            commandName: "rm",
             abstract: "Remove an MQTT session, with its subscriptions and its queued messages.",
             discussion: """
                 A connected client is disconnected, and may connect again with a new session. If the \
                 session has a will, the will is published.
 
                 Examples:
-                  wiber mqtt remove sensor-17
-                  wiber mqtt remove sensor-17 --owner factory --yes
+                  wiber mqtt rm sensor-17
+                  wiber mqtt rm sensor-17 --owner factory --yes
                 """,
-            aliases: ["rm"]
+            aliases: ["remove"]
         )
 
         @Argument(help: ArgumentHelp("The session's client ID.", valueName: "client-id")) var name:

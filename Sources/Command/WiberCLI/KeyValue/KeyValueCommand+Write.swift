@@ -107,17 +107,17 @@ extension KeyValueCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "del",
+            commandName: "rm",
             abstract: "Delete a key, or a whole bucket.",
             discussion: """
                 A deleted key gets a delete marker as its latest revision. Its earlier revisions \
                 stay, as far as the bucket's history allows.
 
                 Examples:
-                  wiber kv del config theme
-                  wiber kv del config --yes
+                  wiber kv rm config theme
+                  wiber kv rm config --yes
                 """,
-            aliases: ["rm", "delete"]
+            aliases: ["delete", "del"]
         )
         @OptionGroup var bucket: BucketName
         @Argument(help: "The key. (default: delete the bucket)") var key: String?

@@ -77,14 +77,14 @@ struct ObjectCommand: ParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "del",
+            commandName: "rm",
             abstract: "Delete an object, or a whole bucket.",
             discussion: """
                 Examples:
-                  wiber object del files report.pdf
-                  wiber object del files --yes
+                  wiber object rm files report.pdf
+                  wiber object rm files --yes
                 """,
-            aliases: ["rm", "delete"]
+            aliases: ["delete", "del"]
         )
         @OptionGroup var bucket: BucketName
         @Argument(help: "The object. (default: delete the bucket)") var object: String?

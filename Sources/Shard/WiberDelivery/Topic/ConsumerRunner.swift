@@ -200,8 +200,8 @@ package final class ConsumerRunner: Job {
         meter.notePull(at: context.shard.now)
         dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
         chargePulls()
-        let scheduler = context.scheduler
-        if !dispatcher.collectsPulls, scheduler.hasBudget { run() } else { scheduler.wake(self) }
+        let waits = dispatcher.collectsPulls(host) || !context.scheduler.hasBudget
+        if waits { context.scheduler.wake(self) } else { run() }
     }
 
     /// Applies an acknowledgement, and confirms it to `reply` once it is committed.

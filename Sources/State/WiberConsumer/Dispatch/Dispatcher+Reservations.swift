@@ -10,13 +10,14 @@ extension Dispatcher {
     /// Whether the pull requests of a turn should share one run, instead of being served at once.
     ///
     /// Ranked requests must compete by priority, and logged deliveries wait for a commit anyway.
-    /// A full queue is served at once, because the run may make space for the next request.
-    public var collectsPulls: Bool {
-        // For a plain getter, the caller would copy the whole dispatcher.
-        mutating get {
-            definition.configuration.priority.policy == .prioritized
-                || logsFirst && pulls.count != definition.configuration.pull.waitingMax
+    /// Requests that could get the next one refused are served at once, because that may end them.
+    public mutating func collectsPulls(_ host: any DispatchHost) -> Bool {
+        // Without `mutating`, the caller would copy the whole dispatcher.
+        if definition.configuration.priority.policy == .prioritized { return true }
+        guard logsFirst, pulls.count != definition.configuration.pull.waitingMax else {
+            return false
         }
+        return !pulls.hasNoWait || host.hasMemory && !areAllRequested(host)
     }
 
     /// The end for ``grantReservations(before:after:)``, or `nil` if no message waits for a commit.

@@ -219,10 +219,15 @@ public struct Dispatcher {
         guard request.isNoWait, request.expiry == 0, !pulls.isEmpty,
             definition.configuration.priority.policy == .none
         else { return nil }
+        return areAllRequested(host) ? .requestsPending : nil
+    }
+
+    /// Whether there are messages to deliver, and the waiting requests ask for all of them.
+    func areAllRequested(_ host: any DispatchHost) -> Bool {
         let available =
             pendingCount(host)
             + UInt64(redelivery.dueCount + dueRetryCount + (keys?.scheduler.retryCount ?? 0))
-        return available > 0 && available <= pulls.demand ? .requestsPending : nil
+        return available > 0 && available <= pulls.demand
     }
 
     // MARK: The topic

@@ -217,6 +217,17 @@ struct LeaseTests {
         #expect(worker.sequences.sorted() == [1, 4])
     }
 
+    @Test func `the no-wait pulls of one turn all find nothing behind a busy key`() {
+        let scene = Scene(.crash, Self.keyed)
+        let worker = scene.worker
+        worker.pull("1")
+        #expect(worker.waitForMessages(1))
+        let pull = worker.request("$JS.API.CONSUMER.MSG.NEXT.S.C", #"{"batch":5,"no_wait":true}"#)
+        worker.send(pull + pull + pull)
+        scene.harness.run(for: .milliseconds(100))
+        #expect(worker.statuses.map { $0.prefix(3) } == ["404", "404", "404"])
+    }
+
     @Test func `a transfer gives back a job that was reserved and not sent`() throws {
         let scene = Scene(.transfer, #""ack_wait":600000000000,"max_ack_pending":1"#)
         scene.harness.linkDelay = .milliseconds(5)

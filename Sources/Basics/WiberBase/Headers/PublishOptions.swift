@@ -117,6 +117,9 @@ public struct PublishOptions: Sendable {
     /// Whether a node acts on no header but the ID.
     public var hasOnlyID: Bool { present.all & ~Header.id.bit == 0 && !hasWiberHeader }
 
+    /// Whether a header sets the event time or a logical clock.
+    public var hasTimeHeader: Bool { has(.eventTime) || has(.after) || has(.lamport) }
+
     /// Whether the message is an increment, is delayed, or sets or cancels a schedule.
     @inlinable
     public var usesFeature: Bool { present.filled >= Header.counter.bit }

@@ -327,7 +327,9 @@ final class PublishAdmission: TopicComponent {
             commits.finishChunk(context.slot)
             admission = add(body, conditions, key, &context)
         }
-        let wantsStamp = options.hasWiberHeader
+        // Strict clients reject the clocks, so a job's delay or priority does not ask for them.
+        let wantsStamp =
+            options.hasWiberHeader && (options.hasTimeHeader || context.rules.dedup.jobs == nil)
         guard case .accepted(let sequence, _) = admission else {
             if case .conflict = admission, conditions.isStale {
                 return outcomes.recordConflict(PublishRefusal(.notWaiting), last: .zero)

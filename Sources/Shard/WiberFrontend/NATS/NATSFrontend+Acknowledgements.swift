@@ -60,18 +60,17 @@ extension NATSFrontend {
         _ client: NATSClient,
         _ sender: inout OwnSender
     ) {
-        let group = client.acknowledgements.group(of: numbers.lowerBound)
+        let (group, isDelayed) = client.acknowledgements.target(of: numbers.lowerBound)
         if let codec = client.codec, codec.server == nil {
-            let isDelayed = client.acknowledgements.isDelayed(numbers.lowerBound)
             let isJob =
                 groups.slotOfGroup[group].map { groups[$0].configuration.isJobQueue } == true
             return codec.didStore(reply, in: name(of: group), isDelayed: isDelayed, isJob: isJob)
         }
-        guard case .stored(let first, _) = reply else {
+        guard case .stored(let first, _) = reply, !isDelayed else {
             return client.visitReplies(numbers) { number, inbox in
                 // An unknown outcome gets no reply.
                 var stream = name(of: group)
-                let isDelayed = client.acknowledgements.isDelayed(number)
+                let isDelayed = client.acknowledgements.target(of: number).isDelayed
                 if isDelayed { stream = DelayQueue.name(for: stream) }
                 let json = json(of: reply, at: number - numbers.lowerBound, stream)
                 if !json.isEmpty {

@@ -55,9 +55,10 @@ struct PendingAcknowledgements {
         return firstNumber + UInt64(entries.count - 1)
     }
 
-    func isDelayed(_ number: UInt64) -> Bool { entries[Int(number - firstNumber)].isDelayed }
-
-    func group(of number: UInt64) -> GroupID { entries[Int(number - firstNumber)].group }
+    func target(of number: UInt64) -> (group: GroupID, isDelayed: Bool) {
+        let entry = entries[Int(number - firstNumber)]
+        return (entry.group, entry.isDelayed)
+    }
 
     /// The fields, which are much cheaper to copy one by one than as a whole.
     fileprivate var parts: (RingBuffer<Entry>, firstNumber: UInt64, [UInt8], base: Int) {

@@ -73,6 +73,19 @@ struct JobStoreTests {
         #expect(reply == #"{"stream":"mail","seq":1}"#)
     }
 
+    @Test func `the ack of a job has clocks only after a time header`() {
+        let harness = NodeHarness.queue(nodes: 3)
+        for node in 0..<3 {
+            let client = harness.natsClient(node)
+            let delayed = harness.publish(client, "mail.a", "Wiber-Delay: 1h")
+            #expect(delayed == #"{"stream":"DELAYED_mail","seq":\#(node + 1)}"#)
+            let urgent = harness.publish(client, "mail.a", "Wiber-Priority: high")
+            #expect(urgent == #"{"stream":"mail","seq":\#(node + 1)}"#)
+        }
+        let stamped = harness.publish(harness.natsClient(0), "mail.a", "Wiber-Lamport: 0")
+        #expect(stamped.contains(#""hlc":"#))
+    }
+
     @Test func `a text publish is a job, unless the queue needs a key`() throws {
         let harness = NodeHarness.queue()
         harness.addQueue("keyed", Self.keyed)

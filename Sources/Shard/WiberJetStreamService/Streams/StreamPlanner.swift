@@ -117,14 +117,6 @@ struct StreamPlanner {
         guard !meta.state.overlaps(topic.subjects, in: topic.account, except: nil) else {
             throw .subjectsOverlap
         }
-        if topic.isJobQueue,
-            let part = meta.state.parts(of: topic).first(where: { $0.configuration.isRestoring })
-        {
-            let text =
-                "Topic \(part.configuration.name) is being restored. Finish that with"
-                + " `wiber restore`, or delete the topic."
-            throw .invalidStream(text)
-        }
         if let text = meta.state.refusal(byQueuesOf: topic) { throw .invalidStream(text) }
         try checkPlacement(of: topic)
         guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil else {

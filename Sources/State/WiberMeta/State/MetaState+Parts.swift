@@ -37,23 +37,16 @@ extension MetaState {
             record(named: TopicName(name, in: new.account))?.configuration.intended
         }
         for part in [JobQueue.Part.delayed, .dead] {
-            if let other = existing(part.topic(of: new.name)), !Self.agree(new, part: other) {
-                return "Cannot create \(new.name) beside topic \(other.name), because a job queue"
-                    + " owns both names. Delete that topic, or choose another name."
-            }
+            if let text = existing(part.topic(of: new.name))?.refusal(ofOwner: new) { return text }
             let prefix = part.topic(of: "")
             guard new.name.starts(with: prefix),
                 let owner = existing(ByteString(bytes: new.name.utf8.dropFirst(prefix.utf8.count))),
-                !Self.agree(owner, part: new)
+                !new.agrees(withOwner: owner)
             else { continue }
             return "Cannot create \(new.name) beside topic \(owner.name), because a job queue owns"
                 + " both names. Choose another name."
         }
         return nil
-    }
-
-    private static func agree(_ owner: TopicConfiguration, part: TopicConfiguration) -> Bool {
-        (owner.isJobQueue ? owner.stream.queue?.keyToken : nil) == part.stream.queue?.keyToken
     }
 
     /// The usable job queue that needs a topic.
@@ -96,5 +89,23 @@ extension MetaState {
             return nil
         }
         return "Topic \(topic.name) follows the settings of queue \(queue). Use `wiber queue edit`."
+    }
+}
+
+extension TopicConfiguration {
+    fileprivate func agrees(withOwner owner: TopicConfiguration) -> Bool {
+        (owner.isJobQueue ? owner.stream.queue?.keyToken : nil) == stream.queue?.keyToken
+    }
+
+    /// Refuses a new topic that would own this one by its name.
+    fileprivate func refusal(ofOwner new: TopicConfiguration) -> String? {
+        guard agrees(withOwner: new) else {
+            return "Cannot create \(new.name) beside topic \(name), because a job queue owns both"
+                + " names. Delete that topic, or choose another name."
+        }
+        // Only a restore creates the parts before their queue.
+        guard new.isJobQueue, !new.isRestoring else { return nil }
+        return "Topic \(name) is a part of an earlier queue \(new.name). Finish the restore of that"
+            + " queue with `wiber restore`, or delete the topic with `wiber topic rm`."
     }
 }

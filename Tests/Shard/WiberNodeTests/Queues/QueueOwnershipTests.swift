@@ -31,12 +31,17 @@ struct QueueOwnershipTests {
         )
     }
 
-    @Test func `a queue is not created beside a part whose restore is unfinished`() throws {
+    @Test(arguments: [false, true])
+    func `a new queue adopts no part of an interrupted restore`(isFinished: Bool) throws {
         let blocks = NodeHarness.queue().backUp("DEAD_mail", at: 0)
         let harness = NodeHarness.stream()
-        #expect(try harness.beginRestore(blocks, as: "DEAD_mail", at: 0) == .done)
+        if isFinished {
+            try harness.restore(blocks, as: "DEAD_mail", at: 0)
+        } else {
+            #expect(try harness.beginRestore(blocks, as: "DEAD_mail", at: 0) == .done)
+        }
         let request = try QueuePlan("mail").requests[0]
-        #expect(harness.response(to: request).contains("DEAD_mail is being restored"))
+        #expect(harness.response(to: request).contains("DEAD_mail is a part of an earlier queue"))
     }
 
     @Test func `a repeated creation completes a queue, and other settings are refused`() throws {

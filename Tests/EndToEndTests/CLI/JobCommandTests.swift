@@ -67,6 +67,7 @@ extension EndToEnd {
                 prints: "wiber user add acme --preset tenant:sms"
             )
             try expect("queue info sms", prints: "5s..1h")
+            try wait(for: "pub sms.acme x --priority high 2>&1", toPrint: "ignores priorities")
             try cluster.succeed("wiber consumer pause sms workers")
             try expect("queue info sms", prints: "is paused")
             try expect("queue add fax --key subject:1", prints: "all jobs have the same key")

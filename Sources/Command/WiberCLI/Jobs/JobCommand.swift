@@ -34,7 +34,8 @@ struct JobCommand: ParsableCommand {
 
         var absence: String {
             "Queue \(queue) knows no job '\(id)'\(key.map { " with the key \($0)" } ?? "")."
-                + " It forgets a finished job after its deduplication window."
+                + " It forgets a finished job after its deduplication window, and at once after a"
+                + " purge or while a disk is full."
         }
 
         /// Fails a change that has found no job, so that a script does not rely on it.

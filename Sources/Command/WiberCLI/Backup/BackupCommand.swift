@@ -121,24 +121,25 @@ struct BackupCommand: AsyncParsableCommand {
         var run = BackupOperation(client: api, target: target) { report.show($0) }
         run.users = users
         let saved = try await run.run(names, areOptional: topics.isEmpty)
-        for name in run.unsettled {
-            Terminal.printError(
-                "The dead jobs of queue \(name) were canceled or retried without a pause. The backup"
-                    + " may lack a job that both died and was retried at the moment of its capture."
-            )
+        let doubts = run.unsettled.map {
+            "The dead jobs of queue \($0) were canceled or retried without a pause, so the backup"
+                + " may lack a job that died and was retried during its capture. Repeat the backup."
         }
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         if run.users.savedCount > 0 { summary.add("Backed up", users: run.users.savedCount) }
-        summary.add(lacking: skipped + run.users.omissions)
-        if topics.isEmpty, skipped.isEmpty { await record(ofAllAccounts: coversAll, api) }
+        summary.add(lacking: skipped + doubts + run.users.omissions)
+        if topics.isEmpty, skipped.isEmpty, doubts.isEmpty {
+            await record(ofAllAccounts: coversAll, api)
+        }
         if isStream {
             Terminal.printError(summary.text)
         } else {
             say(summary)
         }
+        guard doubts.isEmpty else { throw ExitCode(2) }
     }
 
     /// Tells the cluster about a complete backup, for `backup_max_age`.

@@ -5,6 +5,7 @@ import WiberClient
 import WiberConsumer
 import WiberJSON
 import WiberJetStream
+import WiberNodeClient
 import WiberSnapshot
 import WiberSubject
 
@@ -38,6 +39,11 @@ struct ConsumerMover {
                 id,
                 from: exact?[settings.name]
             )
+            if settings.keySource != nil, moved.progress.keyRecords.isEmpty,
+                exact?[settings.name]?.progress.keyRecords.isEmpty != true
+            {
+                try await requireNoKeyRecords(consumer)
+            }
             state.insert(moved)
             if !isExact { inexact.append(consumer) }
         }
@@ -51,6 +57,21 @@ struct ConsumerMover {
         }
         try await copy.replaceConsumers(with: state, before: plan.end)
         return inexact
+    }
+
+    /// Fails if the origin has paused or limited keys, which no snapshot has supplied.
+    private func requireNoKeyRecords(_ consumer: ConsumerPlan) async throws {
+        guard origin.jetStream.client.server.isWiber else { return }
+        let subject = Endpoint.consumerKeys.path(plan.name, consumer.name)
+        let keys = try? await origin.jetStream.ask(subject)
+        if let keys, keys.number("override_count") ?? 0 == 0 { return }
+        let remedy = keys == nil ? "$JS.API.\(subject)" : "resume and reset those keys"
+        throw ClientError.failed(
+            .badState,
+            "Nothing was cut over, because consumer \(plan.name)/\(consumer.name) would lose any"
+                + " paused keys and limits of single keys. They need a snapshot of the idle origin."
+                + " Permit the remote's user $JS.API.STREAM.SNAPSHOT.*, or \(remedy)."
+        )
     }
 
     /// Returns a consumer with its progress, and whether that has all of its acknowledgements.

@@ -18,7 +18,7 @@ extension EndToEnd {
             #expect(try reader.replicas(of: "orders") == ["n1", "n2", "n3"])
             #expect(try reader.replicas(of: "scratch").count == 1)
 
-            try reader.follow("add-a-node.md", savingOn: 4...4)
+            try reader.follow("add-remove-and-replace-nodes.md", upTo: "## Drain", savingOn: 4...4)
             let all = try ["orders", "events", "audit", "scratch"].flatMap(reader.replicas)
             #expect(all.count == 10)
             #expect(all.count { $0 == "n4" } == 2, "\(all)")
@@ -60,10 +60,16 @@ private final class GuideReader {
 
     /// Carries out the page's blocks in order, and returns the output of its commands.
     @discardableResult
-    func follow(_ page: String, savingOn machines: ClosedRange<Int>) throws -> String {
+    func follow(
+        _ page: String,
+        upTo heading: String? = nil,
+        savingOn machines: ClosedRange<Int>
+    ) throws -> String {
         let path = Settings.projectRoot.appending(path: "docs/how-to/\(page)")
+        var text = try String(contentsOf: path, encoding: .utf8)
+        if let heading { text = text.components(separatedBy: heading)[0] }
         var output = ""
-        for block in try String(contentsOf: path, encoding: .utf8).components(separatedBy: "```") {
+        for block in text.components(separatedBy: "```") {
             if block.hasPrefix("yaml\n") {
                 let yaml = Data(localized(String(block.dropFirst(5))).utf8)
                 for number in machines {

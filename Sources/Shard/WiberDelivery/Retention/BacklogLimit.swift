@@ -1,6 +1,7 @@
 package import WiberBase
 import WiberCluster
 import WiberConsumer
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -15,36 +16,61 @@ package struct BacklogLimit {
     /// Stands for a tenth of the account's storage, or of the disk if the account has no limit.
     package static let automatic: ByteString = "auto"
 
+    /// The key for the automatic limit under which the queues have grown, in bytes.
+    private static let grantedKey: ByteString = "_wiber.backlog_granted"
+    /// The size of a topic from which its limit is worth a change of the metadata.
+    private static let recordedBytesMin: UInt64 = 64 << 10
     private static let sharesOfStorage: UInt64 = 10
 
     private var bytes: UInt64?
-    /// The disk's size or quota, which falls only once the whole topic is within the new limit.
-    private var diskSize: UInt64?
+    /// The automatic limit, which falls only once the whole topic is within the new one.
+    private var granted: UInt64?
+    /// The topic's size from which the metadata needs ``granted``; `nil` if it is up to date.
+    private var recordsFrom: UInt64?
     private var nextRefresh = Instant.zero
     private var nextWarning = Instant.zero
 
     /// Returns the limit in bytes, or `nil` if there is none or the whole topic is within it.
     mutating func current(_ context: DeliveryContext, _ slot: GroupSlot) -> UInt64? {
+        if nextRefresh <= context.shard.now { refresh(context, slot) }
+        guard let bytes else { return nil }
+        let queued = context.lower.replicas.groups.withTopic(slot) { $0.liveBytes }
+        if let recordsFrom, queued >= recordsFrom { record(bytes, context, slot) }
+        return queued > bytes ? bytes : nil
+    }
+
+    private mutating func refresh(_ context: DeliveryContext, _ slot: GroupSlot) {
         let (lower, groups) = (context.lower, context.lower.replicas.groups)
-        if nextRefresh <= context.shard.now {
-            nextRefresh = context.shard.now + .seconds(1)
-            let text = groups[slot].configuration.stream.metadata[Self.metadataKey]
-            if text == Self.automatic {
-                // A reload that lowers the quota must not delete messages that were acknowledged.
-                let size = lower.storage.disk.size
-                if size == nil { diskSize = nil }
-                let queued = groups.withTopic(slot) { $0.liveBytes }
-                if let size, size > diskSize ?? 0 || queued <= size / Self.sharesOfStorage {
-                    diskSize = size
-                }
-                let storage = lower.cluster.quotas.sizeLimit(slot) ?? diskSize
-                bytes = storage.map { $0 / Self.sharesOfStorage }
-            } else {
-                bytes = text.flatMap { UInt64($0.text) }
-            }
+        let metadata = groups[slot].configuration.stream.metadata
+        nextRefresh = context.shard.now + .seconds(1)
+        recordsFrom = nil
+        guard metadata[Self.metadataKey] == Self.automatic else {
+            bytes = metadata[Self.metadataKey].flatMap { UInt64($0.text) }
+            return
         }
-        guard let bytes, groups.withTopic(slot, { $0.liveBytes }) > bytes else { return nil }
-        return bytes
+        guard let storage = lower.cluster.quotas.sizeLimit(slot) ?? lower.storage.disk.size else {
+            bytes = nil
+            return
+        }
+        // A lower quota, or a leader with a smaller disk, must not delete acknowledged messages.
+        let recorded: UInt64 = metadata[Self.grantedKey].flatMap { UInt64($0.text) } ?? 0
+        let share = storage / Self.sharesOfStorage
+        let queued = groups.withTopic(slot) { $0.liveBytes }
+        let limit = queued <= share ? share : max(share, granted ?? recorded)
+        (bytes, granted) = (limit, limit)
+        if limit > recorded { recordsFrom = Self.recordedBytesMin }
+        // The size of some file systems changes a little all the time.
+        if limit < recorded - recorded / 8 { recordsFrom = 0 }
+    }
+
+    /// Stores the automatic limit for later leaders; the next refresh notices a lost command.
+    private mutating func record(_ limit: UInt64, _ context: DeliveryContext, _ slot: GroupSlot) {
+        recordsFrom = nil
+        let (cluster, id) = (context.lower.cluster, context.lower.replicas.groups[slot].id)
+        guard let old = cluster.meta.state.topic(id)?.configuration, !old.isInert else { return }
+        var new = old
+        new.stream.metadata[Self.grantedKey] = "\(limit)"
+        cluster.commands.send(MetaCommand.updateTopic(id, from: old, to: new).encoded, .meta)
     }
 
     /// Counts the messages that a consumer has dropped, and logs that once a minute for each topic.

@@ -149,18 +149,25 @@ struct MQTTFleetTests {
         #expect(watcher.payloads == ["device"])
     }
 
-    @Test func `a lower disk quota limits the queues only once they are within it`() {
+    @Test(arguments: [false, true])
+    func `a lower disk quota limits the queues only once they are within it`(restarts: Bool) {
         let harness = NodeHarness.mqtt(nodes: 1)
         harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 1 << 30)))
         let absent = Device("absent", harness).connect(to: 0).subscribe("a")
         absent.disconnect()
-        let sender = harness.device("sender")
         func send(count: Int = 30) {
+            let sender = harness.device("sender")
+            defer { sender.disconnect() }
             harness.run(for: .seconds(2))
             for _ in 0..<count { sender.publish("a", String(repeating: "x", count: 30_000)) }
         }
         send()
+        if restarts {
+            harness.kill(0)
+            harness.start(0)
+        }
         harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 8_000_000)))
+        #expect(harness.becomesReady(0))
         send(count: 1)
         absent.connect(to: 0)
         #expect(harness.run { absent.payloads.count == 31 })

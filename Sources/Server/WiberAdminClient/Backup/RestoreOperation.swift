@@ -62,6 +62,10 @@ package struct RestoreOperation {
     private var omitsConsumers = false
     /// The settings that the current topic has in the backup.
     private var current = TopicConfiguration(name: "", replicas: 1)
+    /// The topics of MQTT sessions that are complete; `nil` if each topic opens at once.
+    ///
+    /// They open last, because a will needs its user, and the topic that stores its message.
+    private var heldSessions: [(name: String, account: AccountName?)]?
     private var isPart: Bool { current.owner != nil }
 
     private(set) var done: [ContentsBlock.Entry] = []
@@ -94,8 +98,17 @@ package struct RestoreOperation {
     package mutating func run(
         _ source: BackupSource
     ) async throws -> [ContentsBlock.Entry] {
+        heldSessions = []
         try await source.forEachBlock(of: changes.selection) { item, bytes in
             try await take(item, bytes)
+        }
+        for topic in heldSessions.take() ?? [] {
+            servers.account = topic.account
+            do {
+                try await open(topic.name)
+            } catch ClientError.failed(let code, let text) {
+                refused.append(APIFailure(code, text))
+            }
         }
         guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty || !users.isEmpty else {
             throw ClientError.file(
@@ -315,14 +328,22 @@ package struct RestoreOperation {
         return body
     }
 
-    /// Ends the restore and opens the topic to clients.
-    private func finish(_ topic: String) async throws {
+    /// Ends the restore of the current topic.
+    private mutating func finish(_ topic: String) async throws {
         // Retention deletes messages as soon as the restore ends, so change it first.
         if let body = retentionChange {
             try await withRetries {
                 try await $0.call(API.topics.update, topic, body: TopicEdit(body))
             }
         }
+        guard heldSessions != nil, ByteString(topic) == TopicKind.mqtt.topic("sessions") else {
+            return try await open(topic)
+        }
+        heldSessions?.append((topic, servers.account))
+    }
+
+    /// Opens a restored topic to clients.
+    private func open(_ topic: String) async throws {
         do {
             try await withRetries { client in
                 try await client.call(API.backups.finishRestore, topic, body: EmptyRequest())

@@ -70,6 +70,7 @@ struct RestoreCommand: AsyncParsableCommand {
     @Flag(help: "Also restore the stored users that do not exist.") var users = false
     @Flag(help: "With --users, also restore admins and the users of the system account.")
     var admins = false
+    @Flag(help: "With --users, restore only the users.") var noTopics = false
     @Flag(help: "Remove the local limits of tiered topics, so that all messages stay on disk.")
     var noTiering = false
     @Option(help: "Number of replicas. (default: the saved number)") var replicas: Int?
@@ -107,6 +108,7 @@ struct RestoreCommand: AsyncParsableCommand {
             throw ValidationError("--active requires --as and --no-subjects.")
         }
         guard users || !admins else { throw ValidationError("--admins requires --users.") }
+        guard users || !noTopics else { throw ValidationError("--no-topics requires --users.") }
         guard !users || topic == nil else {
             throw ValidationError("Pass --users or --topic, not both.")
         }
@@ -123,6 +125,7 @@ struct RestoreCommand: AsyncParsableCommand {
         changes.selection.topic = topic?.text
         changes.selection.account = fromAccount.flatMap { AccountName($0) }
         changes.selection.keepsAccounts = allAccounts
+        changes.selection.omitsTopics = noTopics
         changes.name = name?.text
         changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
         changes.parks = name != nil && noSubjects && !active

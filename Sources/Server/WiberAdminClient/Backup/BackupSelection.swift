@@ -9,6 +9,8 @@ package struct BackupSelection: CustomStringConvertible {
     package var account: AccountName?
     /// Whether each topic goes into the account that it had, and not into that of the client.
     package var keepsAccounts = false
+    /// Whether only the stored users are wanted.
+    package var omitsTopics = false
     private var firstAccount: AccountName?
 
     /// Selects all topics.
@@ -16,12 +18,13 @@ package struct BackupSelection: CustomStringConvertible {
 
     /// The wanted topics, for a sentence that says that there are none.
     package var description: String {
-        (topic.map { "topic \($0)" } ?? "any topics") + (account.map { " of account \($0)" } ?? "")
+        let all = omitsTopics ? "any stored users" : "any topics"
+        return (topic.map { "topic \($0)" } ?? all) + (account.map { " of account \($0)" } ?? "")
     }
 
     /// Returns whether a topic of the backup is wanted, or may be a part of one that is.
     package func includes(_ name: TopicName) -> Bool {
-        guard account == nil || account == name.account else { return false }
+        guard !omitsTopics, account == nil || account == name.account else { return false }
         guard let wanted = topic.map({ TopicName(qualified: $0, default: name.account) }) else {
             return true
         }

@@ -19,6 +19,8 @@ async def back_up_and_restore(site):
     assert "lacks 3 stored users" in await site.run("backup", "--all", "--to", "topics", user="shop")
     assert "Backed up 3 stored users" in await site.run("backup", "--all", "--to", "all")
     assert "Verified 3 stored users" in await site.run("backup", "--verify", "all")
+    only_users = ["restore", "all", "--all-accounts", "--users", "--no-topics"]
+    assert "Left 3 existing users" in await site.run(*only_users)
     other = CopyingSite("other")
     await has_roles(other)
     restore = ["restore", "all", "--all-accounts"]

@@ -44,7 +44,7 @@ struct UserRequestTests {
 
     @Test(arguments: [
         #""password":"SECRET","nkey":"SECRET""#, #""nkey":"SUSECRET""#, #""password":"""#,
-        #""password_hash":"SECRET""#, #""presets":["worker:none"]"#,
+        #""password":"SECRET7""#, #""password_hash":"SECRET""#, #""presets":["worker:none"]"#,
     ])
     func `an invalid user is refused without its secret`(field: String) async {
         let failure = await #expect(throws: APIFailure.self) {

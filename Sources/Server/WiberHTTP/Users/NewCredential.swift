@@ -9,6 +9,7 @@ import WiberNATSProtocol
 struct NewCredential: Sendable {
     /// All requests share one thread for bcrypt, and take turns after each password.
     private static let hashing = DispatchQueue(label: "wiber.passwords")
+    private static let passwordLengthMin = 8
 
     let stored: StoredUser.Credentials
     /// The password, if this node has generated it.
@@ -76,10 +77,11 @@ struct NewCredential: Sendable {
         let made: String? = await withCheckedContinuation { continuation in
             hashing.async { continuation.resume(returning: PasswordHash.make(password)) }
         }
-        guard let made, !password.revealed.isEmpty else {
+        guard let made, password.revealed.utf8.count >= passwordLengthMin else {
             throw APIFailure(
                 .badArguments,
-                "Invalid password: use 1 to \(PasswordHash.lengthMax) bytes, without NUL."
+                "Invalid password: use \(passwordLengthMin) to \(PasswordHash.lengthMax) bytes,"
+                    + " without NUL."
             )
         }
         return Secret(made)

@@ -43,6 +43,8 @@ package final class AdminService {
     /// Starts a command, or fails with `OVERLOADED` if too many are in progress.
     package func submit(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
         commandCount += 1
+        // These have their own limits.
+        if case .changeUsers = command { return perform(token, command, in: account) }
         guard
             commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax
                 || command.isRead

@@ -25,4 +25,11 @@ struct CallLimitTests {
         #expect(await admitted([.system, .system, .system, .system], CallLimit(4)) == 3)
         #expect(await admitted([.system, .system, .system, .global], CallLimit(4)) == 4)
     }
+
+    @Test func `two tenants leave a place for a third`() async throws {
+        let first = Array(repeating: try #require(AccountName("a")), count: 12)
+        let second = Array(repeating: try #require(AccountName("b")), count: 4)
+        #expect(await admitted(first + second, CallLimit(16)) == 15)
+        #expect(await admitted(first + second.dropLast() + [.system], CallLimit(16)) == 16)
+    }
 }

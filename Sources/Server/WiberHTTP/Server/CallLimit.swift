@@ -5,7 +5,7 @@ import WiberBase
 
 /// Bounds the HTTP requests that wait for another server at the same time.
 ///
-/// A tenant leaves a quarter of the places free, so that it cannot lock the other accounts out.
+/// A tenant leaves one place free for every three that it has, so that it cannot lock others out.
 package final class CallLimit: Sendable {
     private let limit: Int
     private let running = Mutex<[AccountName: Int]>([:])
@@ -26,8 +26,8 @@ package final class CallLimit: Sendable {
 
     private func enter(_ account: AccountName) -> Bool {
         running.withLock { counts in
-            let share = account.isGlobal ? limit : limit - limit / 4
-            guard counts.values.reduce(0, +) < limit, counts[account, default: 0] < share else {
+            let (own, free) = (counts[account, default: 0], limit - counts.values.reduce(0, +))
+            guard free > 0, account.isGlobal || own == 0 || own < 3 * (free - 1) else {
                 return false
             }
             counts[account, default: 0] += 1

@@ -38,6 +38,8 @@ package final class CommandRouter {
 
     /// The maximum number of admin commands in progress on one node.
     package static let tasksMax = 64
+    /// The maximum number of removals of users, which may exceed ``tasksMax``.
+    static let removalsMax = 64
     private static let commandTimeout = Instant.Span.seconds(5)
     /// The maximum number of deletions that have outlasted the timeout, and how long they may wait.
     private static let lasting = (countMax: 1_024, timeMax: Instant.Span.seconds(3_600))
@@ -469,7 +471,7 @@ package final class CommandRouter {
 
     var queueLimits: [QueueLimit] {
         [
-            QueueLimit("commands", taskCount, limit: Self.tasksMax),
+            QueueLimit("commands", taskCount, limit: Self.tasksMax + Self.removalsMax),
             QueueLimit("commands for the meta log", queue.count, limit: CommandQueue.countMax),
         ]
     }

@@ -14,10 +14,10 @@ package final class UserCommands {
     private let commands: CommandRouter
     private let checks: UserChecks
 
-    /// The commands that one of several accounts may have in progress, and the same for removals.
-    private static let share = (changes: 24, removals: 40)
-
-    private var pendingCounts: [AccountName: Int] = [:]
+    /// The other changes of several accounts, which leave half of the places to other commands.
+    private var edits: SharedBudget
+    /// Removals have their own places, so that no flood of other commands can keep a user in.
+    private var removals: SharedBudget
     private var unconfirmedCount: UInt64 = 0
 
     init(
@@ -33,6 +33,8 @@ package final class UserCommands {
         self.barrier = barrier
         self.commands = commands
         checks = UserChecks(shard: shard, meta: meta)
+        edits = SharedBudget(limit: CommandRouter.tasksMax / 2, shard.tenancy)
+        removals = SharedBudget(limit: CommandRouter.removalsMax, shard.tenancy)
     }
 
     /// Starts a command, which ends with one outcome for `token`.
@@ -45,11 +47,13 @@ package final class UserCommands {
             return shard.finishCommand(token, AdminOutcome(cause))
         }
         let busy = "Too many changes of users are in progress. Try again in a moment."
-        guard hasPlace(for: command) else { return shard.refuse(token, .overloaded, busy) }
-        pendingCounts[account, default: 0] += 1
+        let isRemoval = command.onlyRemoves && !changes.isEmpty
+        guard isRemoval ? removals.admits(1, in: account) : admitsEdit(in: account) else {
+            return shard.refuse(token, .overloaded, busy)
+        }
+        charge(1, to: account, isRemoval: isRemoval)
         let inner = shard.commandToken { [unowned self] outcome in
-            let count = pendingCounts[account, default: 1] - 1
-            pendingCounts[account] = count == 0 ? nil : count
+            charge(-1, to: account, isRemoval: isRemoval)
             if case .unconfirmed = outcome { unconfirmedCount += 1 }
             shard.finishCommand(token, outcome)
         }
@@ -69,12 +73,17 @@ package final class UserCommands {
         return command.problem ?? checks.refusal(byLeader: command)
     }
 
-    private func hasPlace(for command: UserCommand) -> Bool {
-        let isRemoval = command.onlyRemoves && !command.changes.isEmpty
-        let share = isRemoval ? Self.share.removals : Self.share.changes
-        let limit = shard.accounts.hasTenants ? share : CommandRouter.tasksMax
-        return pendingCounts[command.account, default: 0] < limit
-            && commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax
+    private func admitsEdit(in account: AccountName) -> Bool {
+        commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax
+            && (!shard.accounts.hasTenants || edits.admits(1, in: account))
+    }
+
+    private func charge(_ count: Int, to account: AccountName, isRemoval: Bool) {
+        if isRemoval {
+            removals.charge(count, to: account)
+        } else {
+            edits.charge(count, to: account)
+        }
     }
 
     private func begin(_ token: UInt64, _ requested: UserCommand) {

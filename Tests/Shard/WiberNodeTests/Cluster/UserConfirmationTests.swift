@@ -78,6 +78,26 @@ struct UserConfirmationTests {
         #expect(harness.administer(at: 0, remove("ann", harness)) == .done)
     }
 
+    @Test func `a removal has a place while other commands take all of theirs`() {
+        let harness = started()
+        #expect(harness.administer(at: 0, add("ann")) == .done)
+        for number in 0..<70 { harness.handle(0, .admin(UInt64(200 + number), add("u\(number)"))) }
+        harness.handle(0, .admin(300, remove("ann", harness)))
+        #expect(harness.run { users(harness)?["ann"] == nil })
+        #expect(harness.machines[0].outcomes.contains { code($0) == .overloaded })
+    }
+
+    @Test func `tenants that change users leave places for other commands`() {
+        let harness = started()
+        harness.reloadTenants { _ in }
+        for number in 0..<90 {
+            let account = AccountName.tenant(["A", "B", "C"][number / 30])
+            harness.handle(0, .admin(UInt64(200 + number), .changeUsers([]), in: account))
+        }
+        harness.handle(0, .admin(300, .createTopic(TopicConfiguration(name: "own", replicas: 1))))
+        #expect(harness.run { harness.leader("own") != nil })
+    }
+
     @Test func `a cluster below level 3 stores no users`() {
         let harness = started(nodes: 1, release: .old)
         #expect(code(harness.administer(at: 0, add("ann"))) == .unsupported)

@@ -285,6 +285,12 @@ package struct Failover: Sendable {
             "\($0): It copies from another cluster. If that origin is a work queue or has interest"
                 + " retention, delete the old primary's consumer JS_SRC_... there."
         }
+        if last.role.users.areCopies, !last.role.isPlanned, !isLossless {
+            notes.append(
+                "A stored user or a password that the old primary has removed since the last copy works here."
+                    + " Check `wiber user ls\(standby.option)`, and repeat such changes."
+            )
+        }
         if last.role.skippedCount > 0 {
             notes.append(
                 "\(CountText(last.role.skippedCount, "topic")) did not answer, and may repeat messages. The meta leader's log has the names."

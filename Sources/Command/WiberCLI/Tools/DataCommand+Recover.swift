@@ -120,7 +120,8 @@ extension DataCommand {
                 var document = SalvageOutput(salvage)
                 document.recovered = oldFiles != nil
                 document.oldFiles = oldFiles
-                document.warning = Self.warning
+                document.warning = ([Self.warning] + (report?.userAdvice ?? []))
+                    .joined(separator: " ")
                 Terminal.printJSON(document)
             }
         }

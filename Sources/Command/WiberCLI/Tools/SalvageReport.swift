@@ -23,7 +23,7 @@ struct SalvageReport {
         return lines.isEmpty ? "There are no topics." : lines.joined(separator: "\n")
     }
 
-    private var userAdvice: [String] {
+    var userAdvice: [String] {
         guard salvage.userCount > 0 else { return [] }
         return [
             "This node has \(Units.count(salvage.userCount, "stored user")). A recovery keeps them,"

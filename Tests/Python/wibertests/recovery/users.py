@@ -62,7 +62,8 @@ async def fail_over_without_an_admin(east, west):
 
     await until("a finding", lambda: prints("does not have the stored users", west, "doctor"))
     east.follow(None)
-    await west.run("standby", "promote", "--force", *SHOP, status=None)
+    promotion = await west.run("standby", "promote", "--force", *SHOP, status=None)
+    assert "Promoted account" not in promotion or "repeat such changes" in promotion
     await until("a warning", lambda: prints("Remove the user there too", east, "user", "rm", "anna", *SHOP))
 
 

@@ -92,15 +92,18 @@ extension UserCommand {
         @Flag(help: "List the users of all accounts.") var allAccounts = false
         @Option(help: ArgumentHelp("List only the names that contain this.", valueName: "text"))
         var search: String?
+        @Flag(help: "List more than the first 1,000 users, as --json always does.") var all = false
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.serverWithAccount)
-                let listing = try await UserCommand.listing(
-                    on: api,
-                    query: ["account": allAccounts ? "*" : nil, "search": search]
-                )
+                let query = ["account": allAccounts ? "*" : nil, "search": search]
+                let isWhole = all || client.output != .text
+                let listing =
+                    isWhole
+                    ? try await UserCommand.listing(on: api, query: query)
+                    : try await api.call(API.access.users, query: query).value
                 guard client.output == .text else { return Terminal.printJSON(listing) }
                 let heading = [
                     "USER", "ACCOUNT", "SOURCE", "CREDENTIAL", "ROLE", "CONNECTIONS", "PERMISSIONS",
@@ -110,6 +113,8 @@ extension UserCommand {
                     rows: [heading] + listing.users.map(\.row)
                 ).print()
                 for note in listing.notes { Terminal.say(Terminal.safe(note)) }
+                guard !isWhole, listing.users.count == UserCommand.pageLength else { return }
+                Terminal.printError("These are only the first 1,000 users. Use --search or --all.")
             }
         }
     }

@@ -47,10 +47,23 @@ struct PlanTests {
     }
 
     @Test(arguments: [("", true), (", { name: dead }", false)])
-    func `a missing dead-letter topic draws a warning`(more: String, warns: Bool) throws {
+    func `a missing dead-letter topic is refused`(more: String, isRefused: Bool) throws {
         let topic = "{ name: a, consumers: [{ name: c, metadata: { wiber.dlq: dead } }] }"
         let found = try steps(from: "topics: [{ name: a }]", to: "topics: [\(topic)\(more)]")
-        #expect(found[0].details.contains { $0.contains("dead does not exist") } == warns)
+        #expect((found[0].refusal ?? "").contains("dead does not exist") == isRefused)
+    }
+
+    @Test(arguments: [
+        "consumers: [{ name: c, dead_letters: b }]", "sources: [{ name: b }]",
+        "mirror: { name: b }",
+    ])
+    func `a topic that the file uses is not pruned`(use: String) throws {
+        let found = try steps(
+            from: "topics: [{ name: a, \(use) }, { name: b }, { name: unused }]",
+            to: "topics: [{ name: a, \(use) }]"
+        )
+        #expect(found.map(\.target) == ["topic b", "topic unused"])
+        #expect(found.map { $0.refusal != nil } == [true, false])
     }
 
     @Test(arguments: [

@@ -72,6 +72,7 @@ struct ApplyCommand: AsyncParsableCommand {
             var (changes, matchCount) = try await plan(declaration)
             for index in changes.indices where changes[index].step.action == .delete && !prune {
                 changes[index].result = .kept
+                changes[index].step.refusal = nil
             }
             let isChecked = try await check(&changes)
             if client.output == .text { show(changes) }

@@ -10,6 +10,8 @@ import WiberSettings
 struct ConsumerPlan {
     /// A step for each consumer, which has no details if the consumer already matches.
     private(set) var steps: [Plan.Step] = []
+    /// The dead-letter topics of the declared consumers.
+    private(set) var deadLetterTopics: [ByteString] = []
     private let state: AccountState
 
     /// Compares the declared consumers with those of `current`, which is `nil` for a new topic.
@@ -47,10 +49,9 @@ struct ConsumerPlan {
             let target = try? new.resolved(in: topic, ackPendingMax: nil, replacing: old)
                 .deadLetterTopic
             if old == nil || !step.details.isEmpty, let target, !topics.contains(target) {
-                step.details.append(
-                    "Warning: the topic \(target) does not exist. Dead letters wait until it does."
-                )
+                step.refusal = "Its dead-letter topic \(target) does not exist. Add it to the file."
             }
+            if let target { deadLetterTopics.append(target) }
             steps.append(step)
         }
         // In a work queue, a deletion may free the subject for which an update is waiting.

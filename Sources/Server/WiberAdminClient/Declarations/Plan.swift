@@ -95,11 +95,19 @@ package struct Plan {
         var unlisted = Dictionary(state.topics.map { ($0.settings.name, $0) }) { $1 }
         let names = Set(entries.map(\.topic.name)).union(unlisted.keys)
             .union(entries.flatMap(\.topic.queueParts).map(\.name))
+            .union(state.topics.flatMap(\.settings.queueParts).map(\.name))
+        var uses: [ByteString: String] = [:]
         for entry in entries {
             let current = unlisted.removeValue(forKey: entry.topic.name)
             let step = current.map { update($0, to: entry) } ?? create(entry)
-            let consumers = ConsumerPlan(entry, current, state, topics: names).steps
-            for step in [step] + consumers + Self.scheduleSteps(entry, current) {
+            let consumers = ConsumerPlan(entry, current, state, topics: names)
+            for name in consumers.deadLetterTopics {
+                uses[name] = "takes the dead letters of \(Self.title(entry.topic))"
+            }
+            for origin in entry.topic.stream.copying.origins where !origin.isRemote {
+                uses[origin.name] = "is an origin of \(Self.title(entry.topic))"
+            }
+            for step in [step] + consumers.steps + Self.scheduleSteps(entry, current) {
                 let matches = step.action == .update && step.details.isEmpty && step.refusal == nil
                 if matches { matchCount += 1 } else { steps.append(step) }
             }
@@ -109,7 +117,11 @@ package struct Plan {
             let isInTheWay = wanted.owner(ofAny: topic.subjects, besides: topic.name) != nil
             let phase: Phase = isInTheWay ? .releaseSubjects : .delete
             let request = Request(.deleteTopic, topic.name, in: phase)
-            steps.append(Step(action: .delete, target: Self.title(topic), requests: [request]))
+            var step = Step(action: .delete, target: Self.title(topic), requests: [request])
+            step.refusal = uses[topic.name].map {
+                "It \($0). Add it to the file, or delete it with `wiber topic rm`."
+            }
+            steps.append(step)
         }
     }
 

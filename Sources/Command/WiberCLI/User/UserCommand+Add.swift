@@ -19,13 +19,14 @@ extension UserCommand {
                 With --preset, --allow-pub or --allow-sub, the user may do only what they permit.
 
                 Each line of the file for --from has a name, and optionally a tab and a public \
-                NKey. The command prints each generated password after its name and a tab.
+                NKey. The command prints each generated password after its name and a tab. With \
+                --save-to, it saves these lines first, so that an interruption loses no password.
 
                 Examples:
                   wiber user add shop --preset publisher:orders
                   wiber user add app --preset worker:mail --public-key "$(wiber nkey show app.nk)"
                   wiber user add ada --role operator --password-file -
-                  wiber user add --from names.txt --preset device >> passwords.tsv
+                  wiber user add --from names.txt --preset device --save-to passwords.tsv
                 """
         )
 
@@ -40,6 +41,13 @@ extension UserCommand {
         var from: String?
         @Flag(help: "With --from, skip the users that the account already stores.")
         var skipExisting = false
+        @Option(
+            help: ArgumentHelp("With --from, add the passwords to this file.", valueName: "path"),
+            completion: .file()
+        )
+        var saveTo: String?
+        @Flag(help: "With --save-to, skip the existing users, and use the saved passwords.")
+        var resume = false
         @OptionGroup var settings: UserOptions
         @OptionGroup var client: ClientOptions
 
@@ -53,8 +61,11 @@ extension UserCommand {
                         + " --password-file or --public-key."
                 )
             }
-            guard from != nil || !skipExisting else {
-                throw ValidationError("--skip-existing requires --from.")
+            guard from != nil || !skipExisting && saveTo == nil else {
+                throw ValidationError("--skip-existing and --save-to require --from.")
+            }
+            guard saveTo != nil || !resume, saveTo != "-" else {
+                throw ValidationError("Name a file with --save-to.")
             }
         }
 
@@ -95,15 +106,14 @@ extension UserCommand {
         /// Prints the passwords after each batch, so that a later failure does not lose them.
         private func enroll(_ listed: [UserCreation]) async throws {
             let api = try ManagementClient(servers: client.serverWithAccount)
-            var users = listed
-            if skipExisting {
-                let stored = try await UserCommand.listing(on: api).users.filter {
-                    $0.revision != nil
-                }
-                let names = Set(stored.map { ByteString($0.name) })
-                users.removeAll { names.contains(ByteString($0.name)) }
-            }
+            let (users, lackingCount) = try await prepare(listed, on: api)
             var total = UserChangeResult(account: "", users: [])
+            if lackingCount > 0 {
+                total.warnings = [
+                    "This command has no password for \(Plural.of(lackingCount, "skipped user"))."
+                        + " If you lack one, use `wiber user edit NAME --generate-password`."
+                ]
+            }
             for start in stride(from: 0, to: users.count, by: UserBatch.usersMax) {
                 let batch = UserBatch(users: Array(users[start...].prefix(UserBatch.usersMax)))
                 let result = try await send(batch, after: start, to: api)
@@ -116,10 +126,41 @@ extension UserCommand {
                 total.warnings = Set(total.warnings + result.warnings).sorted()
             }
             if client.output == .text {
-                let skipped = skipExisting ? ", and skipped \(listed.count - users.count)" : ""
+                let skipped = skips ? ", and skipped \(listed.count - users.count)" : ""
                 Terminal.printError("Added \(Plural.of(users.count, "user"))\(skipped).\(reminder)")
             }
             try total.conclude(output: client.output)
+        }
+
+        private var skips: Bool { skipExisting || resume }
+
+        /// Returns the users to send, and the number of skipped ones whose password is not at hand.
+        private func prepare(
+            _ listed: [UserCreation],
+            on api: ManagementClient
+        ) async throws -> (users: [UserCreation], lackingCount: Int) {
+            guard skips || saveTo != nil else { return (listed, 0) }
+            let listing = try await UserCommand.listing(on: api)
+            guard listing.stale != true else {
+                throw ClientError.failed(
+                    .noLeader,
+                    "No user was added. Try again when `wiber cluster status` shows a leader."
+                )
+            }
+            let names = Set(listing.users.filter { $0.revision != nil }.map { ByteString($0.name) })
+            let existing = listed.filter { names.contains(ByteString($0.name)) }
+            let new = listed.filter { !names.contains(ByteString($0.name)) }
+            if !skips, let first = existing.first {
+                throw ClientError.failed(
+                    .exists,
+                    "No user was added, because \(first.name) exists. Add --skip-existing, or"
+                        + " --resume to continue an interrupted command."
+                )
+            }
+            guard let saveTo else { return (new, existing.count { $0.nkey == nil }) }
+            return try SavedPasswords.with(saveTo) { file in
+                (try file.assign(to: new, resumes: resume), file.missingCount(among: existing))
+            }
         }
 
         private func send(
@@ -132,13 +173,14 @@ extension UserCommand {
             } catch let error as ClientError {
                 let failure = error.failure
                 var text = "\(failure.error) Users added before that: \(added)."
-                if failure.code == .unknown, let first = batch.users.first,
+                if failure.code == .unknown, saveTo == nil, let first = batch.users.first,
                     let last = batch.users.last
                 {
                     text += " The users from \(first.name) to \(last.name) may exist too."
                     text += " If so, use `wiber user edit NAME --generate-password` for each."
                 }
-                text += " To continue, repeat the command with --skip-existing."
+                let option = saveTo == nil ? "--skip-existing" : "--resume"
+                text += " To continue, repeat the command with \(option)."
                 throw ClientError.failed(failure.code, text)
             }
         }

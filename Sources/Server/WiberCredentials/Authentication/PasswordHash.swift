@@ -13,6 +13,8 @@ package enum PasswordHash {
     package static let defaultCost = 11
     /// The bytes of a password that bcrypt reads.
     package static let lengthMax = 72
+    /// The length of a generated password.
+    package static let generatedLength = 32
 
     /// Hashes a password with a random salt.
     ///
@@ -31,12 +33,19 @@ package enum PasswordHash {
     /// reconnects then does not wait for a slow hash of each device's password.
     package static func generate() -> (password: Secret, hash: Secret) {
         let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789".utf8)
-        let password: [UInt8] = (0..<32).map { _ in letters[Int.random(in: letters.indices)] }
+        let password: [UInt8] = (0..<generatedLength).map { _ in
+            letters[Int.random(in: letters.indices)]
+        }
+        let secret = Secret(ByteString(bytes: password))
+        return (secret, make(ofGenerated: secret))
+    }
+
+    /// Returns the fast hash of a password from ``generate()``.
+    package static func make(ofGenerated password: Secret) -> Secret {
         let salt: [UInt8] = (0..<12).map { _ in UInt8.random(in: .min ... .max) }
-        let input: [UInt8] = password + salt
+        let input: [UInt8] = password.revealed.utf8 + salt
         let digest = Data(SHA512.hash(data: input)).base64EncodedString()
-        let text = "$6$\(Data(salt).base64EncodedString())$\(digest)"
-        return (Secret(ByteString(bytes: password)), Secret(text))
+        return Secret("$6$\(Data(salt).base64EncodedString())$\(digest)")
     }
 
     /// Compares a password with a hash or a plain text, in a time that does not reveal either.

@@ -198,17 +198,24 @@ extension EndToEnd {
                 at: [cluster.nodes[0]]
             )
             #expect(loaded.isSuccess, "\(loaded.errors)\(loaded.output)")
-            let folder = cluster.folder.appending(path: "saved").path
-            let saved = try wiber("backup Orders --to \(folder)", at: cluster.nodes)
-            #expect(saved.isSuccess, "\(saved.errors)")
+            let file = cluster.folder.appending(path: "saved.wbk")
+            let log = cluster.folder.appending(path: "commands.log")
+            let backup = try ChildProcess(
+                [try Settings.binary(), "backup", "Orders", "--to", "-"] + server(cluster.nodes),
+                folder: cluster.folder,
+                output: file,
+                errors: log
+            )
+            try #require(try backup.wait(within: .seconds(90)) == .code(0))
             let other = try Cluster.started(nodes: 3)
-            let restore = ["restore", folder, "--topic", "Orders", "--as", "orders2"]
-            func start() throws -> ChildProcess {
+            func start(_ input: HeldInput) throws -> ChildProcess {
                 try ChildProcess(
-                    [try Settings.binary()] + restore + server(other.nodes),
+                    [try Settings.binary(), "restore", "-", "--topic", "Orders", "--as", "orders2"]
+                        + server(other.nodes),
                     folder: other.folder,
-                    output: other.folder.appending(path: "restore.out"),
-                    errors: other.folder.appending(path: "restore.err")
+                    input: input.pipe,
+                    output: log,
+                    errors: log
                 )
             }
             func wait(past sequence: Int) throws {
@@ -218,24 +225,29 @@ extension EndToEnd {
                     }
                 }
             }
-            var process = try start()
+            var input = try HeldInput(file, afterPercent: 25)
+            var process = try start(input)
             try wait(past: 5_000)
-            try process.end(SIGKILL)
-            let refused = try other.nodes[1].client().request("PUB orders2 no")
-            #expect(refused.hasPrefix("ERR RESTORING Topic orders2 is being restored"))
-            process = try start()
+            try withExtendedLifetime(input) { _ = try process.end(SIGKILL) }
+            try eventually("a leader refuses a publish") {
+                try other.nodes[1].client().request("PUB orders2 no")
+                    .hasPrefix("ERR RESTORING Topic orders2 is being restored")
+            }
+            input = try HeldInput(file, afterPercent: 90)
+            process = try start(input)
             try wait(past: 20_000)
             let leader = try other.leader(of: "orders2")
             try leader.kill()
+            try input.finish()
             let exit = try process.wait(within: .seconds(90))
-            let errors = try String(
-                contentsOf: other.folder.appending(path: "restore.err"),
-                encoding: .utf8
-            )
+            let errors = try String(contentsOf: log, encoding: .utf8)
             #expect(exit == .code(0), "\(errors)")
             try leader.startAndWait()
             let next = try cluster.nodes[0].topic("Orders").lastSequence + 1
-            #expect(try other.nodes[0].client().request("PUB orders2 yes") == "OK \(next)")
+            try eventually("the next message gets sequence \(next)") {
+                let reply = try other.nodes[0].client().request("PUBID orders2 after-restore yes")
+                return ["OK \(next)", "OK \(next) duplicate"].contains(reply)
+            }
             for node in other.nodes {
                 try expectSame(("orders2", node), ("Orders", cluster.nodes[0]))
                 let expected = try cluster.nodes[0].topic("Orders").messages + 1

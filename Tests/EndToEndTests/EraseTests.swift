@@ -9,6 +9,38 @@ extension EndToEnd {
             return try Command.wiber(words.split(separator: " ").map { String($0) } + server)
         }
 
+        /// Repeats a deletion until it succeeds, or a repetition fails with the text `gone`.
+        ///
+        /// An election can leave the outcome of any request unknown.
+        @discardableResult
+        private func delete(_ words: String, gone: String, at node: Node) throws -> Command {
+            var attempts = 0
+            return try obtain(words, within: .seconds(90)) { () throws -> Command? in
+                attempts += 1
+                let command = try wiber(words, at: node)
+                if command.isSuccess || attempts > 1 && command.errors.contains(gone) {
+                    return command
+                }
+                throw UnexpectedReply(request: words, reply: command.errors)
+            }
+        }
+
+        /// Stores a message in `orders` exactly once, and returns its sequence.
+        private func store(_ text: String, id: Int, at node: Node) throws -> Int {
+            try obtain("message \(id) is stored") { () throws -> Int? in
+                let reply = try node.client().request("PUBID orders \(id) \(text)")
+                guard case .stored(let sequence, _) = try LineClient.Outcome(reply: reply) else {
+                    return nil
+                }
+                return sequence
+            }
+        }
+
+        private func orders(at node: Node) throws -> [String] {
+            try obtain("the history") { try node.client().history("orders", from: 1) }
+                .messages.map { $0.data ?? "" }
+        }
+
         private func metric(_ name: String, _ node: Node) throws -> Double {
             let page = try HTTP.get("/metrics", port: node.httpPort).text
             let line = page.split(separator: "\n").first { $0.hasPrefix(name + " ") }
@@ -44,21 +76,22 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3)
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             let secret = "sk-live-4eC39HqLyjWDarjtT1zdp7dc"
-            let client = try first.client()
-            try client.store("orders", "before")
-            #expect(try client.request("PUB orders \(secret)") == "OK 2")
-            #expect(try client.request("PUB orders after") == "OK 3")
+            for (number, text) in zip(1..., ["before", secret, "after"]) {
+                #expect(try store(text, id: number, at: first) == number)
+            }
             try eventually("all nodes have the message") {
                 try holders(of: secret, cluster).count >= 3
             }
-            let erased = try wiber("topic remove orders 2 --erase --yes", at: second)
+            let erased = try delete(
+                "topic remove orders 2 --erase --yes",
+                gone: "is not in topic",
+                at: second
+            )
             let said = "Deleted message 2 from orders. Every replica erases it in the background.\n"
-            #expect(erased.output == said, "\(erased.errors)")
+            if erased.isSuccess { #expect(erased.output == said) }
             try awaitErasure(cluster)
             #expect(try holders(of: secret, cluster) == [])
-            let history = try client.request("HISTORY orders 1 10")
-            #expect(history.contains("before") && history.contains("after"))
-            #expect(history.contains("\"count\":2"), "\(history)")
+            #expect(try orders(at: first) == ["before", "after"])
 
             for node in cluster.nodes { try node.kill() }
             for node in cluster.nodes { try node.start() }
@@ -67,9 +100,8 @@ extension EndToEnd {
                 try cluster.nodes.allSatisfy { try metric("wiber_erasures_pending", $0) == 0 }
             }
             #expect(try holders(of: secret, cluster) == [])
-            let again = try second.client().request("HISTORY orders 1 10", within: .seconds(20))
-            #expect(again.contains("\"count\":2"), "\(again)")
-            #expect(try second.client().request("PUB orders more").hasPrefix("OK"))
+            #expect(try orders(at: second) == ["before", "after"])
+            #expect(try store("more", id: 4, at: second) > 3)
             #expect(try second.terminate() == .code(0))
             let check = try Command.wiber(
                 ["data", "check", second.data.path],
@@ -85,17 +117,43 @@ extension EndToEnd {
             "\(number)-of-\(number)-" + String(repeating: "k", count: 265)
         }
 
+        /// Stores each key at the sequence of its number, also if an election loses some publishes.
+        private func storeKeys(at node: Node) throws {
+            let writer = try JetStreamClient(node)
+            for last in stride(from: 500, through: Self.keyCount, by: 500) {
+                try eventually("key \(last) is stored", within: .seconds(90)) {
+                    let inbox = try writer.connection.subscribe()
+                    for number in (last - 499)...last {
+                        try writer.connection.publish(
+                            "s.\(key(number))",
+                            "value",
+                            headers: ["Nats-Expected-Last-Sequence: \(number - 1)"],
+                            reply: number == last ? writer.connection.inbox(inbox) : ""
+                        )
+                    }
+                    _ = try writer.connection.next(inbox)
+                    return try sequence(of: key(last), writer) == last
+                }
+            }
+        }
+
         /// Gets and replaces a sample of the keys, each of which has its number as its sequence.
         private func useKeys(from first: Int, at node: Node) throws {
             let client = try JetStreamClient(node)
             for number in stride(from: first, to: Self.keyCount, by: 1_999) {
                 #expect(try sequence(of: key(number), client) == number)
                 let header = "Nats-Expected-Last-Subject-Sequence:"
-                let created = try outcome {
-                    _ = try client.publish(key(number), headers: ["\(header) 0"])
+                let created = try obtain("a leader's verdict") { () throws -> String? in
+                    let result = try outcome {
+                        _ = try client.publish(key(number), headers: ["\(header) 0"])
+                    }
+                    return result.hasPrefix("5") ? nil : result
                 }
                 #expect(created == "400/10071")
-                let stored = try client.publish(key(number), headers: ["\(header) \(number)"])
+                let headers = ["\(header) \(number)", "Nats-Msg-Id: \(number)"]
+                let stored = try obtain("the new value is stored") {
+                    try client.publish(key(number), headers: headers)
+                }
                 #expect(try sequence(of: key(number), client) == stored.seq)
             }
         }
@@ -117,44 +175,39 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3, more: "subject_memory: 1MiB\n")
             try JetStreamClient(cluster.nodes[0])
                 .createStream(#""num_replicas":3,"max_msgs_per_subject":1,"allow_direct":true"#)
-            let old = try cluster.streamLeader()
-            let writer = try JetStreamClient(old)
-            for number in 1...Self.keyCount {
-                guard number.isMultiple(of: 500) else {
-                    try writer.connection.publish("s.\(key(number))", "value")
-                    continue
-                }
-                try #require(try writer.publish(key(number), headers: []).seq == number)
-            }
+            try storeKeys(at: cluster.streamLeader())
 
+            let old = try cluster.streamLeader()
             try old.kill()
             let node = try cluster.leader(of: "S")
             try useKeys(from: 1, at: node)
             try old.startAndWait()
             try useKeys(from: 2, at: old)
-            #expect(try node.topic("S").messages == Self.keyCount)
+            try eventually("each key has one value") {
+                try node.topic("S").messages == Self.keyCount
+            }
 
             // An index file omits only the start of a key, which it shares with the key before.
             let secret = "-of-777-"
             try eventually("an index file has the key") {
                 try holders(of: secret, cluster).contains { $0.contains(": subjects/") }
             }
-            let erased = try wiber("topic remove S 777 --erase --yes", at: node)
-            try #require(erased.isSuccess, "\(erased.errors)")
+            try delete("topic remove S 777 --erase --yes", gone: "is not in topic", at: node)
             try awaitErasure(cluster)
             #expect(try holders(of: secret, cluster) == [])
 
             let folder = cluster.folder.appending(path: "backup").path
-            for words in [
-                "backup S --to \(folder)", "topic rm S --yes", "restore \(folder)",
-            ] {
-                let command = try wiber(words, at: node)
-                try #require(command.isSuccess, "\(words): \(command.errors)")
-            }
+            let saved = try wiber("backup S --to \(folder)", at: node)
+            try #require(saved.isSuccess, "\(saved.errors)")
+            try delete("topic rm S --yes", gone: "does not exist", at: node)
+            let restored = try wiber("restore \(folder)", at: node)
+            try #require(restored.isSuccess, "\(restored.errors)")
             let leader = try cluster.leader(of: "S")
             try useKeys(from: 3, at: leader)
             #expect(try sequence(of: key(777), JetStreamClient(leader)) == 0)
-            #expect(try leader.topic("S").messages == Self.keyCount - 1)
+            try eventually("one key is missing") {
+                try leader.topic("S").messages == Self.keyCount - 1
+            }
             let used = #"wiber_budget_used{budget="subject_memory"}"#
             try eventually("the index is within its budget") {
                 try (0...1_048_576).contains(metric(used, leader))

@@ -38,15 +38,17 @@ extension EndToEnd {
             #expect(added.output.hasSuffix("w of topic orders. It has 3 pending messages.\n"))
             #expect(try rows("consumer ls", on: nodes[1]).count == 2)
 
-            let naked = try succeed("consumer next orders w --nak", on: nodes[0])
+            let naked = try succeed("consumer next orders w --timeout 45s --nak", on: nodes[0])
             #expect(naked.output.hasSuffix("Z  orders.eu  m1\n    Region: eu\n"), "\(naked)")
-            let again = try object(succeed("consumer next orders w --json", on: nodes[1]).output)
+            let again = try object(
+                succeed("consumer next orders w --timeout 45s --json", on: nodes[1]).output
+            )
             for (name, value) in ["sequence": 1, "deliveries": 2, "pending": 2] {
                 #expect(again[name] as? Int == value, "\(name)")
             }
-            let ended = try succeed("consumer next orders w --term", on: nodes[0])
+            let ended = try succeed("consumer next orders w --timeout 45s --term", on: nodes[0])
             #expect(ended.errors == "Terminated message 2 (delivery 1, 1 pending).\n")
-            let rest = "consumer next orders w --no-ack --raw --count 5 --timeout 500ms"
+            let rest = "consumer next orders w --no-ack --raw --timeout 45s"
             #expect(try succeed(rest, on: nodes[0]).output == "m3\n")
             let listed = try rows("consumer ls orders", on: nodes[0])
             #expect(listed.last?.hasPrefix("orders w pull 0 1 0 0 caught up") == true)
@@ -56,6 +58,16 @@ extension EndToEnd {
 
             let empty = try nodes[0].run("consumer next orders w --timeout 50ms --json")
             #expect(empty.exit == .code(1) && empty.output.contains("NO_MESSAGE"), "\(empty)")
+
+            // A slow node can miss the short timeout, so each attempt has its own consumer.
+            try eventually("fewer messages than --count are a success") {
+                let name = UUID().uuidString
+                _ = try nodes[0].run("consumer add orders \(name) --from 3")
+                let few = try nodes[0].run(
+                    "consumer next orders \(name) --raw --count 5 --timeout 500ms"
+                )
+                return few.isSuccess && few.output == "m3\n"
+            }
         }
 
         @Test func `next keeps waiting while the leader changes`() throws {

@@ -163,11 +163,11 @@ struct FindingKindTests {
             case .oldPrimaryOpen: setRole { $0.owesNotice = true }
             case .messagesSaved: orders.standby = .saved
             case .topicSingleReplica: orders.replicas = 1
+            case .restoreUnfinished: orders.isRestoring = true
             case .topicInert: orders.standby = .parked
             case .copyStopped: copy { $0.problem = .missing }
             case .copyLagging: copy { $0.lag = 20_000 }
-            case .messagesExpired:
-                addConsumer(#""outcomes":{"deleted":7},"last_expired_ms":5"#)
+            case .messagesExpired: addConsumer(#""outcomes":{"deleted":7},"last_expired_ms":5"#)
             case .messagesGivenUp: addConsumer(#""outcomes":{"given_up":7},"last_given_up_ms":5"#)
             case .jobsUnmatched: orders.trouble.unmatched = 3
             case .deadLettersBlocked: addConsumer("", #","wiber_condition":"dead_letters_blocked""#)

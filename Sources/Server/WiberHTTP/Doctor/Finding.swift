@@ -73,6 +73,7 @@ struct Finding: Sendable {
         case certificateExpiring = "certificate_expiring"
         case standbyLagging = "standby_lagging"
         case standbyOrphaned = "standby_orphaned"
+        case restoreUnfinished = "restore_unfinished"
         case topicInert = "topic_inert"
         case topicSingleReplica = "topic_single_replica"
         case copyLagging = "copy_lagging"
@@ -192,6 +193,7 @@ extension Finding.Kind {
         case .oldPrimaryOpen: of("account", "whose old primary may be open")
         case .messagesSaved: of("topic", "with saved messages")
         case .topicSingleReplica: of("topic", "with one replica")
+        case .restoreUnfinished: of("unfinished restore")
         case .topicInert: of("inert topic")
         case .standbyStopped: Wording.count(count, "stopped standby", "stopped standbys")
         case .messagesExpired: of("consumer", "losing messages")

@@ -17,8 +17,22 @@ enum TopicFindings {
         availability?.causes = topic.downNodes.map { .init(kind: .nodeDown, node: $0) }
         return [
             availability, refusing(of: topic, now: now), copying(of: topic), archiving(of: topic),
-            reading(of: topic),
+            reading(of: topic), restoring(of: topic),
         ].compactMap(\.self)
+    }
+
+    /// A notice, because a node cannot tell a slow restore from an interrupted one.
+    private static func restoring(of topic: HealthSnapshot.Topic) -> Finding? {
+        guard topic.isRestoring, topic.availability != .lost else { return nil }
+        return Finding(severity: .notice, kind: .restoreUnfinished, topic: topic.name) {
+            .init(
+                title: "The restore of topic \(topic.name) has not finished",
+                cause:
+                    "Until then, it takes no publishes, runs no consumers and cannot be backed up.",
+                remedy:
+                    "If the command has ended, run it again, or delete the topic with `wiber topic rm`."
+            )
+        }
     }
 
     private static func refusing(of topic: HealthSnapshot.Topic, now: Timestamp) -> Finding? {

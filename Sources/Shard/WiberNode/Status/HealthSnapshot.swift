@@ -79,6 +79,8 @@ public struct HealthSnapshot: Sendable {
         public var queuePart: JobQueue.Part?
         /// Whether Wiber has created the topic for itself.
         public var isInternal = false
+        /// Whether a restore has created the topic, and has not finished.
+        public var isRestoring = false
         /// Whether the node that took the snapshot leads the topic.
         public var isLedHere = false
         /// The zone whose loss would stop the topic, if another placement would avoid that.

@@ -36,6 +36,7 @@ struct TopicHealth {
         topic.standby = standbyRole(of: settings)
         topic.awaitsAcknowledgements = settings.stream.retentionPolicy != .limits
         topic.queuePart = settings.isRestoring ? nil : settings.stream.queue?.part
+        topic.isRestoring = settings.isRestoring
         topic.replicas = settings.replicas
         topic.isLimited =
             !settings.retention.isUnlimited || settings.quota != .init()

@@ -10,4 +10,9 @@ import WiberOperations
         #expect(call.failure(full).error == "The quota is full.")
         #expect(call.failure(.outcomeUnknown).error.hasPrefix("No leader answered"))
     }
+
+    @Test func `a queue that cannot be placed gets advice`() {
+        let request = ConsumerRequest(.streamCreate, topic: "mail", consumer: nil)
+        #expect(request.failure(.noPeers) { _ in "" }.error.contains("drained"))
+    }
 }

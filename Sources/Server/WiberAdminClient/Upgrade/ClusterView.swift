@@ -55,7 +55,9 @@ package struct ClusterView: Sendable {
                 + " replicas first, even those that you want to remove."
         }
         let tooLarge = topics.filter { ($0.movingTo?.count ?? $0.replicas.count) > staying.count }
-        guard let topic = tooLarge.first else { return nil }
+        guard let topic = tooLarge.first(where: { $0.internal != true }) ?? tooLarge.first else {
+            return nil
+        }
         let account = topic.account.map { " --account \($0)" } ?? ""
         return
             "\(Plural.of(tooLarge.count, "topic")) would have more replicas than there are nodes."

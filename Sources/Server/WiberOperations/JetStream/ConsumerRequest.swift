@@ -124,6 +124,9 @@ package struct ConsumerRequest: Sendable {
             "No leader answered for topic \(topic)."
                 + (isChange ? " The change may still take effect." : "")
                 + " Check the nodes with `wiber cluster status`."
+        case APIError.noPeers.code:
+            "Cannot place the replicas of \(topic): \(error.text). Look for drained or missing nodes"
+                + " with `wiber cluster status`, or ask for fewer replicas or other tags."
         case APIError.consumerExists.code:
             "Topic \(topic) already has a consumer '\(consumer ?? "")' with other settings."
                 + " Change it with `wiber consumer edit`, or choose another name."

@@ -89,16 +89,19 @@ extension MetaState {
             topic.configuration.replicas > left.count
                 && topic.replicas.contains { $0.node == id.node }
         }
-        guard let first = tooLarge.first?.configuration else {
+        // The parts of a queue follow its replica count, and refuse a change of their own.
+        let named = tooLarge.first { $0.configuration.owner == nil } ?? tooLarge.first
+        guard let first = named?.configuration else {
             return .placement(refusal(ofPlacingWithout: record))
         }
         let others = tooLarge.count > 1 ? " and \(tooLarge.count - 1) more" : ""
         let topics = "topic \(first.name)\(others)"
+        let account = first.account.isGlobal ? "" : " --account \(first.account)"
         return CommandRefusal(
             .placement,
             "Cannot remove \(record.name): \(topics) would have more replicas than there are"
                 + " nodes. Add a node first, use `wiber cluster replace-node`, or run `wiber topic"
-                + " replicas \(first.name) \(left.count)`."
+                + " replicas \(first.name) \(left.count)\(account)`."
         )
     }
 

@@ -94,6 +94,12 @@ struct QueueOwnershipTests {
         for (reply, words) in refusals { #expect(reply.contains(words), "\(reply)") }
     }
 
+    @Test func `a refused removal of a node names the queue, and not a part`() {
+        let harness = NodeHarness.queue(nodes: 3, ["replicas": "3"])
+        let refusal = harness.administer(at: 1, .removeNode("n3"))?.refusal ?? ""
+        #expect(refusal.contains("`wiber topic replicas mail 2`"))
+    }
+
     @Test func `the parts follow an edit, and are deleted with the queue`() throws {
         let harness = NodeHarness.queue(nodes: 3, ["replicas": "1"])
         for request in try QueuePlan("mail", ["replicas": "3", "dead_max_age": "2h"]).updates {

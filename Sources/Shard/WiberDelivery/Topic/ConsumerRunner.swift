@@ -30,6 +30,7 @@ package final class ConsumerRunner: Job {
     private var lookupCount = 0
     /// Exists from the time at which the consumer first has a dead-letter topic.
     private var courier: DeadLetterCourier?
+    private var verifier: AckVerifier?
     /// The memory for the settings, which changes only with an update.
     private var fixedBytes = 0
     /// The memory that is charged to the node's budget.
@@ -86,7 +87,7 @@ package final class ConsumerRunner: Job {
     package var scanPosition: Sequence? { dispatcher.scanPosition }
     var urgency: LogUrgency { dispatcher.urgency }
     var hasNewDefinition: Bool { dispatcher.hasNewDefinition }
-    var memoryBytes: Int { fixedBytes + dispatcher.memoryBytes }
+    var memoryBytes: Int { fixedBytes + dispatcher.memoryBytes + (verifier?.memoryBytes ?? 0) }
 
     /// Returns the consumer's settings and state, which may not be committed yet.
     package func info() -> ConsumerInfo {
@@ -206,6 +207,16 @@ package final class ConsumerRunner: Job {
 
     /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
     package func acknowledge(_ verdict: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
+        guard let reuse = host.reuseTime(of: delivery.sequence) else {
+            return apply(verdict, of: delivery, isForeign: false, reply: reply)
+        }
+        if verifier == nil { verifier = AckVerifier(self) }
+        verifier?.verify(.init(verdict: verdict, delivery: delivery, reply: reply, reuse: reuse))
+    }
+
+    /// Applies an acknowledgement, unless it `isForeign`, that is, of another message.
+    func apply(_ verdict: Acknowledgement, of delivery: Delivery, isForeign: Bool, reply: [UInt8]?)
+    {
         // A NATS client would take a refusal for a confirmation, but a node's own inbox reads it.
         let inbox = reply.flatMap { $0.withUnsafeBytes(NATSReserved.isReadByNode) ? $0 : nil }
         if let inbox, progress.isStale(verdict, of: delivery) {
@@ -213,10 +224,7 @@ package final class ConsumerRunner: Job {
         }
         context.counters.acknowledgements += 1
         meter.note(verdict, at: context.shard.now)
-        let isForeign = host.failoverTime(reusing: delivery.sequence).map {
-            progress.isOfOtherMessage(delivery, reusedSince: $0)
-        }
-        let isKnown = isForeign != true && dispatcher.acknowledge(verdict, of: delivery, host)
+        let isKnown = !isForeign && dispatcher.acknowledge(verdict, of: delivery, host)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
         guard let reply else { return }
@@ -442,6 +450,7 @@ package final class ConsumerRunner: Job {
         context.scheduler.cancel(self)
         host.close()
         if let courier { context.scheduler.cancel(courier) }
+        if let verifier { context.scheduler.cancel(verifier) }
         topic.memory.update(self, from: charged, to: TopicMemory.Use())
         charged = TopicMemory.Use()
     }

@@ -38,6 +38,7 @@ final class RunnerHost: DispatchHost {
     /// The subscription that announces the ack subjects to leaf nodes.
     private var announcement: UInt64?
     private let takesAcks: Bool
+    private let isRecovered: Bool
     /// The topic's time of creation; `nil` until an acknowledgement needs it.
     private var topicCreated: Timestamp?
     /// The last subject that was checked in this run.
@@ -52,6 +53,7 @@ final class RunnerHost: DispatchHost {
         name = configuration.name
         isVolatile = configuration.isVolatile
         takesAcks = [.explicit, .all].contains(configuration.ackPolicy)
+        isRecovered = !context.lower.cluster.meta.state.formerClusters.isEmpty
         ownSubject = groups[slot].ownSubject
         sendsHeadersOnly = configuration.sendsHeadersOnly
         ackSubject = AckSubject.prefix(stream: groups[slot].configuration.name, consumer: name)
@@ -124,12 +126,17 @@ final class RunnerHost: DispatchHost {
     }
 
     /// Returns the time of the failover before which a sequence may have meant another message.
-    func failoverTime(reusing sequence: Sequence) -> Timestamp? {
-        guard let fork = groups[slot].configuration.fork, sequence >= fork.end else { return nil }
+    ///
+    /// After `wiber data recover`, any sequence may have done so, and the time is zero.
+    func reuseTime(of sequence: Sequence) -> Timestamp? {
+        let recovery: Timestamp? = isRecovered ? .zero : nil
+        guard let fork = groups[slot].configuration.fork, sequence >= fork.end else {
+            return recovery
+        }
         // A promotion restarts all consumers, so the time cannot change.
         let time = topicCreated ?? context.lower.cluster.meta.state.topic(groups[slot].id)?.created
         topicCreated = time
-        return time?.rawValue == fork.history.high ? nil : time
+        return time?.rawValue == fork.history.high ? recovery : time
     }
 
     func random() -> UInt64 { shard.random.next() }

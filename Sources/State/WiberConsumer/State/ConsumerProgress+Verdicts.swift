@@ -29,12 +29,8 @@ extension ConsumerProgress {
         }
     }
 
-    /// Whether a delivery was of another message, whose sequence is used again since `promotion`.
-    ///
-    /// The answer is exact if this leader has delivered the message. A wrong guess because of a
-    /// clock therefore costs one redelivery.
-    public func isOfOtherMessage(_ delivery: Delivery, reusedSince promotion: Timestamp) -> Bool {
-        let known = open.position(of: delivery.sequence).map { open[$0].time } ?? .zero
-        return known == .zero ? delivery.time < promotion : delivery.time != known
+    /// Returns the timestamp of an open message, if this leader has delivered it.
+    public func knownTime(of sequence: Sequence) -> Timestamp? {
+        open.position(of: sequence).flatMap { open[$0].time == .zero ? nil : open[$0].time }
     }
 }

@@ -47,6 +47,38 @@ struct ReusedSequenceTests {
         #expect(harness.run { sites.count("J") == 0 })
     }
 
+    @Test(arguments: [false, true])
+    func `a new leader compares an acknowledgement with its message`(isRecovered: Bool) throws {
+        let sites = LaggingStandby()
+        let harness = sites.harness
+        sites.add("J", #""retention":"workqueue""#)
+        sites.publish(
+            "$JS.API.CONSUMER.CREATE.J.c",
+            #"{"stream_name":"J","config":{"durable_name":"c","ack_policy":"explicit"}}"#
+        )
+        sites.follow()
+        sites.promote()
+        let acks = [sites.standby, sites.primary].map { client in
+            harness.tenantRequest(client, "J.a", "job")
+            harness.tenantRequest(client, "$JS.API.CONSUMER.MSG.NEXT.J.c", "1")
+            return client.lastReplySubject
+        }
+        #expect(acks.allSatisfy { $0.hasPrefix("$JS.ACK.J.c.1.1.") })
+        harness.run(for: .seconds(2))
+        if isRecovered { try harness.recover(0) } else { harness.kill(0) }
+        harness.start(0)
+        #expect(harness.becomesReady(0))
+        harness.reloadTenants { _ in }
+        harness.run(for: .seconds(2))
+
+        let worker = harness.tenant("B")
+        harness.tenantRequest(worker, acks[1])
+        harness.run(for: .seconds(1))
+        #expect(sites.count("J") == 1)
+        harness.tenantRequest(worker, acks[0])
+        #expect(harness.run { sites.count("J") == 0 })
+    }
+
     /// The topic `t`, which has passed eight messages of a delay queue.
     private func target(ofQueueFrom created: Timestamp) -> ForgedTopic {
         var topic = ForgedTopic()

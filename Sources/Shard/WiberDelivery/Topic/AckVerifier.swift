@@ -1,0 +1,103 @@
+import WiberBase
+import WiberConsumer
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Compares the acknowledgements of reused sequences with the timestamps of their messages.
+///
+/// A leader remembers only the timestamps of its own open deliveries. Any other acknowledgement
+/// waits here until its message is read (decision 112). Dropping one costs a redelivery.
+final class AckVerifier: Job {
+    /// An acknowledgement of a sequence that may have meant another message before `reuse`.
+    struct Claim {
+        let verdict: Acknowledgement
+        let delivery: Delivery
+        let reply: [UInt8]?
+        let reuse: Timestamp
+
+        fileprivate var memoryBytes: Int { 256 + (reply?.count ?? 0) + verdict.textLength }
+    }
+
+    private static let memoryBytesMax = 4 << 20
+    /// The time for one read, after which its claim is dropped.
+    private static let patience = Instant.Span.seconds(5)
+
+    private unowned let consumer: ConsumerRunner
+    private let context: DeliveryContext
+    private let slot: GroupSlot
+    private var claims: ArraySlice<Claim> = []
+    private var deadline = Instant.distantFuture
+    private(set) var memoryBytes = 0
+
+    init(_ consumer: ConsumerRunner) {
+        self.consumer = consumer
+        context = consumer.context
+        slot = consumer.topic.slot
+        super.init()
+        owner = consumer.owner
+    }
+
+    /// Passes an acknowledgement back to the consumer, at once unless that needs a read.
+    func verify(_ claim: Claim) {
+        if let time = consumer.progress.knownTime(of: claim.delivery.sequence) {
+            return settle(claim, isForeign: claim.delivery.time != time)
+        }
+        if claims.isEmpty, let isForeign = judge(claim) {
+            return settle(claim, isForeign: isForeign)
+        }
+        guard claims.isEmpty || memoryBytes < Self.memoryBytesMax && consumer.topic.hasMemory else {
+            return
+        }
+        claims.append(claim)
+        memoryBytes += claim.memoryBytes
+        consumer.charge()
+        if claims.count == 1 { context.scheduler.wake(self) }
+    }
+
+    override func run() {
+        while !isCancelled, let claim = claims.first {
+            let isForeign = judge(claim)
+            deadline = min(deadline, context.shard.now + Self.patience)
+            if isForeign == nil, context.shard.now < deadline {
+                return context.cache.retryLater(self)
+            }
+            deadline = .distantFuture
+            claims = claims.count == 1 ? [] : claims.dropFirst()
+            memoryBytes -= claim.memoryBytes
+            consumer.charge()
+            if let isForeign { settle(claim, isForeign: isForeign) }
+            guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
+        }
+    }
+
+    private func settle(_ claim: Claim, isForeign: Bool) {
+        consumer.apply(claim.verdict, of: claim.delivery, isForeign: isForeign, reply: claim.reply)
+    }
+
+    /// Returns whether the delivery was of another message, or `nil` until the message is read.
+    private func judge(_ claim: Claim) -> Bool? {
+        let groups = context.lower.replicas.groups
+        let sequence = claim.delivery.sequence
+        context.scheduler.charge(steps: 16)
+        guard sequence < consumer.host.nextSequence,
+            consumer.host.firstKept(from: sequence) == sequence
+        else { return claim.delivery.time < claim.reuse }
+        guard var cursor = context.cache.cursor(at: sequence, slot, readsAhead: false, for: self),
+            cursor.contains(sequence)
+        else { return nil }
+        cursor.move(to: sequence)
+        var isForeign: Bool?
+        _ = cursor.withMessage(of: slot, in: groups) { isForeign = $0.time != claim.delivery.time }
+        return isForeign
+    }
+}
+
+extension Acknowledgement {
+    fileprivate var textLength: Int {
+        switch self {
+        case .fail(_, let reason), .terminate(let reason): reason.utf8.count
+        case .ack, .nak, .inProgress, .next, .unknown: 0
+        }
+    }
+}

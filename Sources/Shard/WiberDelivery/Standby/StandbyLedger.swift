@@ -97,6 +97,11 @@ struct StandbyLedger {
         return found.filter { $0.problem != nil } + found.filter { $0.problem == nil }
     }
 
+    /// Returns the topics that the primary still has, and whose local group `isGone`.
+    func lost(where isGone: (GroupID) -> Bool) -> [ByteString] {
+        topics.filter { $0.value.group.map(isGone) == true && !$0.value.isDeleted }.keys.sorted()
+    }
+
     subscript(name: ByteString) -> Topic? {
         get { topics[name] }
         set { topics[name] = newValue }

@@ -361,12 +361,22 @@ final class StandbyTopics {
         return ledger.due(at: round.start)
     }
 
+    /// Notices the topics that were deleted in this cluster, at any point of a round.
+    func noticeDeletions() {
+        shard.work.charge(steps: ledger.count)
+        for name in ledger.lost(where: { meta.state.topic($0) == nil }) { noteLoss(of: name) }
+    }
+
+    private func noteLoss(of name: ByteString) {
+        ledger.restart(name, wasNeeded: true)
+        ledger[name]?.problem = "It was deleted on this cluster, and must be copied again."
+    }
+
     /// Notices what this cluster has done to a topic, also while the primary does not answer.
     private func inspect(_ name: ByteString) {
         let group = standby(name)?.id
         if let topic = ledger[name], topic.group != nil, topic.group != group, !topic.isDeleted {
-            ledger.restart(name, wasNeeded: true)
-            ledger[name]?.problem = "It was deleted on this cluster, and must be copied again."
+            noteLoss(of: name)
         }
         if ledger[name]?.group == nil { ledger[name]?.group = group }
         ledger[name]?.conflict = group.flatMap(meta.state.rival(ofStandby:)).map {

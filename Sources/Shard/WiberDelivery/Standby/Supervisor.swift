@@ -58,6 +58,8 @@ final class Supervisor: Job, OriginCopier {
     private var primaryList = PrimaryList()
     private var quiet = QuietRounds()
     private var loggedAt = Instant.zero
+    /// The entry of the meta log and the time of the last search for deleted topics.
+    private var searched = (index: LogIndex.zero, time: Instant.zero)
 
     init(
         _ origin: TopicConfiguration.Origin,
@@ -77,6 +79,7 @@ final class Supervisor: Job, OriginCopier {
         client.run()
         local.run()
         if let due = nextRound, due <= shard.now { beginRound() }
+        if searched.time + Self.pause <= shard.now { logDeletions() }
         steps.run()
         let check = shard.now + steps.pause
         context.scheduler.wake(self, by: min(check, nextRound ?? check))
@@ -275,6 +278,15 @@ final class Supervisor: Job, OriginCopier {
         context.scheduler.wake(self)
     }
 
+    /// Logs the loss of a topic during a round, which lasts long while the primary is silent.
+    private func logDeletions() {
+        guard searched.index != metaIndex, meta.state.role(of: owner).isFollowing else { return }
+        searched.time = shard.now
+        topics.noticeDeletions()
+        if topics.completeUntil < target.position.lastTime { logProgress() }
+        if topics.completeUntil >= target.position.lastTime { searched.index = metaIndex }
+    }
+
     private func logProgress() {
         let (writer, old, new) = (context.lower.broker.copies, target.position, topics.position)
         let isUrgent = new.lastTime < old.lastTime || new.next != old.next || failure != nil
@@ -288,6 +300,7 @@ final class Supervisor: Job, OriginCopier {
     // MARK: Status
 
     var status: StandbyStatus {
+        if searched.index != metaIndex { topics.noticeDeletions() }
         var status = StandbyStatus()
         let (now, complete) = (shard.clock.estimate, topics.completeUntil)
         (status.remote, status.now) = (target.origin.remote, now)

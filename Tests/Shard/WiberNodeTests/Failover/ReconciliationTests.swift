@@ -46,6 +46,30 @@ struct ReconciliationTests {
         #expect(sites.count("T") == 1 && sites.count("DELAYED_T") == 0)
     }
 
+    @Test(arguments: [false, true])
+    func `a standby misses a deleted topic while it waits for its primary`(restarts: Bool) throws {
+        func completeUntil() throws -> Timestamp? {
+            let reply = harness.tenantRequest(harness.tenant("B"), "$JS.API.STREAM.INFO.$STANDBY")
+            let json = Array(reply.utf8.drop { $0 != UInt8(ascii: "{") })
+            let status: StandbyStatus = try #require(try StandbyStatus.field.decode(json))
+            return status.completeUntil
+        }
+        sites.add("T")
+        followMessagesOnly()
+        harness.run(for: .seconds(1))
+        #expect(try completeUntil() != nil)
+        harness.tenantRequest(sites.standby, "$JS.API.STREAM.DELETE.T")
+        if restarts {
+            harness.run(for: .seconds(1))
+            harness.kill(0)
+            harness.start(0)
+            #expect(harness.becomesReady(0))
+            sites.connect()
+            harness.run(for: .seconds(2))
+        }
+        #expect(try completeUntil() == nil)
+    }
+
     @Test func `a replacement deletes a delayed message, but a forged ID does not`() {
         sites.add("T")
         for _ in 1...2 { sites.publish("T.a", header: "Wiber-Delay: 1h") }

@@ -192,6 +192,23 @@ struct NamedScheduleTests {
         #expect(harness.eventually(within: 31) { sites.count("mail") == 2 })
     }
 
+    @Test func `a promotion without the queue keeps one schedule and one delayed job`() throws {
+        let sites = LaggingStandby()
+        let harness = sites.harness
+        try addQueue(harness, sites.primary)
+        sites.publish("$JS.API.SCHEDULE.CREATE.mail.tick", settings("@yearly"))
+        sites.publish("mail.a.x", header: "Wiber-Delay: 5s")
+        sites.follow()
+        sites.passesOutlines = false
+        sites.publish("$JS.API.SCHEDULE.PAUSE.mail.tick", "")
+        harness.run(for: .seconds(3))
+        harness.tenantRequest(sites.standby, "$JS.API.STREAM.DELETE.mail")
+        #expect(sites.count("mail") == nil)
+        #expect(sites.count("DELAYED_mail") ?? 0 > 2)
+        sites.promote()
+        #expect(sites.count("DELAYED_mail") == 2)
+    }
+
     @Test func `a promotion in the middle of a catch-up keeps the schedule`() throws {
         let sites = LaggingStandby()
         let harness = sites.harness

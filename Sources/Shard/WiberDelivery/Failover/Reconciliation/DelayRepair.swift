@@ -9,7 +9,8 @@ final class DelayRepair {
     private static let earlierLetters: UInt64 = 256
 
     private let queue: FrozenTopic
-    private let target: FrozenTopic
+    /// `nil` if a forced promotion lacks the topic.
+    private let target: FrozenTopic?
     /// The dead jobs, if the target is a job queue.
     private let letters: FrozenTopic?
     private let access: FrozenAccess
@@ -25,7 +26,7 @@ final class DelayRepair {
 
     init(
         _ queue: FrozenTopic,
-        of target: FrozenTopic,
+        of target: FrozenTopic?,
         letters: FrozenTopic?,
         _ access: FrozenAccess
     ) {
@@ -33,14 +34,20 @@ final class DelayRepair {
         self.target = target
         self.letters = letters?.live.isEmpty == false ? letters : nil
         self.access = access
-        let logged = target.settings.delayOrigin.flatMap { target.positions[$0.key] }
+        let logged = target?.settings.delayOrigin.flatMap { target?.positions[$0.key] }
         position =
-            logged.flatMap { $0.belongs(to: queue) && target.mark != nil ? $0.next : nil } ?? .zero
+            logged.flatMap { $0.belongs(to: queue) && target?.mark != nil ? $0.next : nil }
+            ?? .zero
     }
 
     func run(then next: @escaping FrozenAccess.Completion) {
         guard !queue.live.isEmpty else { return next() }
-        findArrivals { [self] arrivals in
+        guard let target else {
+            return access.read([queue.tail], of: queue, visit: noteQueued) { [self] in
+                removeClaimed(then: next)
+            }
+        }
+        findArrivals(in: target) { [self] arrivals in
             let mayHaveClaims = !arrivals.isEmpty || letters != nil
             let start = min(queue.tail.lowerBound, mayHaveClaims ? position : queue.end)
             access.read([queue.suffix(from: start)], of: queue, visit: noteQueued) { [self] in
@@ -66,14 +73,17 @@ final class DelayRepair {
     }
 
     /// Finds the messages of the target whose release the queue or the position may not show.
-    private func findArrivals(then next: @escaping (Range<Sequence>) -> Void) {
+    private func findArrivals(
+        in target: FrozenTopic,
+        then next: @escaping (Range<Sequence>) -> Void
+    ) {
         // Two primaries give the same IDs to different messages.
         guard queue.history.low == target.history.low else { return next(target.end..<target.end) }
         // The queue lacks a due message if the primary deleted it first, or if the queue has stalled.
         let expected = queue.tail.lowerBound..<max(queue.end, position)
         guard let gap = [expected].subtracting(queue.live).first else { return next(target.tail) }
         access.time(before: gap.lowerBound, in: queue) { [self] time in
-            access.start(since: time, in: target) { [self] start in
+            access.start(since: time, in: target) { start in
                 next(target.suffix(from: min(start, target.tail.lowerBound)))
             }
         }
@@ -91,7 +101,7 @@ final class DelayRepair {
 
     private func noteArrived(_ message: Message) {
         guard let id = message.body.sequence(in: "Wiber-Delay-Id"), message.body.isOriginal,
-            case let queued = due[id] ?? id, queue.has(queued)
+            case let queued = due[id] ?? id, queue.has(queued), let target
         else { return }
         claimed.insert(queued)
         claims.insert(

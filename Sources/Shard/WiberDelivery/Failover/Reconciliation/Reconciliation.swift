@@ -54,15 +54,18 @@ final class Reconciliation {
                 settled[topic.name] = topic
                 done()
             }
-            guard let queue = topics[DelayQueue.name(for: topic.name)],
+            // A delay queue without its topic would otherwise keep its replaced schedules for good.
+            let isOrphan = topic.settings.delayTarget.map { topics[$0] == nil } ?? false
+            let target = isOrphan ? nil : topic
+            guard let queue = isOrphan ? topic : topics[DelayQueue.name(for: topic.name)],
                 queue.settings.stream.isDelayQueue
             else {
                 return positions.run(then: finish)
             }
             let letters =
                 topic.settings.isJobQueue ? topics[JobQueue.Part.dead.topic(of: topic.name)] : nil
-            ScheduleRepair(queue, of: topic, access).run(isPlanned: isPlanned) {
-                DelayRepair(queue, of: topic, letters: letters, access).run {
+            ScheduleRepair(queue, of: target, access).run(isPlanned: isPlanned) {
+                DelayRepair(queue, of: target, letters: letters, access).run {
                     positions.run(then: finish)
                 }
             }

@@ -9,7 +9,8 @@ import WiberShardContext
 /// standby has, so a ``ScheduleMark`` records how far the primary is known to have come.
 final class ScheduleRepair {
     private let queue: FrozenTopic
-    private let target: FrozenTopic
+    /// `nil` if a forced promotion lacks the job queue.
+    private let target: FrozenTopic?
     private let access: FrozenAccess
     /// The schedules before ``scanStart``, from which on all messages are read.
     private var older: [Sequence] = []
@@ -17,7 +18,7 @@ final class ScheduleRepair {
     private var newest: [ByteString: Sequence] = [:]
     private var obsolete: [Sequence] = []
 
-    init(_ queue: FrozenTopic, of target: FrozenTopic, _ access: FrozenAccess) {
+    init(_ queue: FrozenTopic, of target: FrozenTopic?, _ access: FrozenAccess) {
         self.queue = queue
         self.target = target
         self.access = access
@@ -62,10 +63,11 @@ final class ScheduleRepair {
     }
 
     private func mark(then next: @escaping FrozenAccess.Completion) {
+        let last = target ?? queue
         access.time(before: queue.end, in: queue) { [self] queued in
-            access.time(before: target.end, in: target) { [self] arrived in
+            access.time(before: last.end, in: last) { [self] arrived in
                 // A run that is finished has left only the position with which it was copied.
-                let copied = target.positions[DelayQueue.origin(for: target.name).key]?.lastTime
+                let copied = target?.positions[DelayQueue.origin(for: last.name).key]?.lastTime
                 let known = ScheduleMark.time(in: queue.positions)
                 let time = max(queued, arrived, copied ?? .zero, known)
                 var state = ConsumerState()

@@ -28,7 +28,10 @@ extension StandbyState {
     /// Stops following, and returns the outcome.
     package func stop(deletesTopics: Bool) async throws -> String {
         let count = try await standby.stop(self, deletesTopics: deletesTopics)
-        return "Account \(account) \(outcome(deleted: deletesTopics ? count : nil))"
+        let text = "Account \(account) \(outcome(deleted: deletesTopics ? count : nil))"
+        guard role.isFollowing, role.users.areCopies else { return text }
+        return "\(text) Any copied users can still log in here, even after the primary removes"
+            + " them. Check `wiber user ls\(standby.option)`."
     }
 
     private func outcome(deleted count: Int?) -> String {

@@ -54,6 +54,8 @@ async def switch_to(site, remote):
 
 async def fail_over_without_an_admin(east, west):
     await west.run("standby", "start", "east-shop")
+    assert "can still log in" in " ".join((await west.run("standby", "stop", *SHOP)).split())
+    await west.run("standby", "start", "east-shop")
     west.remote_keys = (("stored_users", "reader"),)
     west.follow(east, "switch-")
 

@@ -29,6 +29,9 @@ package final class Purger: TopicComponent {
 
     /// The maximum number of commands in progress for one topic.
     private static let purgesMax = 64
+    static let heldText =
+        "The purge is incomplete, because a retention hold was set while it ran. Some of the"
+        + " messages may be deleted. To delete the rest, remove keep_from and purge again."
 
     /// The state of each group, indexed by slot.
     private var states = TypedArray<GroupSlot, State>()
@@ -368,7 +371,7 @@ package final class Purger: TopicComponent {
             case .erasure(let sequence, let stage):
                 return (stage == .waiting || stage == .reading)
                     && topic.reachesFloor(.erase(sequence))
-            case .subject: return false  // A subject purge stops at the retention hold.
+            case .subject: return false  // A subject purge stops at the hold, and reports that.
             case .refused: return false
             }
         }
@@ -430,6 +433,8 @@ package final class Purger: TopicComponent {
         for purge in done {
             if case .refused(let cause) = purge.work {
                 commands.refuse(purge.origin, cause.code, cause.text)
+            } else if case .subject(_, let progress) = purge.work, progress.wasHeld {
+                commands.answer(purge.origin, .unknown, text: Self.heldText)
             } else {
                 commands.answer(purge.origin, .done, at: groups[slot].applied)
             }

@@ -9,6 +9,8 @@ public struct SubjectPurge: Equatable, Sendable {
         var cursor: SubjectCursor?
         /// The end of the sequences to purge, which a retention hold can lower.
         var end = Sequence(.max)
+        /// Whether a retention hold has lowered the end, so that matching messages may remain.
+        public internal(set) var wasHeld = false
         /// The subject of the last part, and the number of its messages that have been spared.
         var spared: (subject: [UInt8], count: UInt64) = ([], 0)
         /// The last message that the purge has queued for removal, or 0 if there is none.
@@ -71,7 +73,10 @@ public struct SubjectPurge: Equatable, Sendable {
             ?? SubjectCursor(SubjectWalk(pattern: pattern), order, seesUncommitted: true)
         let floor = topic.floor
         progress.end = min(progress.end, before, topic.admittedNextSequence)
-        if !countsHeld { progress.end = min(progress.end, floor) }
+        if !countsHeld, floor < progress.end {
+            progress.end = floor
+            progress.wasHeld = true
+        }
         let (removals, range) = (topic.removals, min(topic.openFirst, progress.end)..<progress.end)
         let most = min(space, Self.stepMax * MessageIndex.subjectSteps)
         var found: [MessageIndex.Row] = []

@@ -3,6 +3,9 @@ import WiberBase
 import WiberShardContext
 
 @testable import WiberBroker
+@testable import WiberNode
+@testable import WiberReplica
+@testable import WiberTopic
 
 @Suite("Purges that take longer than other commands may")
 struct LongPurgeTests {
@@ -44,6 +47,21 @@ struct LongPurgeTests {
         #expect(outcome == .failed(.unknown, PurgeWatch.stalledText))
         harness.slowReads = nil
         harness.run(for: .seconds(15))
+        #expect(harness.sequences(0, of: "S").first == 1)
+    }
+
+    @Test func `a purge that a new retention hold cuts short does not succeed`() throws {
+        let harness = harness(nodes: 1)
+        let core = try #require(harness.machines[0].core)
+        let slot = try #require(core.slotOfName[Array("S".utf8)])
+        harness.slowReads = .seconds(4)
+        harness.after(.seconds(1)) {
+            $0.slowReads = nil
+            core.groups[slot].configuration.keepFrom = 1
+            core.groups[slot].topic.configure(core.groups[slot].configuration)
+        }
+        let outcome = harness.administer(at: 0, within: .seconds(20), purge)
+        #expect(outcome == .failed(.unknown, Purger.heldText))
         #expect(harness.sequences(0, of: "S").first == 1)
     }
 

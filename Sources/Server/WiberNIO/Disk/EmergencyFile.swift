@@ -55,13 +55,16 @@ final class EmergencyFile: Sendable {
     }
 
     /// Gives one piece to the file system, and returns `false` if none is left or would help.
-    func release() -> Bool {
+    ///
+    /// With `keepingHalf`, the second half stays for the log, without which no purge can finish.
+    func release(keepingHalf: Bool = false) -> Bool {
         state.withLock { state -> Bool in
             state.wasNeeded = true
             guard let space = disk.space(), hasFreeInodes else { return false }
             let held = fileSize
             let rest = held - min(held, Self.size(on: space.size) / Self.pieceCount)
-            guard rest < held, shrink(to: rest) else { return false }
+            let kept = keepingHalf ? Self.size(on: space.size) / 2 : 0
+            guard rest < held, rest >= kept, shrink(to: rest) else { return false }
             state.space = EmergencySpace(held: rest, isInUse: true)
             return true
         }

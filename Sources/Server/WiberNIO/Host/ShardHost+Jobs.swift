@@ -83,6 +83,12 @@ extension ShardHost {
             guard state == .active else { return }
             do throws(DiskError) {
                 let result = try job.run(on: self.disk)
+                // A purge by subject may wait for this file, which the shard will write again.
+                if case .noSpace = result, let emergency = self.watchdog.emergency,
+                    emergency.release(keepingHalf: true), let space = emergency.measure()
+                {
+                    self.loop.execute { self.handle(space) }
+                }
                 self.loop.execute { self.handle(.indexCompleted(token: token, result)) }
             } catch {
                 self.end(because: error)

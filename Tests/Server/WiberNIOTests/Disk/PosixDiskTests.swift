@@ -2,7 +2,8 @@ import Glibc
 import Testing
 import WiberBase
 import WiberLog
-import WiberNIO
+
+@testable import WiberNIO
 
 @Suite("A data directory on a real file system")
 struct PosixDiskTests {
@@ -15,6 +16,19 @@ struct PosixDiskTests {
         }
         #expect(made)
         return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    }
+
+    @Test func `index files get only half of the emergency space`() throws {
+        let (disk, name) = (PosixDisk(root: makeRoot()), "emergency-space")
+        let total = try #require(disk.space()).size
+        let size = Int(min(64 << 20, total / 8))
+        try disk.create(name)
+        try disk.write(name, at: size - 1, [0])
+        let file = EmergencyFile(disk)
+        for _ in 0..<8 { _ = file.release(keepingHalf: true) }
+        #expect(try disk.size(name) == size / 2)
+        for _ in 0..<8 { _ = file.release() }
+        #expect(try disk.size(name) == 0)
     }
 
     @Test func `reads return the written bytes, and stop at the end of the file`() throws {

@@ -31,6 +31,21 @@ extension EndToEnd {
             try run("wibertests.copies.remote_origins", on: try Cluster.started(nodes: 1), ports: 1)
         }
 
+        @Test func `a migration does not resume a paused key`() throws {
+            let accounts = """
+                accounts: [{ name: old }, { name: new }]
+                authorization:
+                  users:
+                    - { user: new, token: new, account: new, role: admin }
+                    - user: old
+                      token: old
+                      account: old
+                      permissions: { publish: { deny: ["$JS.API.STREAM.SNAPSHOT.*"] } }
+                """
+            let cluster = try Cluster.started(nodes: 1, more: accounts)
+            try run("wibertests.copies.remote_keys", on: cluster, ports: 1)
+        }
+
         @Test func `accounts of a nats-server move one by one, and keep their imports`() throws {
             try run(
                 "wibertests.copies.remote_accounts",

@@ -114,6 +114,8 @@ final class MessageDeleter {
                 json.field("purged", count)
             }
         }
+        // A purge that finds no message must still end the export of finished jobs.
+        finishedJobs.willPerform(command, slot)
         guard count > 0 else { return respond() }
         submit(command, request, slot, done: respond) { .purgeFailed($0) }
     }

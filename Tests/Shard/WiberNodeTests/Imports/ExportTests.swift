@@ -38,7 +38,8 @@ struct ExportTests {
         #expect(part.contains("WBK1") && !part.contains("secret"))
     }
 
-    @Test func `a job that was just finished is exported until it is erased`() {
+    @Test(arguments: [("MSG.DELETE", #"{"seq":1}"#), ("PURGE", ""), ("PURGE", #"{"filter":"S"}"#)])
+    func `a finished job is exported until a user deletes it`(verb: String, query: String) {
         let client = followedTopic("workqueue")
         harness.tenantRequest(
             client,
@@ -49,7 +50,7 @@ struct ExportTests {
         harness.tenantRequest(client, client.lastReplySubject)
         #expect(harness.run { harness.messageCount("A/S") == 0 })
         #expect(export(#"{"from":1}"#, as: client).contains("secret"))
-        harness.tenantRequest(client, "$JS.API.STREAM.MSG.DELETE.S", #"{"seq":1}"#)
+        harness.tenantRequest(client, "$JS.API.STREAM.\(verb).S", query)
         #expect(!export(#"{"from":1}"#, as: client).contains("secret"))
     }
 

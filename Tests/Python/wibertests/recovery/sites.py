@@ -70,13 +70,14 @@ class Site:
         lines = [f"{key}: {json.dumps(value)}\n" for key, value in sections.items()]
         return "".join(lines) + self.settings
 
-    async def run(self, *words, user="ops", status=0):
+    async def run(self, *words, user="ops", status=0, data=None):
         """Runs `wiber` against this cluster, and returns its output and its errors."""
         login = {"WIBER_SERVER": ",".join(self.urls), "WIBER_USER": user, "WIBER_PASSWORD": "pw"}
+        source = None if data is None else subprocess.PIPE
         process = await asyncio.create_subprocess_exec(
-            BINARY, *words, env=os.environ | login, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            BINARY, *words, env=os.environ | login, stdin=source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
-        output = (await process.communicate())[0].decode()
+        output = (await process.communicate(data))[0].decode()
         print(f"{self.name}$ wiber {' '.join(words)}\n{output}", flush=True)
         assert status in (None, process.returncode), output
         return output

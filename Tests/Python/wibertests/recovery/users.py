@@ -1,7 +1,10 @@
 """Stored users in a backup, and through a switchover and back."""
 
 import asyncio
+import json
+import pathlib
 
+from wibertests.mqtt.peers import Device
 from wibertests.recovery.sites import Site, api, until
 
 SHOP = ["--account", "shop"]
@@ -32,6 +35,31 @@ async def back_up_and_restore(site):
     assert await other.names() == {"anna", "evelyn"}
     assert "Left 2 existing users" in await other.run(*restore, "--users", "--admins")
     assert await other.names() == {"anna", "boss", "evelyn"}
+    other.cluster.kill()
+
+
+async def interrupt_a_restore(site):
+    """The topic of MQTT sessions stays closed until the end, because wills need their users."""
+
+    async def connects():
+        device = Device(site, "device", login=("shop", "pw"))
+        device.client.disconnect()
+        return device.code == 0
+
+    await until("an MQTT session", connects)
+    await site.run("backup", "--all", "--to", "parts")
+    other = CopyingSite("interrupted")
+    await has_roles(other)
+
+    async def is_closed():
+        return json.loads(await other.run("topic", "info", "$MQTT_sessions", "--json", *SHOP)).get("restoring")
+
+    # A pipe cannot be verified in advance, and this one ends before the users.
+    topics = b"".join(path.read_bytes() for path in sorted(pathlib.Path("parts").glob("topic-*")))
+    await other.run("restore", "-", "--all-accounts", "--users", status=1, data=topics)
+    assert await is_closed()
+    await other.run("restore", "parts", "--all-accounts", "--users", "--admins")
+    assert not await is_closed()
     other.cluster.kill()
 
 
@@ -76,6 +104,7 @@ async def main():
     for name, role in ("anna", "reader"), ("boss", "admin"), ("evelyn", "operator"):
         await east.run("user", "add", name, "--role", role, *SHOP)
     await back_up_and_restore(east)
+    await interrupt_a_restore(east)
 
     west = CopyingSite("west", follows=(east, "switch-"))
     await has_roles(west)

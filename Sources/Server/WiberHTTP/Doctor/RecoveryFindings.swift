@@ -171,7 +171,8 @@ enum RecoveryFindings {
         guard count > 0 else { return [] }
         let text = Finding.Text(
             title: "A stopped standby\(suffix(account)) has left \(Wording.count(count, "topic"))",
-            cause: "They are mirrors, which get no deletions, settings or consumers.",
+            cause: "They are mirrors, which get no deletions, settings or consumers. Any copied"
+                + " user can still log in, even after the primary removes it.",
             remedy: "Run `wiber standby start` again, or promote or delete the topics."
         )
         return [Finding(severity: .notice, kind: .standbyOrphaned, account: account) { text }]

@@ -105,7 +105,8 @@ package struct QueueSetup: Sendable {
         else {
             throw ClientError.failed(
                 .badState,
-                "Topic \(name) is not an active job queue. Manage it with `wiber topic`."
+                "Topic \(name) is not an active job queue. If it is a standby, connect to the"
+                    + " primary. Otherwise, see `wiber topic info \(name)`."
             )
         }
         return config

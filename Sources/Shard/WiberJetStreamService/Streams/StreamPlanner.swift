@@ -104,6 +104,8 @@ struct StreamPlanner {
                 if topic.replicaGoal == .clusterDefault {
                     topic.replicas = record.configuration.replicas
                 }
+            } else if topic.isJobQueue, record.configuration.intended.isJobQueue {
+                throw .invalidStream(record.configuration.inertText)
             } else if topic.isJobQueue {
                 let text =
                     "topic \(topic.name) exists, and cannot become a job queue. Choose another name"

@@ -103,8 +103,8 @@ extension TopicConfiguration {
             return "Cannot create \(new.name) beside topic \(name), because a job queue owns both"
                 + " names. Delete that topic, or choose another name."
         }
-        // Only a restore creates the parts before their queue.
-        guard new.isJobQueue, !new.isRestoring else { return nil }
+        // After a forced promotion, which leaves a fork, only a new queue can rescue a part's jobs.
+        guard new.isJobQueue, !new.isRestoring, fork == nil else { return nil }
         return "Topic \(name) is a part of an earlier queue \(new.name). Finish the restore of that"
             + " queue with `wiber restore`, or delete the topic with `wiber topic rm`."
     }

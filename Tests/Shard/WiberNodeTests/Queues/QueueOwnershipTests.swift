@@ -44,6 +44,15 @@ struct QueueOwnershipTests {
         #expect(harness.response(to: request).contains("DEAD_mail is a part of an earlier queue"))
     }
 
+    @Test func `adding an inert queue again says how to use it`() throws {
+        let harness = NodeHarness.stream()
+        let plan = try QueuePlan("mail", ["replicas": "1"])
+        var topic = plan.topic
+        topic.isParked = true
+        #expect(harness.administer(at: 0, .createTopic(topic.inert)) == .done)
+        #expect(harness.response(to: plan.requests[0]).contains("wiber topic activate mail"))
+    }
+
     @Test func `a repeated creation completes a queue, and other settings are refused`() throws {
         let harness = NodeHarness.stream()
         let first = try QueuePlan("mail").requests[0]

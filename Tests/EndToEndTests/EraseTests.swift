@@ -13,12 +13,14 @@ extension EndToEnd {
         ///
         /// An election can leave the outcome of any request unknown.
         @discardableResult
-        private func delete(_ words: String, gone: String, at node: Node) throws -> Command {
+        private func delete(_ words: String, gone: String? = nil, at node: Node) throws -> Command {
             var attempts = 0
             return try obtain(words, within: .seconds(90)) { () throws -> Command? in
                 attempts += 1
                 let command = try wiber(words, at: node)
-                if command.isSuccess || attempts > 1 && command.errors.contains(gone) {
+                if command.isSuccess
+                    || attempts > 1 && gone.map({ command.errors.contains($0) }) == true
+                {
                     return command
                 }
                 throw UnexpectedReply(request: words, reply: command.errors)
@@ -84,11 +86,10 @@ extension EndToEnd {
             }
             let erased = try delete(
                 "topic remove orders 2 --erase --yes",
-                gone: "is not in topic",
                 at: second
             )
             let said = "Deleted message 2 from orders. Every replica erases it in the background.\n"
-            if erased.isSuccess { #expect(erased.output == said) }
+            #expect(erased.output == said)
             try awaitErasure(cluster)
             #expect(try holders(of: secret, cluster) == [])
             #expect(try orders(at: first) == ["before", "after"])
@@ -192,7 +193,7 @@ extension EndToEnd {
             try eventually("an index file has the key") {
                 try holders(of: secret, cluster).contains { $0.contains(": subjects/") }
             }
-            try delete("topic remove S 777 --erase --yes", gone: "is not in topic", at: node)
+            try delete("topic remove S 777 --erase --yes", at: node)
             try awaitErasure(cluster)
             #expect(try holders(of: secret, cluster) == [])
 

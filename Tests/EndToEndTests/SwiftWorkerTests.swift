@@ -4,12 +4,22 @@ import Testing
 extension EndToEnd {
     @Suite("The example package")
     struct SwiftWorkerTests {
+        // The build puts this program beside the tests.
+        private let program = URL(filePath: CommandLine.arguments[0]).deletingLastPathComponent()
+            .appending(path: "worker").path
+
+        @Test func `the first programs in Python, Go, Swift and curl run as printed`() throws {
+            let command = try Command.run(
+                Python.script("wibertests.apps.guides") + ["first_programs", program],
+                environment: ["WIBER_BINARY": try Settings.binary()],
+                within: .seconds(240)
+            )
+            #expect(command.isSuccess, "\(command.output)\(command.errors)")
+        }
+
         @Test func `the README's Swift worker prints and acknowledges, also after a restart`()
             throws
         {
-            // The build puts this program beside the tests.
-            let program = URL(filePath: CommandLine.arguments[0]).deletingLastPathComponent()
-                .appending(path: "worker").path
             let cluster = try Cluster.started(nodes: 3)
             for run in 1...2 {
                 let output = cluster.folder.appending(path: "worker-\(run).out")

@@ -15,7 +15,9 @@ struct SwiftExampleTests {
             .flatMap { try Project.swiftFiles(under: $0) }
             // A reader's package is beside the clone, and the example package is inside it.
             .map { Self.unindented($0.text.replacing(#""../..""#, with: #""../wiber""#)) }
-        let pages = ["README.md", "docs/tutorial.md", "docs/how-to/", "Sources/"]
+        let pages = [
+            "README.md", "docs/tutorial.md", "docs/first-programs.md", "docs/how-to/", "Sources/",
+        ]
         for file in try Project.markdownFiles() where pages.contains(where: file.path.hasPrefix) {
             for block in Self.blocks(in: file.text) {
                 let code = Self.unindented(block)

@@ -1,27 +1,36 @@
-"""Follows the two guides to the application port as they are printed, on free ports.
+"""Follows the guides for applications as they are printed, on free ports.
 
 Usage: python -m wibertests.apps.guides CHECK
 """
 
 import contextlib
+import json
 import os
 import pathlib
 import re
 import signal
 import socket
 import subprocess
+import sys
 
 from playwright.sync_api import expect as expect_page
 
 from wibertests.apps.support import example_provider
 from wibertests.rig.browser import Browser, button
 from wibertests.rig.checks import expect, run_check, until
-from wibertests.rig.nodes import spawn
+from wibertests.rig.nodes import Cluster, spawn
 from wibertests.rig.paths import BINARY, ROOT
 from wibertests.rig.ports import free_ports
+from wibertests.rig.scratch import kill_descendants
 from wibertests.rig.web import HTTPClient
 
-PRINTED = [8000, 9400, *(base + node for base in (9_100, 10_100, 13_100, 14_100) for node in (1, 2, 3))]
+PRINTED = [
+    5432,
+    8000,
+    9000,
+    9400,
+    *(base + node for base in (8_100, 9_100, 10_100, 13_100, 14_100) for node in (1, 2, 3)),
+]
 PORTS = dict(zip(PRINTED, free_ports(len(PRINTED))))
 
 
@@ -40,14 +49,20 @@ def is_ready(port):
 
 
 class Guide:
-    """The `sh` blocks of a page. Each must print the `text` block that follows it, if there is one."""
+    """The `sh` blocks of a page. Each must print the `text` block that follows it, if there is one.
 
-    def __init__(self, page, example):
+    A block that starts with a file name in a comment is saved as that file.
+    """
+
+    def __init__(self, page, example=""):
         directory = pathlib.Path("examples", example)
         directory.mkdir(parents=True)
         for path in (ROOT / directory).glob("*.*"):
             (directory / path.name).write_text(on_free_ports(path.read_text()))
         blocks = re.findall(r"(?s)```(\w+)\n(.*?)```", on_free_ports((ROOT / "docs/how-to" / page).read_text()))
+        for _, text in blocks:
+            if name := re.match(r"(?:#|//) (\w+\.\w+)\n", text):
+                pathlib.Path(name[1]).write_text(text)
         self.steps = [
             (text, output if kind == "text" else None)
             for (language, text), (kind, output) in zip(blocks, blocks[1:] + [("", "")])
@@ -65,6 +80,14 @@ class Guide:
                 spawn("bash", "-c", f"exec {line}{option}", stdout=log, stderr=log, start_new_session=True)
         until(lambda: all(map(is_ready, (13101, 13102, 13103))), "the cluster")
 
+    def start_next(self, name):
+        """Starts a block that runs until Ctrl-C, and waits for its output."""
+        script, wanted = self.steps.pop(0)
+        terminal = Terminal(name, script)
+        if wanted:
+            until(lambda: wanted in terminal.output(), wanted, 120)
+        return terminal
+
     def run_next(self):
         script, wanted = self.steps.pop(0)
         self.shell.stdin.write(f'{script}\necho "~ $?"\n')
@@ -78,6 +101,34 @@ class Guide:
             expect(without_ids(output), without_ids(wanted))
 
 
+class Terminal:
+    """Runs a script that stays in the foreground. Its `python3` has the packages of the tests."""
+
+    def __init__(self, name, script):
+        self.log = pathlib.Path(f"{name}.log")
+        self.script = script
+        self.start()
+
+    def start(self):
+        own = {"PATH": f"{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}", "PYTHONUNBUFFERED": "1"}
+        with self.log.open("a") as log:
+            self.process = spawn(
+                "bash", "-ec", self.script, stdout=log, stderr=log, env=os.environ | own, start_new_session=True
+            )
+
+    def output(self):
+        assert self.process.poll() is None, f"This script has ended:\n{self.script}"
+        return self.log.read_text()
+
+    def kill(self):
+        kill_descendants(session=self.process.pid)
+
+
+def quick_start_cluster():
+    ports = [PORTS[base + node] for node in (1, 2, 3) for base in (9_100, 10_100, 13_100, 8_100)]
+    return Cluster(nodes=3, keys=["app_port"], ports=ports).start()
+
+
 def without_ids(text):
     return re.sub(r"\d{19}|\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=id: )\w+", "*", text).strip()
 
@@ -87,6 +138,28 @@ def check_queue():
     guide.start_servers()
     while guide.steps:
         guide.run_next()
+
+
+def check_first_programs(swift_worker):
+    """`swift_worker` is the built example. It stands in for `swift run`, which would compile all libraries again."""
+    os.environ.update(GO111MODULE="off", GOPATH="/usr/share/gocode")
+    guide = Guide("../first-programs.md")
+    swift_run = "swift run --package-path examples/swift-worker"
+    # Swift buffers the output to a file.
+    guide.steps = [(text.replace(swift_run, f"stdbuf -oL '{swift_worker}'"), output) for text, output in guide.steps]
+    cluster = quick_start_cluster()
+
+    def acknowledged():
+        return json.loads(cluster.run("consumer", "info", "jobs", "worker", "--json"))["ack_floor"]["stream_seq"]
+
+    guide.run_next()
+    for count, language in enumerate(["python", "go", "swift"], 1):
+        worker = guide.start_next(language)
+        until(lambda: acknowledged() == count, "the acknowledgement")
+        worker.kill()
+    guide.run_next()
+    until(lambda: acknowledged() == 4, "the acknowledgement")
+    assert not guide.steps
 
 
 # The browser's own reconnection, to one node, which sends Last-Event-ID.

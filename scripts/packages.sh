@@ -235,6 +235,15 @@ systemd_root() {
     mv "$folder/new" "$folder/root"
 }
 
+# Installs PostgreSQL, MinIO and mq-bridge in a directory, so that nothing starts on the host.
+recipe_programs() {
+    local folder=.build/clients/recipes wanted=(Tests/Python/recipes.txt Tests/Python/bridge.txt)
+    if cat "${wanted[@]}" | cmp -s - "$folder/recipes.txt"; then return; fi
+    .venv/bin/python scripts/install-programs "${wanted[0]}" "$folder"
+    .venv/bin/python -m pip --quiet --disable-pip-version-check install --upgrade --target "$folder/python" -r "${wanted[1]}"
+    cat "${wanted[@]}" >"$folder/recipes.txt"
+}
+
 rabbitmq_broker() {
     local folder=.build/clients/rabbitmq wanted=Benchmarks/rabbitmq.txt
     if cmp -s "$wanted" "$folder/rabbitmq.txt"; then return; fi

@@ -97,7 +97,8 @@ extension Acknowledgement {
     fileprivate var textLength: Int {
         switch self {
         case .fail(_, let reason), .terminate(let reason): reason.utf8.count
-        case .ack, .nak, .inProgress, .next, .unknown: 0
+        case .next(let request): request.group.utf8.count
+        case .ack, .nak, .inProgress, .unknown: 0
         }
     }
 }

@@ -152,7 +152,7 @@ final class DelayRepair {
     ) -> Digest128 {
         var bytes: [UInt8] = []
         bytes.appendInteger(sequence.rawValue)
-        bytes.appendBlob(target.settings.stream.copying.transform == nil ? Array(subject) : [])
+        bytes.appendBlob(target?.settings.stream.copying.transform == nil ? Array(subject) : [])
         bytes.appendBlob(
             NATSHeaders.rewritten(
                 body.headers,

@@ -1,4 +1,5 @@
 import Testing
+import WiberBackup
 import WiberBase
 import WiberJetStream
 import WiberShardContext
@@ -46,11 +47,14 @@ struct QueueOwnershipTests {
 
     @Test func `adding an inert queue again says how to use it`() throws {
         let harness = NodeHarness.stream()
-        let plan = try QueuePlan("mail", ["replicas": "1"])
-        var topic = plan.topic
+        let blocks = NodeHarness.queue().backUp("mail", at: 0)
+        var topic = try NodeHarness.topic(blocks).restored(as: "mail")
         topic.isParked = true
-        #expect(harness.administer(at: 0, .createTopic(topic.inert)) == .done)
-        #expect(harness.response(to: plan.requests[0]).contains("wiber topic activate mail"))
+        #expect(harness.administer(at: 0, .createTopic(topic)) == .done)
+        for block in blocks.dropFirst() { harness.importBlock(block, to: "mail", at: 0) }
+        #expect(harness.administer(at: 0, .finishRestore(topic: "mail")) == .done)
+        let request = try QueuePlan("mail").requests[0]
+        #expect(harness.response(to: request).contains("wiber topic activate mail"))
     }
 
     @Test func `a repeated creation completes a queue, and other settings are refused`() throws {

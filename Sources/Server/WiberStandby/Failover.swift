@@ -266,7 +266,7 @@ package struct Failover: Sendable {
             "Promoted account \(standby.account) with \(CountText(outcome.topicCount, "topic")). "
                 + (isLossless ? "Nothing was lost." : loss)
         ]
-        if !isLossless { lines += state.laggards }
+        if !isLossless { lines += state.laggards + last.savedLines }
         if state.isPrimary {
             lines = [
                 "Account \(standby.account) is already the primary, in epoch \(last.role.epoch)."

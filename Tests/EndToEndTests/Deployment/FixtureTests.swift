@@ -5,14 +5,16 @@ import Testing
 extension EndToEnd {
     @Suite("The data, backups and archives of all releases")
     struct FixtureTests {
-        /// The SHA-256 of each release's files, in the order of their names.
-        ///
-        /// Never change a line: users have data like this (Tests/Fixtures/README.md).
-        static let checksums = [
-            "0.1.0": "d7cf908d19ecfc8692cfe8faab9648f62d781a6e4638cd2b40c73cd336b04af0",
-            "0.2.0": "0fc3f922325de8470f64e8e72831d61ba24937944a5e3864af6e9354bc4bc236",
-        ]
         private static let folder = Settings.projectRoot.appending(path: "Tests/Fixtures")
+
+        /// The SHA-256 of each release's files, in the order of their names.
+        static func checksums() throws -> [String: String] {
+            let file = folder.appending(path: "checksums.json")
+            return try JSONDecoder().decode([String: String].self, from: Data(contentsOf: file))
+        }
+
+        /// The recorded releases, or none if the list is unreadable, which fails the first test.
+        static let releases: [String] = ((try? checksums()) ?? [:]).keys.sorted()
 
         @Test func `the fixtures of a release never change`() throws {
             var found: [String: String] = [:]
@@ -27,10 +29,11 @@ extension EndToEnd {
                 }
                 found[release] = hash.finalize().map { String(format: "%02x", $0) }.joined()
             }
-            #expect(found == Self.checksums)
+            let recorded = try Self.checksums()
+            #expect(found == recorded)
         }
 
-        @Test(arguments: checksums.keys.sorted(), ["data", "backup"])
+        @Test(arguments: releases, ["data", "backup"])
         func `every feature keeps its state, and still works`(release: String, part: String) throws
         {
             let folder = Leftovers.newFolder()

@@ -40,7 +40,8 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 240
     container:
-      image: swift:6.3-bookworm
+      # The compiler must be the one in packaging/libraries.txt.
+      image: swift:6.3.1-bookworm
       # The tests create namespaces and mounts, and need a first process that reaps orphans.
       options: --privileged --init
     steps:
@@ -51,10 +52,10 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Update the system's libraries, which go into the image
         run: apt-get update && DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
-      - name: Build the artifacts
+      - name: Build the artifacts, and run the end-to-end suites on them
         run: ./dev package
-      - name: Run all tests on the artifacts
-        run: WIBER_BINARY=$PWD/.build/full/release/wiber WIBER_PACKAGES=$PWD/.build/package ./dev check --all
+      - name: Run all tests with the same libraries
+        run: ./dev check --all
       - uses: actions/upload-artifact@v7
         with:
           name: package-${{ matrix.architecture }}

@@ -53,18 +53,37 @@ extension EndToEnd {
             #expect(command.output.contains("Run ./dev test NAME"))
         }
 
-        @Test func `a package refuses a library in a version that was not tested`() throws {
+        @Test func `a package refuses a library or a compiler that was not tested`() throws {
             let command = try run(
                 """
                 folder=$(mktemp -d) && trap 'rm -r "$folder"' EXIT
                 cp --parents scripts/libraries packaging/libraries.txt "$folder" && cd "$folder"
                 ln -s /bin/true swift
+                (echo '#!/bin/sh' && echo 'echo Swift version 9.9-dev') >swiftc && chmod +x swiftc
                 echo '{"pins":[{"identity":"yams","state":{"version":"99.0.0"}}]}' >Package.resolved
                 PATH=$PWD:$PATH scripts/libraries select build
                 """
             )
             #expect(!command.isSuccess)
-            #expect(command.errors.contains("yams 99.0.0"))
+            #expect(command.errors.contains("yams 99.0.0, swiftc 9.9-dev"))
+        }
+
+        @Test func `a soak goes on after a failure, and names the parts that did not run`() throws {
+            let command = try run(
+                """
+                . scripts/soak.sh
+                step() { true; }
+                is_root() { false; }
+                soak_models() { false; true; }
+                soak_seeds() { $is_short; }
+                run_soak models systemd seeds --short
+                """
+            )
+            #expect(!command.isSuccess)
+            let summary = command.output.split(separator: " ").joined(separator: " ")
+            #expect(summary.contains("models FAILED") && summary.contains("seeds passed"))
+            #expect(summary.contains("systemd DID NOT RUN: needs root"))
+            #expect(summary.contains("upgrade did not run"))
         }
     }
 }

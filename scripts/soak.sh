@@ -1,0 +1,167 @@
+# The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
+
+soak_parts=(costs systemd kubernetes recipes upgrade failures models seeds mutants)
+soak_parts_for_root='systemd|kubernetes|failures'
+# The commit of the release from which the part `upgrade` starts.
+previous_release=472ae664bb6a5f03ff633cdea0f76c9a8e71844c
+
+soak_costs() {
+    packages
+    install_missing $'/usr/bin/valgrind|valgrind\n/usr/bin/gcc|gcc\n/usr/bin/perl|perl'
+    if [[ $* != *--help* ]]; then choose_binary; fi
+    PYTHONPATH=Tests/Python:Benchmarks python3 -B -m comparison.instructions "$@"
+}
+
+soak_systemd() {
+    prepare_scripts
+    systemd_root
+    run_on_platform systemd
+}
+
+soak_kubernetes() {
+    prepare_scripts
+    kubernetes_programs
+    run_on_platform kubernetes
+}
+
+soak_recipes() {
+    prepare_scripts
+    recipe_programs
+    choose_binary
+    run_script apps.recipes
+}
+
+soak_upgrade() {
+    local folder=.build/previous/$previous_release
+    prepare_scripts
+    choose_binary
+    if [[ -z ${WIBER_OLD_BINARY:-} && ! -x $folder/$wiber ]]; then
+        if ! git cat-file -e "$previous_release"; then
+            echo "The previous release is not in this clone. Fetch the whole history, or set WIBER_OLD_BINARY." >&2
+            return 1
+        fi
+        mkdir -p "$folder"
+        git archive "$previous_release" | tar -x -C "$folder"
+        "$folder/dev" build
+    fi
+    run_script upgrades.roll "${WIBER_OLD_BINARY:-$folder/$wiber}" "${WIBER_KEYS:-$(full_or_short 500000 30000)}"
+}
+
+soak_failures() {
+    local suites='Failover|KillLoop|MoveLoop|NodeChange|Absence|Outage|Upgrade|PowerCut|Partition|Pause|CallFault'
+    suites+='|ClockFault|NATSDifferential|StandbyAndBackupTests/.the doctor and the metrics'
+    prepare_scripts
+    build_tests
+    if ! $is_short; then
+        export WIBER_KILLS=${WIBER_KILLS:-200} WIBER_MOVES=${WIBER_MOVES:-500} WIBER_FAILOVERS=${WIBER_FAILOVERS:-20} \
+            WIBER_POWER_CUTS=${WIBER_POWER_CUTS:-200} WIBER_PARTITIONS=${WIBER_PARTITIONS:-70} \
+            WIBER_PAUSES=${WIBER_PAUSES:-100} WIBER_CALL_FAULTS=${WIBER_CALL_FAULTS:-210} \
+            WIBER_DIFFERENTIAL=${WIBER_DIFFERENTIAL:-2000}
+    fi
+    WIBER_STRICT=1 tests --filter "EndToEnd/($suites)"
+}
+
+soak_models() {
+    packages
+    build_tests
+    $is_short || export WIBER_SOAK=1
+    tests --filter 'DamageTests|ExplorationTests|ReferenceTests|RegressionTests|LineRandomTests'
+}
+
+soak_seeds() {
+    local seeds status=0
+    packages
+    choose_binary
+    for seeds in swarm:2000 consumers:500 queues:300 features:300 accounts:300 mqtt:500 regions:500 http:500 mixed:300 failover:500 index:500 jobs:500 users:500; do
+        "$WIBER_BINARY" sim many --from "$(date +%s)000" --scenario "${seeds%:*}" \
+            --count $((${seeds#*:} / $(full_or_short 1 100))) || status=1
+    done
+    return $status
+}
+
+soak_mutants() {
+    local names=()
+    if $is_short; then mapfile -t names < <(awk 'NR % 10 == 1 { print $1 }' Tests/Simulator/mutant-seeds.txt); fi
+    mutants --minutes "$(full_or_short 20 5)" "${names[@]}"
+}
+
+full_or_short() {
+    if $is_short; then echo "$2"; else echo "$1"; fi
+}
+
+choose_binary() {
+    if [ -z "${WIBER_BINARY:-}" ]; then release; fi
+    export WIBER_BINARY=${WIBER_BINARY:-$PWD/$wiber}
+}
+
+prepare_scripts() {
+    packages tests
+    clients
+}
+
+run_script() {
+    PYTHONPATH=$PWD/Tests/Python .venv/bin/python -B -m "wibertests.$1" "${@:2}"
+}
+
+# Runs the packages in WIBER_PACKAGES, or else a quick build of the binary.
+run_on_platform() {
+    local artifacts=${WIBER_PACKAGES:-.build/platforms/packages}
+    if [ -z "${WIBER_PACKAGES:-}" ]; then
+        choose_binary
+        rm -rf "$artifacts"
+        packaging/build --fast "$WIBER_BINARY" "$artifacts" >/dev/null
+    fi
+    run_script "platforms.$1" "$artifacts"
+}
+
+# Runs the parts that the arguments name, or all of them. Fails unless each of those has passed.
+run_soak() {
+    local is_short=false is_interrupted=false chosen=() options=() word part failures=0
+    local -A results
+    for word; do
+        if [ "$word" = --short ]; then
+            is_short=true
+        elif [[ " ${soak_parts[*]} " == *" $word "* && ${#options[@]} = 0 ]]; then
+            chosen+=("$word")
+        elif [ "${chosen[*]}" = costs ]; then
+            options+=("$word")
+        else
+            echo "Usage: ./dev soak [--short] [PART...]. The parts are: ${soak_parts[*]}" >&2
+            return 2
+        fi
+    done
+    if [ ${#chosen[@]} = 0 ]; then chosen=("${soak_parts[@]}"); fi
+    trap 'is_interrupted=true' INT
+    for part in "${chosen[@]}"; do
+        if $is_interrupted; then
+            results[$part]='DID NOT RUN: interrupted'
+        elif [[ $part =~ $soak_parts_for_root ]] && ! is_root; then
+            results[$part]="DID NOT RUN: needs root. Run: sudo env \"PATH=\$PATH\" ./dev soak $part"
+        else
+            run_soak_part "$part" "${options[@]}"
+        fi
+        [[ ${results[$part]} == passed* ]] || failures=1
+    done
+    printf '\nSummary%s:\n' "$(full_or_short '' ' of a shortened run')"
+    for part in "${soak_parts[@]}"; do
+        printf '  %-11s %s\n' "$part" "${results[$part]:-did not run: not selected}"
+    done
+    return $failures
+}
+
+run_soak_part() {
+    local start=$SECONDS status
+    step "$1"
+    # Inside a condition, Bash would ignore every failure of the part but that of its last command.
+    set +e
+    (
+        set -e
+        "soak_$1" "${@:2}"
+    )
+    status=$?
+    set -e
+    results[$1]=FAILED
+    if [ $status = 0 ]; then results[$1]=passed; fi
+    if $is_interrupted; then results[$1]=INTERRUPTED; fi
+    results[$1]+=" after $(((SECONDS - start) / 60)) min $(((SECONDS - start) % 60)) s"
+}

@@ -82,7 +82,7 @@ jobs:
           mkdir release
           scripts/release collect release/files packages/*
           scripts/release notes "$PROJECT/blob/$GITHUB_SHA" >release/notes.md
-      - name: Export the guides
+      - name: Build the documentation and the guides
         run: |
           mkdir unpacked
           tar -xzf release/files/wiber-*-linux-amd64.tar.gz --strip-components=1 -C unpacked

@@ -150,7 +150,10 @@ final class StreamEditor {
         if let refusal = job.refusal,
             refusal.command == step.command || job.refusalCount > Self.refusalsMax
         {
-            let error = planner.limitError(for: step.command)
+            var error = planner.limitError(for: step.command)
+            if case .create = job.change, step.command.level > meta.level {
+                error = error ?? APIError.invalidStream(refusal.text)
+            }
             return fail(job, error ?? Self.error(refusal.text, job.change))
         }
         // A move has no precondition that the meta leader could check.

@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberJetStream
 import WiberMeta
 import WiberShardContext
 
@@ -39,6 +40,15 @@ struct CommandCodeTests {
         for (command, code) in cases {
             #expect(codes(of: command, harness) == [code, code, code], "\(command)")
         }
+    }
+
+    @Test func `a queue that needs an upgrade is not refused for its placement`() throws {
+        var options = NodeHarness.Options()
+        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
+        let harness = NodeHarness(options)
+        #expect(harness.publish(node: 0, "news", "first") == 1)
+        let response = harness.response(to: try QueuePlan("mail").requests[0])
+        #expect(response.contains("needs feature level 3") && !response.contains("placement"))
     }
 
     @Test func `a leader sends no code while a node of an earlier release may receive it`() {

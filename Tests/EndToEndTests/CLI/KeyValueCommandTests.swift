@@ -14,6 +14,14 @@ extension EndToEnd {
             }
         }
 
+        @Test func `a topic limit that deletes keys needs a confirmation`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            try cluster.succeed("wiber kv add b; wiber topic edit KV_b --max-bytes none")
+            let refused = try cluster.nodes[0].run("topic edit KV_b --max-bytes 1KiB")
+            #expect(refused.errors.contains("add --yes"))
+            try cluster.succeed("wiber topic edit KV_b --max-bytes 1KiB --yes")
+        }
+
         @Test func `keys are created, reverted, deleted, purged and compacted`() throws {
             let cluster = try Cluster.started(nodes: 1)
             try cluster.succeed(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
 import WiberJSON
 import WiberManagementAPI
 import WiberTerminal
@@ -84,7 +85,8 @@ struct TopicCommand: ParsableCommand {
                 lower retention limit deletes the messages beyond it immediately. A quota never \
                 deletes messages: it rejects new ones. After a change of --tag or --spread, the \
                 topic moves to matching nodes and stays available. A change to interest retention \
-                needs a confirmation if the topic has messages.
+                needs a confirmation if the topic has messages. So does a limit that deletes from a \
+                bucket.
 
                 Examples:
                   wiber topic edit orders --max-age 30d
@@ -120,7 +122,25 @@ struct TopicCommand: ParsableCommand {
             )
         }
 
+        /// A bucket's oldest messages are current values, or chunks of current objects.
+        private func confirmBucketLimits() throws {
+            guard let bucket = TopicKind.bucket(of: topic.text) else { return }
+            let deletes = ["max_age", "max_bytes", "max_messages", "max_per_subject"].contains {
+                let path = "retention.\($0)"
+                return limits.settings[path] ?? JSONObject.null != JSONObject.null
+                    && limits.settings.text(path) != "none"
+            }
+            guard deletes else { return }
+            try confirmation.require(
+                to:
+                    "permanently delete the data of bucket \(bucket.name) beyond this limit, now and"
+                    + " later (--quota-bytes refuses writes instead)",
+                output: client.output
+            )
+        }
+
         func run() async throws {
+            try confirmBucketLimits()
             if limits.settings.text("retention.policy") == "interest", !confirmation.isGiven {
                 try await client.guarded { try await confirmInterest() }
             }

@@ -78,6 +78,13 @@ struct PlanTests {
         #expect(found.count == 1 && found[0].refusal != nil)
     }
 
+    @Test(arguments: ["b", "missing"])
+    func `a missing origin draws a warning`(origin: String) throws {
+        let file = "topics: [{ name: a, sources: [{ name: \(origin) }] }, { name: b }]"
+        let details = try steps(from: "topics: []", to: file)[0].details
+        #expect(details.joined().contains("does not exist") == (origin == "missing"))
+    }
+
     @Test func `nothing is taken away before its replacement exists`() throws {
         let found = try steps(
             from:

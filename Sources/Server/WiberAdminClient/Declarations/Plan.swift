@@ -99,13 +99,17 @@ package struct Plan {
         var uses: [ByteString: String] = [:]
         for entry in entries {
             let current = unlisted.removeValue(forKey: entry.topic.name)
-            let step = current.map { update($0, to: entry) } ?? create(entry)
+            var step = current.map { update($0, to: entry) } ?? create(entry)
             let consumers = ConsumerPlan(entry, current, state, topics: names)
             for name in consumers.deadLetterTopics {
                 uses[name] = "takes the dead letters of \(Self.title(entry.topic))"
             }
             for origin in entry.topic.stream.copying.origins where !origin.isRemote {
                 uses[origin.name] = "is an origin of \(Self.title(entry.topic))"
+                guard !names.contains(origin.name), !step.details.isEmpty else { continue }
+                step.details.append(
+                    "Warning: the origin \(origin.name) does not exist. The copy waits for it."
+                )
             }
             for step in [step] + consumers.steps + Self.scheduleSteps(entry, current) {
                 let matches = step.action == .update && step.details.isEmpty && step.refusal == nil

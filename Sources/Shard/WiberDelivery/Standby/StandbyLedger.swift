@@ -73,6 +73,8 @@ struct StandbyLedger {
     init(completeUntil time: Timestamp) { listed = Round(number: 0, start: time) }
 
     var count: Int { topics.count }
+    /// The number of topics that both clusters have.
+    var copiedCount: Int { topics.values.count { $0.group != nil && !$0.isDeleted } }
     var names: [ByteString] { topics.keys.sorted() }
 
     /// The time before which the standby has everything that the primary has acknowledged.

@@ -52,6 +52,8 @@ final class StandbyTopics {
     private var starts: [Timestamp] = []
     /// Whether an earlier supervisor has logged a problem, and the primary has not answered since.
     private var hadProblems: Bool
+    /// The number of topics that an earlier supervisor has logged, until the first round.
+    private var loggedCount: UInt64?
 
     /// Makes the copier of a standby topic ask the primary, if it has stopped doing so.
     private let wakeCopier: (GroupID) -> Void
@@ -76,6 +78,7 @@ final class StandbyTopics {
             target.account, target.origin.remote, groups[target.slot].id
         )
         ledger = StandbyLedger(completeUntil: target.position.lastTime)
+        loggedCount = target.position.origin.rawValue
         (startedAt, hadProblems) = (shard.now, target.position.next > Sequence(1))
     }
 
@@ -93,9 +96,15 @@ final class StandbyTopics {
     }
 
     /// The state that the next supervisor needs: ``completeUntil``, and whether topics have problems.
+    ///
+    /// From feature level 3 on, its `origin` is the number of copied topics.
     var position: CopyPosition {
         let hasProblems = laggards.contains { $0.problem != nil }
-        return CopyPosition(next: Sequence(hasProblems ? 2 : 1), lastTime: completeUntil)
+        return CopyPosition(
+            origin: Timestamp(meta.level < .third ? 0 : loggedCount ?? UInt64(ledger.copiedCount)),
+            next: Sequence(hasProblems ? 2 : 1),
+            lastTime: completeUntil
+        )
     }
 
     /// Returns whether the standby has everything that the primary had in a round.
@@ -344,7 +353,9 @@ final class StandbyTopics {
     func due(
         before round: StandbyLedger.Round
     ) -> [(name: ByteString, outline: StandbyLedger.Outline)] {
-        if round.number == 1 {
+        if let logged = loggedCount.take() {
+            // The earlier supervisor may have failed before it noticed a deletion.
+            if own.count < logged { ledger = StandbyLedger(completeUntil: .zero) }
             let known = StandbyLedger.Round(number: 0, start: completeUntil)
             ledger.add(own.map(\.configuration.name), listedIn: known)
         }

@@ -289,7 +289,9 @@ final class Supervisor: Job, OriginCopier {
 
     private func logProgress() {
         let (writer, old, new) = (context.lower.broker.copies, target.position, topics.position)
-        let isUrgent = new.lastTime < old.lastTime || new.next != old.next || failure != nil
+        let isUrgent =
+            new.lastTime < old.lastTime || new.next != old.next || new.origin != old.origin
+            || failure != nil
         guard new != old, isUrgent || loggedAt + .seconds(1) <= shard.now,
             writer.obstacle(target.slot) == nil
         else { return }

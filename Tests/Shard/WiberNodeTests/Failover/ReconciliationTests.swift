@@ -58,9 +58,9 @@ struct ReconciliationTests {
         followMessagesOnly()
         harness.run(for: .seconds(1))
         #expect(try completeUntil() != nil)
-        harness.tenantRequest(sites.standby, "$JS.API.STREAM.DELETE.T")
+        harness.send(sites.standby, Array("PUB $JS.API.STREAM.DELETE.T _INBOX.x 0\r\n\r\n".utf8))
+        #expect(harness.run { sites.count("T") == nil })
         if restarts {
-            harness.run(for: .seconds(1))
             harness.kill(0)
             harness.start(0)
             #expect(harness.becomesReady(0))

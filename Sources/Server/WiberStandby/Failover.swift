@@ -294,6 +294,8 @@ package struct Failover: Sendable {
         if last.role.skippedCount > 0 {
             notes.append(
                 "\(CountText(last.role.skippedCount, "topic")) did not answer, and may repeat messages. The meta leader's log has the names."
+                    + " If one is a queue's DELAYED_ topic, its schedules may exist several times. Repeat"
+                    + " `wiber schedule rm` until each is gone, and add it again."
             )
         }
         guard last.report.storesRoles else {

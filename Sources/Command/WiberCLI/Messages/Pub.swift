@@ -4,6 +4,7 @@ import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberConfig
+import WiberJetStream
 import WiberManagementAPI
 import WiberNodeClient
 import WiberOperations
@@ -148,6 +149,9 @@ struct Pub: AsyncParsableCommand {
             )
             report.isQueue = found?.kind == TopicKind.queue.rawValue
             report.messageID = headers["Nats-Msg-Id"].flatMap { $0.isEmpty ? nil : $0 }
+            if let found, let id = report.messageID {
+                report.earlierState = await state(ofJob: id, in: found, at: node.management.servers)
+            }
             if !fitsTextProtocol(body) {
                 try await prepareSubject(found, on: node)
                 try await storeOverNATS(body, at: node.management.servers, report)
@@ -158,6 +162,19 @@ struct Pub: AsyncParsableCommand {
                 try storeLines(on: node, &report)
             }
         }
+    }
+
+    /// Returns the state of the job that already has an ID, if there is one that the user may see.
+    private func state(ofJob id: String, in found: TopicReport, at node: Servers) async -> String? {
+        guard let queue = found.queue else { return nil }
+        let place = Int(clamping: queue.keyToken)
+        let key = topic.text.split(separator: ".").prefix(max(0, place)).last.map(String.init)
+        guard let call = try? QueueCall<JobStatus>.job(.jobInfo, id, key: key, in: found.name)
+        else { return nil }
+        let job = try? await WiberClient.withCommandConnection(node, name: "wiber pub") {
+            try await call.send(with: $0)
+        }
+        return job?.state == .unknown ? nil : job?.state.rawValue
     }
 
     /// The text protocol has no headers, and its payload is one non-empty line of text.

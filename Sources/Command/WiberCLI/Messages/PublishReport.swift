@@ -21,6 +21,8 @@ struct PublishReport {
     var isQueue = false
     /// The ID that the publisher has chosen.
     var messageID: String?
+    /// The state of the job that had this ID before the publish.
+    var earlierState: String?
 
     init(topic: String, isNew: Bool, format: OutputFormat) {
         self.topic = topic
@@ -79,5 +81,10 @@ struct PublishReport {
             Terminal.printJSON(output)
         }
         isNew = false
+        guard let earlierState, output.duplicate == false else { return }
+        Terminal.printError(
+            "Warning: this is a second job with this ID, and the first is \(earlierState). An ID is"
+                + " a duplicate only within the window, and if both jobs or neither are delayed."
+        )
     }
 }

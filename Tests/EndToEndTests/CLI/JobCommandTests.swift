@@ -73,6 +73,7 @@ extension EndToEnd {
             try expect("pub sms.acme x --id b 2>&1", prints: "second job")
             try cluster.succeed("wiber consumer pause sms workers")
             try expect("queue info sms", prints: "is paused")
+            try wait(for: "topic purge sms --yes", toPrint: "duplicates")
             try expect("queue add fax --key subject:1", prints: "all jobs have the same key")
         }
 

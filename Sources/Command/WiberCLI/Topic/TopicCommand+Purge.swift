@@ -40,8 +40,16 @@ extension TopicCommand {
             let body = TopicPurge(before: before, keep: keep, subject: subject)
             try await client.manage { api in
                 try await api.call(API.topics.purge, topic.text, body: body)
-                return "Deleted \(which)."
+                let report = try? await api.call(API.topics.info, topic.text).value
+                return "Deleted \(which)." + (report.map(remainder) ?? "")
             }
+        }
+
+        /// Says what remains after the purge of a job queue or of a part of a topic.
+        private func remainder(in report: TopicReport) -> String {
+            let ids = " Their IDs still count as duplicates until the deduplication window ends."
+            guard report.queue != nil else { return report.partOf == nil ? "" : ids }
+            return ids + " Delayed and dead jobs remain: use `wiber queue purge \(topic)`."
         }
 
         /// A phrase that describes the messages to delete.

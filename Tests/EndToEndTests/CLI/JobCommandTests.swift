@@ -49,6 +49,7 @@ extension EndToEnd {
 
             try expect("queue key pause mail initech --json", prints: #""paused":true"#)
             try expect("consumer keys mail workers", prints: "initech")
+            try wait(for: "export 2>&1", toPrint: "lacks the pauses")
             try expect("queue key limit mail initech --in-flight 5", prints: "in flight 5.")
             try expect("queue key resume mail initech --json", prints: #""paused":false"#)
             try cluster.succeed("wiber pub mail.initech.send x --count 2")

@@ -3,6 +3,8 @@ import Foundation
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberConsumer
+import WiberJSON
 import WiberManagementAPI
 import WiberTerminal
 
@@ -39,6 +41,7 @@ struct ExportCommand: AsyncParsableCommand {
                 let own = state.entries(namingAccount: allAccounts || !state.name.isGlobal)
                 entries += own
                 omissions += Self.omissions(of: own, in: state)
+                try await Self.warnOfKeys(in: own, at: server)
             }
             let file = Declaration(entries).yaml
             if client.output == .json {
@@ -68,6 +71,31 @@ struct ExportCommand: AsyncParsableCommand {
             retrying: .untilConfirmed
         ).value
         return Set(topics.map(\.qualifiedName.account)).sorted().map(own.acting)
+    }
+
+    /// Names the consumers with paused or limited keys, which are state and not settings.
+    private static func warnOfKeys(
+        in entries: [Declaration.Entry],
+        at server: ManagementClient
+    ) async throws {
+        for entry in entries {
+            for consumer in entry.consumers {
+                let metadata = consumer.fields["metadata"].flatMap { JSONObject($0) }
+                guard metadata?[KeySource.metadataKey.text] != nil else { continue }
+                let keys = try await server.call(
+                    API.consumers.keys,
+                    entry.topic.name.text,
+                    consumer.name,
+                    retrying: .whileBusy
+                )
+                guard keys.value.overrideCount ?? 0 > 0 else { continue }
+                let name = Terminal.safe("\(entry.topic.qualifiedName)/\(consumer.name)")
+                Terminal.printError(
+                    "The file lacks the pauses and limits of single keys of \(name). Save them"
+                        + " with `wiber backup`."
+                )
+            }
+        }
     }
 
     /// Finds all that a file lacks, by reading each entry back and comparing it with the cluster.

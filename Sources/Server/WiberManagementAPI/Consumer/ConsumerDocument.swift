@@ -120,7 +120,8 @@ package struct KeyList: Document {
     let largest: [Backlog]
     let oldest: Backlog?
     let isFull, includesDeleted: Bool
-    let heldByPause, overrideCount: UInt64?
+    let heldByPause: UInt64?
+    package let overrideCount: UInt64?
     /// The keys that are paused or have limits of their own.
     let overrides: [Backlog]?
 }

@@ -131,15 +131,14 @@ struct BackupCommand: AsyncParsableCommand {
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         if run.users.savedCount > 0 { summary.add("Backed up", users: run.users.savedCount) }
         summary.add(lacking: skipped + doubts + run.users.omissions)
-        if topics.isEmpty, skipped.isEmpty, doubts.isEmpty {
-            await record(ofAllAccounts: coversAll, api)
-        }
+        if topics.isEmpty, skipped.isEmpty { await record(ofAllAccounts: coversAll, api) }
         if isStream {
             Terminal.printError(summary.text)
         } else {
             say(summary)
         }
-        guard doubts.isEmpty else { throw ExitCode(2) }
+        // One tenant's jobs must not fail the backup of all topics.
+        guard doubts.isEmpty || topics.isEmpty else { throw ExitCode(2) }
     }
 
     /// Tells the cluster about a complete backup, for `backup_max_age`.

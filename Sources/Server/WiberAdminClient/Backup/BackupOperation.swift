@@ -119,7 +119,9 @@ package struct BackupOperation {
     /// The dead jobs are captured before the queue, for those that are being retried, and after it,
     /// for those that are dying. After any deletion, the backup has the union of the two captures.
     private mutating func saveJobs(of queue: Topic, isOptional: Bool) async throws {
-        let deadline = ContinuousClock.now + Self.recaptureTime
+        // An account with many such queues must not hold up the other accounts.
+        let hasWaited = unsettled.contains { $0.account == queue.account }
+        let deadline = ContinuousClock.now + (hasWaited ? .seconds(1) : Self.recaptureTime)
         while true {
             let before = try await open(queue.dead, isOptional: true)
             guard let jobs = try await open(queue, isOptional: isOptional) else {

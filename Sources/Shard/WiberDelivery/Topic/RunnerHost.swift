@@ -53,7 +53,8 @@ final class RunnerHost: DispatchHost {
         name = configuration.name
         isVolatile = configuration.isVolatile
         takesAcks = [.explicit, .all].contains(configuration.ackPolicy)
-        isRecovered = !context.lower.cluster.meta.state.formerClusters.isEmpty
+        let isRestored = groups.withSettings(slot) { $0.restoredFrom != nil && $0.fork == nil }
+        isRecovered = !context.lower.cluster.meta.state.formerClusters.isEmpty || isRestored
         ownSubject = groups[slot].ownSubject
         sendsHeadersOnly = configuration.sendsHeadersOnly
         ackSubject = AckSubject.prefix(stream: groups[slot].configuration.name, consumer: name)
@@ -127,7 +128,7 @@ final class RunnerHost: DispatchHost {
 
     /// Returns the time of the failover before which a sequence may have meant another message.
     ///
-    /// After `wiber data recover`, any sequence may have done so, and the time is zero.
+    /// After a restore or a recovery, any sequence may have done so, and the time is zero.
     func reuseTime(of sequence: Sequence) -> Timestamp? {
         let recovery: Timestamp? = isRecovered ? .zero : nil
         guard let fork = groups[slot].configuration.fork, sequence >= fork.end else {

@@ -7,6 +7,7 @@ import asyncio
 import json
 import random
 import sys
+from datetime import datetime
 
 import nats
 
@@ -139,7 +140,9 @@ async def move(stream, source, target, **settings):
 async def expect_redelivery(client, sequence, deliveries):
     """Returns a pending message, which must come next, with this number of deliveries."""
     message = (await succeed(client, "STREAM.MSG.GET.ORDERS", {"seq": sequence}))["message"]
-    await client.request(f"$JS.ACK.ORDERS.work.{deliveries - 1}.{sequence}.{sequence - 2}.{2**61}.0", b"-NAK")
+    seconds, _, fraction = message["time"].removesuffix("Z").partition(".")
+    time = int(datetime.fromisoformat(seconds + "+00:00").timestamp()) * 10**9 + int(fraction.ljust(9, "0"))
+    await client.request(f"$JS.ACK.ORDERS.work.{deliveries - 1}.{sequence}.{sequence - 2}.{time}.0", b"-NAK")
     (again,) = await pull(client, "ORDERS", "work", 1)
     assert (again.subject, again.metadata.sequence.stream) == (message["subject"], sequence), again
     assert again.metadata.num_delivered == deliveries, again.reply

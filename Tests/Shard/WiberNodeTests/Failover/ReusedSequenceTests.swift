@@ -79,6 +79,26 @@ struct ReusedSequenceTests {
         #expect(harness.run { sites.count("J") == 0 })
     }
 
+    @Test func `a restored topic ignores the acknowledgement of another message`() throws {
+        let harness = NodeHarness.tenants(nodes: 1)
+        var topic = ForgedTopic()
+        topic.add()
+        #expect(try harness.bringIn(topic, by: .restore) == "")
+        let worker = harness.tenant("B")
+        harness.tenantRequest(
+            worker,
+            "$JS.API.CONSUMER.CREATE.t.c",
+            #"{"stream_name":"t","config":{"durable_name":"c","ack_policy":"explicit"}}"#
+        )
+        harness.tenantRequest(worker, "$JS.API.CONSUMER.MSG.NEXT.t.c", "1")
+        let own = worker.lastReplySubject
+        for (ack, count) in [("$JS.ACK.t.c.1.1.1.1767225600000000009.0", 1), (own, 0)] {
+            harness.tenantRequest(worker, ack)
+            let info = harness.tenantRequest(worker, "$JS.API.CONSUMER.INFO.t.c")
+            #expect(info.contains(#""num_ack_pending":\#(count)"#))
+        }
+    }
+
     /// The topic `t`, which has passed eight messages of a delay queue.
     private func target(ofQueueFrom created: Timestamp) -> ForgedTopic {
         var topic = ForgedTopic()

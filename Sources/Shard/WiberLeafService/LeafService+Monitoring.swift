@@ -69,6 +69,7 @@ extension LeafService {
     func dropOversized(for link: LeafLink) {
         counters.dropped += 1
         counters.oversized += 1
+        counters.lastOversizedAt = shard.now
         guard counters.oversized.nonzeroBitCount == 1 else { return }
         let facts: [(String, any UTF8Text)] = [
             ("max_payload", "\(link.peer.payloadMax)"), ("dropped_so_far", "\(counters.oversized)"),
@@ -78,6 +79,14 @@ extension LeafService {
             "message dropped: it exceeds the max_payload of a leaf node or hub",
             link.facts + facts
         )
+    }
+
+    /// The messages that were too large for a link since the start; `nil` after a day without one.
+    package var oversizedCount: UInt64? {
+        guard let last = counters.lastOversizedAt, shard.now < last + .seconds(86_400) else {
+            return nil
+        }
+        return counters.oversized
     }
 
     /// The number of configured hubs to which this node has no connection.

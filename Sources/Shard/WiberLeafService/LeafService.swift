@@ -17,6 +17,7 @@ package final class LeafService {
         var sent: UInt64 = 0
         var dropped: UInt64 = 0
         var oversized: UInt64 = 0
+        var lastOversizedAt: Instant?
     }
 
     package let routing: SubjectRouting

@@ -189,6 +189,7 @@ struct FindingKindTests {
             case .archiveBehind:
                 orders.lateArchive = ArchiveStatus(objects: 0, bytes: 0, end: .zero)
             case .hubDisconnected: try report(#""hubs_disconnected":1"#)
+            case .leafOversized: try report(#""hubs_disconnected":0,"leaf_oversized":2"#)
             case .providerUnreachable:
                 let provider = #"{"issuer":"https://a","reason":"it is down","has_keys":true}"#
                 try report(#""hubs_disconnected":0,"unreachable_providers":[\#(provider)]"#)

@@ -1698,6 +1698,7 @@ export interface UsageReport {
   loop_busy_percent?: number;
   topics_ahead?: number;
   hubs_disconnected: number;
+  leaf_oversized?: number;
   unreachable_providers?: UsageReportProvider[];
   users_revision?: number;
 }

@@ -77,7 +77,7 @@ function Item({ finding }: { finding: DoctorReportFinding }) {
 }
 
 const pagesOfKinds: Record<string, string | undefined> = {
-  clock_wrong: "time", topics_ahead: "time", hub_disconnected: "edge",
+  clock_wrong: "time", topics_ahead: "time", hub_disconnected: "edge", leaf_oversized: "edge",
   standby_stopped: "topics", standby_lagging: "topics", standby_orphaned: "topics",
   account_closed: "topics", failover_unfinished: "topics", old_primary_open: "topics",
 };

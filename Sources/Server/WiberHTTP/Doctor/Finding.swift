@@ -57,6 +57,7 @@ struct Finding: Sendable {
         case deadLetters = "dead_letters"
         case jobsDead = "jobs_dead"
         case hubDisconnected = "hub_disconnected"
+        case leafOversized = "leaf_oversized"
         case providerUnreachable = "provider_unreachable"
         case usersBehind = "users_behind"
         case usersDisabled = "users_disabled"
@@ -224,6 +225,7 @@ extension Finding.Kind {
         case .archiveBehind: of("topic", "behind with archiving")
         case .deadLetters: of("topic", "with dead letters")
         case .hubDisconnected: of("node", "without a hub")
+        case .leafOversized: of("node", "with messages too large for a link")
         case .providerUnreachable: of("node", "without an identity provider")
         case .usersBehind: of("node", "with outdated users")
         case .usersDisabled: of("account", "with disabled users")

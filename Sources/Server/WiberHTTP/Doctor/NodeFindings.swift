@@ -210,6 +210,15 @@ struct NodeFindings {
                 remedy: "Run `wiber time`, which names the topics and says what to do."
             )
         }
+        if let count = report.leafOversized {
+            add(
+                .notice,
+                .leafOversized,
+                "Node \(node.id) has dropped \(Wording.count(count, "message")) for a leaf node or a hub",
+                cause: "A message that exceeds the other server's `max_payload` cannot be sent.",
+                remedy: "Raise `max_payload` on that server. This node's log has its name."
+            )
+        }
         guard report.hubsDisconnected > 0 else { return }
         add(
             .warning,

@@ -80,6 +80,8 @@ package struct UsageReport: Document {
     package let topicsAhead: UInt64?
     /// The configured hubs to which the node has no connection.
     package let hubsDisconnected: UInt64
+    /// The messages that were too large for a leaf node or a hub; `nil` after a day without one.
+    package let leafOversized: UInt64?
     /// `nil` if there are none.
     package let unreachableProviders: [Provider]?
     /// The last change of stored users that the node has applied; `nil` until it has caught up.

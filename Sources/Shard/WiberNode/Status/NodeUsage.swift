@@ -49,6 +49,7 @@ struct NodeUsage {
                 "hubs_disconnected",
                 UInt64(clamping: lower.leaves?.disconnectedHubCount ?? 0)
             )
+            if let count = lower.leaves?.oversizedCount { json.field("leaf_oversized", count) }
         }
         return json.bytes
     }

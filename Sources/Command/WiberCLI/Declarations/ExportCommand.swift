@@ -88,7 +88,7 @@ struct ExportCommand: AsyncParsableCommand {
                     consumer.name,
                     retrying: .whileBusy
                 )
-                guard keys.value.overrideCount ?? 0 > 0 else { continue }
+                guard try keys.value.overrideCount ?? 0 > 0 else { continue }
                 let name = Terminal.safe("\(entry.topic.qualifiedName)/\(consumer.name)")
                 Terminal.printError(
                     "The file lacks the pauses and limits of single keys of \(name). Save them"

@@ -290,7 +290,8 @@ package final class RequestRouter {
                         or: .leadershipChange
                     )
                 }
-                responder.refuse(message, endpoint, in: account, .streamNotFound, or: .noResponders)
+                let error = UpgradeMarker.error(forMissing: name, endpoint)
+                responder.refuse(message, endpoint, in: account, error, or: .noResponders)
             }
         }
     }

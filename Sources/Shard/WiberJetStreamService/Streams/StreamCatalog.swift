@@ -69,9 +69,20 @@ final class StreamCatalog {
             let isNames = request.endpoint == .streamNames
             let limit = isNames ? Self.namesPerPage : Self.streamsPerPage
             let page = slots[offset...].prefix(limit)
-            StreamResponse.writePage(total: slots.count, offset: offset, limit: limit, into: &json)
-            if isNames { writeNames(page, into: &json) } else { writeInfos(page, into: &json) }
+            let isMarked =
+                isNames && UpgradeMarker.isRead(by: query)
+                && hasUsersOrQueues(request.account, slots)
+            let total = slots.count + (isMarked ? 1 : 0)
+            StreamResponse.writePage(total: total, offset: offset, limit: limit, into: &json)
+            guard isNames else { return writeInfos(page, into: &json) }
+            let names: [ByteString] = page.map { groups[$0].configuration.name }
+            writeNames(isMarked ? [UpgradeMarker.name] + names : names, into: &json)
         }
+    }
+
+    private func hasUsersOrQueues(_ account: AccountName, _ slots: [GroupSlot]) -> Bool {
+        meta.state.users.usage(of: account).count > 0
+            || slots.contains { groups[$0].configuration.stream.queue != nil }
     }
 
     private func listVersions(
@@ -116,10 +127,10 @@ final class StreamCatalog {
         json.object("wiber_users") { UserSummary.table.write(users, into: &$0) }
     }
 
-    private func writeNames(_ page: ArraySlice<GroupSlot>, into json: inout JSONWriter) {
+    private func writeNames(_ page: [ByteString], into json: inout JSONWriter) {
         json.key("streams")
         guard !page.isEmpty else { return json.null() }
-        json.array(page) { $0.string(groups[$1].configuration.name) }
+        json.array(page) { $0.string($1) }
     }
 
     private func writeInfos(_ page: ArraySlice<GroupSlot>, into json: inout JSONWriter) {

@@ -237,11 +237,11 @@ systemd_root() {
 
 # Installs PostgreSQL, MinIO and mq-bridge in a directory, so that nothing starts on the host.
 recipe_programs() {
-    local folder=.build/clients/recipes wanted=(Tests/Python/recipes.txt Tests/Python/bridge.txt)
-    if cat "${wanted[@]}" | cmp -s - "$folder/recipes.txt"; then return; fi
-    .venv/bin/python scripts/install-programs "${wanted[0]}" "$folder"
-    .venv/bin/python -m pip --quiet --disable-pip-version-check install --upgrade --target "$folder/python" -r "${wanted[1]}"
-    cat "${wanted[@]}" >"$folder/recipes.txt"
+    local folder=.build/clients/recipes lists=(Tests/Python/recipes.txt Tests/Python/bridge.txt)
+    if cat "${lists[@]}" | cmp -s - "$folder/recipes.txt"; then return; fi
+    .venv/bin/python scripts/install-programs "${lists[0]}" "$folder"
+    .venv/bin/python -m pip --quiet --disable-pip-version-check install --upgrade --target "$folder/python" -r "${lists[1]}"
+    cat "${lists[@]}" >"$folder/recipes.txt"
 }
 
 rabbitmq_broker() {

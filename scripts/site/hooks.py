@@ -18,6 +18,9 @@ from mkdocs.structure.nav import Link
 ROOT = Path(__file__).resolve().parents[2]
 INDEX = "docs/README.md"
 DECISIONS = "docs/decisions/0"
+# If the theme itself fails to load Mermaid, the page's search never starts. This shows the diagram's text instead.
+MERMAID = """<script defer src="https://unpkg.com/mermaid@11/dist/mermaid.min.js"
+  onerror="window.mermaid = { initialize() {}, render() { return new Promise(function () {}) } }"></script>"""
 # A warning fails the build.
 log = logging.getLogger("mkdocs.hooks")
 
@@ -117,4 +120,6 @@ def on_page_markdown(markdown, page, **_):
 
 
 def on_page_content(html, **_):
+    if '<pre class="mermaid"' in html:
+        html += MERMAID
     return html.replace('<pre class="mermaid"', '<pre data-search-exclude class="mermaid"')

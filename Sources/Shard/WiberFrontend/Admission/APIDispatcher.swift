@@ -1,8 +1,10 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberCluster
 import WiberJetStream
 import WiberJetStreamService
+import WiberMeta
 import WiberShardContext
 import WiberSubject
 
@@ -11,10 +13,12 @@ final class APIDispatcher {
     /// The router of JetStream requests; `nil` if the API is disabled.
     let jetStream: RequestRouter?
     private unowned let router: NATSRouter
+    private let meta: MetaStore
 
     init(_ lower: FrontendDependencies, _ router: NATSRouter) {
         jetStream = lower.shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         self.router = router
+        meta = lower.cluster.meta
     }
 
     /// Whether a subject may be a request, which is much cheaper to tell than its meaning.
@@ -53,6 +57,12 @@ final class APIDispatcher {
         {
             return true
         }
+        if client.session.identity.user?.storedSince != nil, copiesUsers(space),
+            let user = client.session.identity.user,
+            jetStream.refuseControlOfStandby(message, by: user, in: space.name)
+        {
+            return true
+        }
         if admitted.origin.kind == .client,
             let page = jetStream.users.response(
                 to: message,
@@ -78,6 +88,10 @@ final class APIDispatcher {
             _ = router.route(admitted.forObservers)
         }
         return true
+    }
+
+    private func copiesUsers(_ space: AccountSpace) -> Bool {
+        meta.state.roles[space.name].map { $0.isFollowing && $0.users.areCopies } ?? false
     }
 
     /// Whether an account uses the JetStream of another, so that it must not hear that it has none.

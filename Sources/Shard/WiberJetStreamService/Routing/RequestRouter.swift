@@ -194,6 +194,26 @@ package final class RequestRouter {
         return true
     }
 
+    /// Refuses a request with which a copied user could keep its removal from reaching a standby.
+    package func refuseControlOfStandby(
+        _ message: NATSPublish,
+        by user: User,
+        in account: AccountName
+    ) -> Bool {
+        guard (user.role ?? .reader) < .operator, let subject = JetStreamSubject(message.subject),
+            subject.endpoint.isAdministrative
+        else { return false }
+        let endpoint = subject.endpoint
+        guard
+            ByteString(bytes: subject.stream) == TopicConfiguration.supervisorName
+                || endpoint == .standbyChange
+                || endpoint == .standbyClose && !user.permissions.allowsExactly(endpoint)
+        else { return false }
+        let reason = Forbidden("a copied user needs the role operator to control a standby.")
+        responder.refuse(message, endpoint, in: account, reason)
+        return true
+    }
+
     /// Whether a subject below `$JS.` names a stream that the account has.
     package func namesStream(_ subject: UnsafeRawBufferPointer, of account: AccountName) -> Bool {
         JetStreamSubject(subject).flatMap { slot(named: $0.stream, in: account) } != nil

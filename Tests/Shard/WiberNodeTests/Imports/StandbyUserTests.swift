@@ -82,6 +82,22 @@ struct StandbyUserTests {
         #expect(link.carriedBytes - start < table(link.primary).total.bytes / 2)
     }
 
+    @Test func `a copied client cannot stop the standby to escape its removal`() throws {
+        let link = connect(.copied(upTo: nil))
+        var eve = user("eve")
+        eve.credentials = .passwords([NodeHarness.hash(of: "pw")])
+        change(link.primary, [.add(eve)])
+        #expect(try settle(link) == "")
+        let client = link.standby.tenant("eve")
+        for path in ["STREAM.DELETE.$STANDBY", "STANDBY.CHANGE", "STANDBY.CLOSE"] {
+            let response = link.standby.tenantRequest(client, "$JS.API." + path, "{}")
+            #expect(response.number(of: "code") == 403)
+        }
+        remove("eve", on: link.primary)
+        #expect(try settle(link) == "")
+        #expect(client.isClosed)
+    }
+
     @Test func `the status names a missing setting or permission`() throws {
         let link = connect(.undecided, isPermitted: false)
         #expect(try settle(link) == "")

@@ -26,6 +26,8 @@ package final class AdminService {
     private let messages: MessageReader
 
     private var commandCount: UInt64 = 0
+    /// The account of each change in progress by its token, if there are tenants.
+    private var owners: [UInt64: AccountName] = [:]
 
     init(_ lower: BrokerDependencies, _ backups: Backups, _ messages: MessageReader) {
         shard = lower.shard
@@ -45,10 +47,7 @@ package final class AdminService {
         commandCount += 1
         // These have their own limits.
         if case .changeUsers = command { return perform(token, command, in: account) }
-        guard
-            commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax
-                || command.isRead
-        else {
+        guard let token = command.isRead ? token : takePlace(for: token, in: account) else {
             let text = "Too many admin commands are in progress. Try again in a moment."
             return shard.finishCommand(token, .failed(.overloaded, text))
         }
@@ -65,6 +64,25 @@ package final class AdminService {
             case .late(let text): shard.finishCommand(token, .failed(.noLeader, text))
             }
         }
+    }
+
+    /// Returns the token under which a change goes on, or `nil` if its account gets no place.
+    private func takePlace(for token: UInt64, in account: AccountName) -> UInt64? {
+        let limit = CommandRouter.tasksMax
+        guard shard.tenancy.hasTenants else {
+            return commands.taskCount + lookups.commandLookupCount < limit ? token : nil
+        }
+        let running = owners.filter { !commands.isLasting($0.key) }.values
+        let own = running.count { $0 == account }
+        guard shard.tenancy.admitsPlace(own: own, used: running.count, limit: limit, in: account)
+        else { return nil }
+        var inner = token
+        inner = shard.commandToken { [unowned self] outcome in
+            owners[inner] = nil
+            shard.finishCommand(token, outcome)
+        }
+        owners[inner] = account
+        return inner
     }
 
     // MARK: - Commands

@@ -14,7 +14,7 @@ package final class UserCommands {
     private let commands: CommandRouter
     private let checks: UserChecks
 
-    /// The other changes of several accounts, which leave half of the places to other commands.
+    /// The places for additions and edits, which apply if there are tenants.
     private var edits: SharedBudget
     /// Removals have their own places, so that no flood of other commands can keep a user in.
     private var removals: SharedBudget
@@ -74,8 +74,8 @@ package final class UserCommands {
     }
 
     private func admitsEdit(in account: AccountName) -> Bool {
-        commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax
-            && (!shard.accounts.hasTenants || edits.admits(1, in: account))
+        if shard.accounts.hasTenants { return edits.admits(1, in: account) }
+        return commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax
     }
 
     private func charge(_ count: Int, to account: AccountName, isRemoval: Bool) {

@@ -87,12 +87,13 @@ struct UserConfirmationTests {
         #expect(harness.machines[0].outcomes.contains { code($0) == .overloaded })
     }
 
-    @Test func `tenants that change users leave places for other commands`() {
+    @Test(arguments: [AdminCommand.changeUsers([]), .deleteTopic("none")])
+    func `tenants leave places for the commands of others`(command: AdminCommand) {
         let harness = started()
         harness.reloadTenants { _ in }
         for number in 0..<90 {
             let account = AccountName.tenant(["A", "B", "C"][number / 30])
-            harness.handle(0, .admin(UInt64(200 + number), .changeUsers([]), in: account))
+            harness.handle(0, .admin(UInt64(200 + number), command, in: account))
         }
         harness.handle(0, .admin(300, .createTopic(TopicConfiguration(name: "own", replicas: 1))))
         #expect(harness.run { harness.leader("own") != nil })

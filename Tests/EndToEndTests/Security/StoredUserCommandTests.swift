@@ -83,7 +83,7 @@ extension EndToEnd {
             for node in cluster.nodes { try expectRefusal(of: "ada", by: node) }
             try cluster.succeed("mv new ada; echo 'a-chosen-password' >bob")
             try change("add bob --allow-pub a --password-file bob")
-            try change("add --from - --skip-existing >fleet <<<$'bob\\r\\n\\ncy'")
+            try change("add --from - --skip-existing --save-to fleet <<<$'bob\\r\\n\\ncy'")
             #expect(try cluster.succeed("cut -f1 fleet") == "cy\n")
             try change("add dee --public-key $(wiber nkey generate dee.nk)")
 
@@ -125,6 +125,10 @@ extension EndToEnd {
             try cluster.expectFailure(
                 "(seq 300; echo aa:bb) | wiber user add --from - --token ops",
                 saying: "Line 301: Invalid user name"
+            )
+            try cluster.expectFailure(
+                "seq 3 | wiber user add --from - --token ops",
+                saying: "--save-to"
             )
             try wait(for: "! wiber user info 1 --token ops", toPrint: "no user 1")
         }

@@ -19,8 +19,8 @@ extension UserCommand {
                 With --preset, --allow-pub or --allow-sub, the user may do only what they permit.
 
                 Each line of the file for --from has a name, and optionally a tab and a public \
-                NKey. The command prints each generated password after its name and a tab. With \
-                --save-to, it saves these lines first, so that an interruption loses no password.
+                NKey. The file for --save-to gets each other name with a tab and a generated \
+                password, before any user is added.
 
                 Examples:
                   wiber user add shop --preset publisher:orders
@@ -103,8 +103,13 @@ extension UserCommand {
             return " All subjects are permitted. Limit them with `wiber user edit NAME --preset`."
         }
 
-        /// Prints the passwords after each batch, so that a later failure does not lose them.
         private func enroll(_ listed: [UserCreation]) async throws {
+            guard saveTo != nil || listed.allSatisfy({ $0.nkey != nil }) else {
+                throw ClientError.failed(
+                    .badArguments,
+                    "No user was added. Name a file for the generated passwords with --save-to."
+                )
+            }
             let api = try ManagementClient(servers: client.serverWithAccount)
             let (users, lackingCount) = try await prepare(listed, on: api)
             var total = UserChangeResult(account: "", users: [])
@@ -118,9 +123,6 @@ extension UserCommand {
                 let batch = UserBatch(users: Array(users[start...].prefix(UserBatch.usersMax)))
                 let result = try await send(batch, after: start, to: api)
                 if client.output == .json { Terminal.printJSON(result) }
-                for user in result.users where client.output == .text {
-                    if let password = user.password { Terminal.say("\(user.name)\t\(password)") }
-                }
                 // A node that confirms a batch has applied all earlier ones.
                 total.unconfirmed = result.unconfirmed
                 total.warnings = Set(total.warnings + result.warnings).sorted()
@@ -157,7 +159,7 @@ extension UserCommand {
                         + " --resume to continue an interrupted command."
                 )
             }
-            guard let saveTo else { return (new, existing.count { $0.nkey == nil }) }
+            guard let saveTo else { return (new, 0) }
             return try SavedPasswords.with(saveTo) { file in
                 (try file.assign(to: new, resumes: resume), file.missingCount(among: existing))
             }
@@ -173,12 +175,6 @@ extension UserCommand {
             } catch let error as ClientError {
                 let failure = error.failure
                 var text = "\(failure.error) Users added before that: \(added)."
-                if failure.code == .unknown, saveTo == nil, let first = batch.users.first,
-                    let last = batch.users.last
-                {
-                    text += " The users from \(first.name) to \(last.name) may exist too."
-                    text += " If so, use `wiber user edit NAME --generate-password` for each."
-                }
                 let option = saveTo == nil ? "--skip-existing" : "--resume"
                 text += " To continue, repeat the command with \(option)."
                 throw ClientError.failed(failure.code, text)

@@ -57,8 +57,8 @@ final class APIDispatcher {
         {
             return true
         }
-        if client.session.identity.user?.storedSince != nil, copiesUsers(space),
-            let user = client.session.identity.user,
+        if client.session.identity?.user?.storedSince != nil, copiesUsers(space),
+            let user = client.session.identity?.user,
             jetStream.refuseControlOfStandby(message, by: user, in: space.name)
         {
             return true

@@ -87,7 +87,7 @@ struct UserConfirmationTests {
         #expect(harness.machines[0].outcomes.contains { code($0) == .overloaded })
     }
 
-    @Test(arguments: [AdminCommand.changeUsers([]), .deleteTopic("none")])
+    @Test(arguments: [AdminCommand.changeUsers([]), .deleteTopic(name: "none")])
     func `tenants leave places for the commands of others`(command: AdminCommand) {
         let harness = started()
         harness.reloadTenants { _ in }

@@ -57,7 +57,9 @@ class Retries:
         number = int(delivery.payload)
         if number in self.due:
             assert time.time() >= self.due[number] - 0.05, f"the retry of job {number} was early"
-            assert int(delivery.reply.split(".")[-5]) > 1, f"the first attempt of job {number} is forgotten"
+            # Without a confirmed nak, a failover may forget the delivery (docs/concepts/guarantees.md).
+            attempt = int(delivery.reply.split(".")[-5])
+            assert attempt > 1 or not self.due[number], f"the first attempt of job {number} is forgotten"
             self.done.add(number)
             return self.client.request(delivery.reply, "+ACK")
         delay = self.SHORT if number % 4 else self.LONG
@@ -74,7 +76,7 @@ class Retries:
         self.client, waiting = client, set(self.due) - self.done
         eventually(lambda: not self.work())
         for number in waiting:
-            self.due[number] = 0
+            self.due[number] = min(self.due[number], time.time())
         client.ask_all([(f"$JS.API.CONSUMER.MSG.RETRY.retries.worker.{number}", "") for number in waiting])
         while waiting - self.done:
             eventually(self.work)

@@ -65,7 +65,7 @@ struct ConsumerMover {
         let subject = Endpoint.consumerKeys.path(plan.name, consumer.name)
         let keys = try? await origin.jetStream.ask(subject)
         if let keys, keys.number("override_count") ?? 0 == 0 { return }
-        let remedy = keys == nil ? "$JS.API.\(subject)" : "resume and reset those keys"
+        let remedy = keys == nil ? Endpoint.apiRoot + subject : "resume and reset those keys"
         throw ClientError.failed(
             .badState,
             "Nothing was cut over, because consumer \(plan.name)/\(consumer.name) would lose any"

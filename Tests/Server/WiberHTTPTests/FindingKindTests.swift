@@ -135,6 +135,12 @@ struct FindingKindTests {
             usage["n2"] = try make.usage("ttl_memory", percent: 0)
         }
 
+        private mutating func ageCertificate(_ kind: Finding.Kind) {
+            let expiry = CertificateExpiry(seconds: 86_400, kind: .own, ports: [])
+            state.cluster.nodes[0].certificate =
+                (expiry, kind == .certificateExpired ? .expired : .expiring)
+        }
+
         /// The switch is exhaustive, so a new kind needs a case here.
         mutating func cause(_ kind: Finding.Kind) throws {
             switch kind {
@@ -149,10 +155,7 @@ struct FindingKindTests {
             case .topicUnderReplicated: orders.availability = .lagging
             case .topicRefusing: orders.trouble.refusal = .init(.accountFull, at: state.clusterTime)
             case .archiveUnreadable: orders.trouble.archiveProblem = "It is gone. Look for it."
-            case .certificateExpired, .certificateExpiring:
-                let expiry = CertificateExpiry(seconds: 86_400, kind: .own, ports: [])
-                state.cluster.nodes[0].certificate =
-                    (expiry, kind == .certificateExpired ? .expired : .expiring)
+            case .certificateExpired, .certificateExpiring: ageCertificate(kind)
             case .standbyStopped: follow(lag: 20, problem: "The primary does not answer. Promote.")
             case .standbyLagging: follow(lag: 90)
             case .standbyOrphaned: orders.standby = .orphan

@@ -170,11 +170,13 @@ extension Finding.Kind {
         return allCases.compactMap { kind in counts[kind].map { (kind, $0) } }
     }
 
+    private static func counted(_ count: Int, _ noun: String, _ rest: String) -> String {
+        Wording.count(count, noun) + (rest.isEmpty ? "" : " " + rest)
+    }
+
     /// Counts the findings of this kind for the summary; `nil` if the summary has them anyway.
     func phrase(_ count: Int) -> String? {
-        func of(_ noun: String, _ rest: String = "") -> String {
-            Wording.count(count, noun) + (rest.isEmpty ? "" : " " + rest)
-        }
+        func of(_ noun: String, _ rest: String = "") -> String { Self.counted(count, noun, rest) }
         return switch self {
         case .noQuorum, .nodeDown: nil
         case .diskHung: of("hung disk")

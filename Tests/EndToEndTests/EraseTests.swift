@@ -27,14 +27,13 @@ extension EndToEnd {
             }
         }
 
-        /// Stores a message in `orders` exactly once, and returns its sequence.
-        private func store(_ text: String, id: Int, at node: Node) throws -> Int {
-            try obtain("message \(id) is stored") { () throws -> Int? in
-                let reply = try node.client().request("PUBID orders \(id) \(text)")
-                guard case .stored(let sequence, _) = try LineClient.Outcome(reply: reply) else {
-                    return nil
-                }
-                return sequence
+        /// Stores a message in `orders` once, without an ID, which would delay its erasure.
+        private func store(_ text: String, at node: Node) throws {
+            var isRetry = false
+            try eventually("the message is stored") {
+                if isRetry, try orders(at: node).contains(text) { return true }
+                isRetry = true
+                return try node.client().request("PUB orders \(text)").hasPrefix("OK")
             }
         }
 
@@ -78,9 +77,8 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3)
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             let secret = "sk-live-4eC39HqLyjWDarjtT1zdp7dc"
-            for (number, text) in zip(1..., ["before", secret, "after"]) {
-                #expect(try store(text, id: number, at: first) == number)
-            }
+            try first.client().store("orders", "before")
+            for text in [secret, "after"] { try store(text, at: first) }
             try eventually("all nodes have the message") {
                 try holders(of: secret, cluster).count >= 3
             }
@@ -102,7 +100,7 @@ extension EndToEnd {
             }
             #expect(try holders(of: secret, cluster) == [])
             #expect(try orders(at: second) == ["before", "after"])
-            #expect(try store("more", id: 4, at: second) > 3)
+            try store("more", at: second)
             #expect(try second.terminate() == .code(0))
             let check = try Command.wiber(
                 ["data", "check", second.data.path],

@@ -24,11 +24,12 @@ Target = namedtuple("Target", "cluster prefix names port")
 
 @cache
 def build_generator(directory):
-    generator = directory / "generator"
+    # Another run may be using the generator, so it is replaced in one step.
+    generator = directory / f"generator.{os.getpid()}"
     flags = "-std=c11 -D_GNU_SOURCE -O2 -flto -Wall -Wextra -Werror".split()
     sources = Path(__file__).with_name("generator").glob("*.c")
     run("gcc", *flags, "-o", generator, *sources, "-lssl", "-lm")
-    return generator
+    return generator.replace(directory / "generator")
 
 
 class Bench:

@@ -18,15 +18,11 @@ package struct BacklogLimit {
 
     /// The key for the automatic limit under which the queues have grown, in bytes.
     private static let grantedKey: ByteString = "_wiber.backlog_granted"
-    /// The size of a topic from which its limit is worth a change of the metadata.
-    private static let recordedBytesMin: UInt64 = 64 << 10
     private static let sharesOfStorage: UInt64 = 10
 
     private var bytes: UInt64?
     /// The automatic limit, which falls only once the whole topic is within the new one.
     private var granted: UInt64?
-    /// The topic's size from which the metadata needs ``granted``; `nil` if it is up to date.
-    private var recordsFrom: UInt64?
     private var nextRefresh = Instant.zero
     private var nextWarning = Instant.zero
 
@@ -35,7 +31,6 @@ package struct BacklogLimit {
         if nextRefresh <= context.shard.now { refresh(context, slot) }
         guard let bytes else { return nil }
         let queued = context.lower.replicas.groups.withTopic(slot) { $0.liveBytes }
-        if let recordsFrom, queued >= recordsFrom { record(bytes, context, slot) }
         return queued > bytes ? bytes : nil
     }
 
@@ -43,7 +38,6 @@ package struct BacklogLimit {
         let (lower, groups) = (context.lower, context.lower.replicas.groups)
         let metadata = groups[slot].configuration.stream.metadata
         nextRefresh = context.shard.now + .seconds(1)
-        recordsFrom = nil
         guard metadata[Self.metadataKey] == Self.automatic else {
             bytes = metadata[Self.metadataKey].flatMap { UInt64($0.text) }
             return
@@ -58,14 +52,12 @@ package struct BacklogLimit {
         let queued = groups.withTopic(slot) { $0.liveBytes }
         let limit = queued <= share ? share : max(share, granted ?? recorded)
         (bytes, granted) = (limit, limit)
-        if limit > recorded { recordsFrom = Self.recordedBytesMin }
         // The size of some file systems changes a little all the time.
-        if limit < recorded - recorded / 8 { recordsFrom = 0 }
+        if limit > recorded || limit < recorded - recorded / 8 { record(limit, context, slot) }
     }
 
     /// Stores the automatic limit for later leaders; the next refresh notices a lost command.
-    private mutating func record(_ limit: UInt64, _ context: DeliveryContext, _ slot: GroupSlot) {
-        recordsFrom = nil
+    private func record(_ limit: UInt64, _ context: DeliveryContext, _ slot: GroupSlot) {
         let (cluster, id) = (context.lower.cluster, context.lower.replicas.groups[slot].id)
         guard let old = cluster.meta.state.topic(id)?.configuration, !old.isInert else { return }
         var new = old

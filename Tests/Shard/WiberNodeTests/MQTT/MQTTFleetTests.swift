@@ -178,6 +178,31 @@ struct MQTTFleetTests {
         #expect((dropped(harness, at: 0) ?? 0) > 0)
     }
 
+    @Test func `a small queue survives a restart with a lower storage limit`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        func send(count: Int) {
+            let sender = Device("sender", harness)
+            sender.user = "A"
+            sender.connect(to: 0)
+            for _ in 0..<count { sender.publish("a", String(repeating: "x", count: 4_000)) }
+            sender.disconnect()
+            harness.run(for: .seconds(2))
+        }
+        harness.reloadTenants { $0["A"]?.jetStream?.all.diskBytes = 100_000_000 }
+        let absent = Device("absent", harness)
+        absent.user = "A"
+        absent.connect(to: 0).subscribe("a").disconnect()
+        send(count: 10)
+        harness.kill(0)
+        harness.start(0)
+        harness.reloadTenants { $0["A"]?.jetStream?.all.diskBytes = 200_000 }
+        #expect(harness.becomesReady(0))
+        harness.run(for: .seconds(2))
+        send(count: 1)
+        absent.connect(to: 0)
+        #expect(harness.run { absent.payloads.count == 11 })
+    }
+
     @Test func `by default, an absent device cannot fill its account`() {
         let harness = NodeHarness.mqtt(nodes: 1)
         harness.reloadTenants { $0["A"]?.jetStream?.all.diskBytes = 40_000 }

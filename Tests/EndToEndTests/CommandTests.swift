@@ -161,6 +161,38 @@ extension EndToEnd {
             }
         }
 
+        @Test func `cluster up names a node that was restarted by hand and outlives it`() throws {
+            let cluster = try Cluster(nodes: 3)
+            defer { withExtendedLifetime(cluster) {} }
+            let output = cluster.folder.appending(path: "up.out")
+            func said() -> String { (try? String(contentsOf: output, encoding: .utf8)) ?? "" }
+            func start(_ command: [String]) throws -> ChildProcess {
+                let data = cluster.folder.appending(path: "data").path
+                let options = ["--config", cluster.configuration.path, "--data", data]
+                let process = try ChildProcess(
+                    [try Settings.binary()] + command + options,
+                    folder: cluster.folder,
+                    output: output,
+                    errors: output
+                )
+                try eventually("n3 ready", within: .seconds(60)) {
+                    try HTTP.get("/healthz", port: cluster.nodes[2].httpPort).status == 200
+                }
+                return process
+            }
+            let up = try start(["cluster", "up"])
+            let file = cluster.nodes[2].data.appending(path: "wiber.pid")
+            let text = try String(contentsOf: file, encoding: .utf8)
+            let pid = try #require(pid_t(text.trimmingCharacters(in: .whitespacesAndNewlines)))
+            kill(pid, SIGKILL)
+            try eventually("n3 has ended", within: .seconds(60)) { said().contains("To restart") }
+            let node = try start(["serve", "--node", "n3"])
+            defer { _ = try? node.end(SIGKILL) }
+            #expect(try up.end(SIGINT, within: .seconds(60)) == .code(0), "\(said())")
+            #expect(said().contains("n3 is still running"), "\(said())")
+            #expect(!said().contains("All nodes have stopped"), "\(said())")
+        }
+
         @Test func `cluster up names a port that is in use`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let command = try Command.wiber([

@@ -104,7 +104,12 @@ final class ClusterLauncher: Sendable {
         introduce(console: console)
         let isStopping = await follow(hasConsole: console != nil)
         await server.stop()
-        say("All nodes have stopped.")
+        let running = configuration.nodes.filter { process(of: $0.name) != nil }
+        for node in running {
+            say("\(node.name) is still running, because it was started separately.")
+            say("  To stop it: kill $(cat \(dataDirectory)/\(node.name)/wiber.pid)")
+        }
+        if running.isEmpty { say("All nodes have stopped.") }
         return isStopping ? 0 : 1
     }
 

@@ -6,6 +6,7 @@ import WiberClient
 import WiberCredentials
 import WiberJetStream
 import WiberNIO
+import WiberNode
 import WiberNodeClient
 import WiberShardContext
 
@@ -54,11 +55,28 @@ final class Caller: Sendable {
     func topic(_ name: String) -> TopicName { TopicName(name, in: account) }
 
     func administer(_ command: AdminCommand, on host: ShardHost) async throws -> AdminOutcome {
+        // A standby that no longer follows would miss this user's removal.
+        if let user, user.storedSince != nil, user.role != .admin, Self.controlsStandby(command),
+            try await host.inspect({ AppliedUsers.areCopies(in: self.account, $0) })
+        {
+            let text =
+                "This standby copies stored users, so a stored user needs the role admin to control"
+                + " it. Log in as an admin, or as an operator of the configuration file."
+            return .failed(.forbidden, text)
+        }
         guard isCurrent(on: host) else { return .failed(.forbidden, Self.outdated) }
         guard let permissions = user?.permissions, !permissions.isUnrestricted else {
             return try await host.administer(command, in: account)
         }
         return try await host.administer(.restricted(permissions, command), in: account)
+    }
+
+    private static func controlsStandby(_ command: AdminCommand) -> Bool {
+        guard case .jetStream(let subject, _) = command else {
+            return !command.isRead && command.topic == TopicConfiguration.supervisorName.text
+        }
+        let bytes = Array((Endpoint.apiRoot + subject).utf8)
+        return bytes.withUnsafeBytes { JetStreamSubject($0)?.controlsStandby == true }
     }
 
     /// Runs `body` with a connection that reads the messages of topics.

@@ -200,16 +200,12 @@ package final class RequestRouter {
         by user: User,
         in account: AccountName
     ) -> Bool {
-        guard (user.role ?? .reader) < .operator, let subject = JetStreamSubject(message.subject),
-            subject.endpoint.isAdministrative
+        guard user.role != .admin, let subject = JetStreamSubject(message.subject),
+            subject.controlsStandby
         else { return false }
         let endpoint = subject.endpoint
-        guard
-            ByteString(bytes: subject.stream) == TopicConfiguration.supervisorName
-                || endpoint == .standbyChange
-                || endpoint == .standbyClose && !user.permissions.allowsExactly(endpoint)
-        else { return false }
-        let reason = Forbidden("a copied user needs the role operator to control a standby.")
+        if endpoint == .standbyClose, user.permissions.allowsExactly(endpoint) { return false }
+        let reason = Forbidden("a copied user needs the role admin to control a standby.")
         responder.refuse(message, endpoint, in: account, reason)
         return true
     }

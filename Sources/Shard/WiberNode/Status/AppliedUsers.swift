@@ -20,6 +20,12 @@ public struct AppliedUsers: Sendable {
         isReplicated = !core.shard.configuration.isMesh
     }
 
+    /// Whether the account is a standby that has the users of its primary.
+    public static func areCopies(in account: AccountName, _ core: ShardCore) -> Bool {
+        let role = core.cluster.meta.state.role(of: account)
+        return role.isFollowing && role.users.areCopies
+    }
+
     /// Whether another cluster has taken over the account, so that its users will replace these.
     public static func areSuperseded(in account: AccountName, _ core: ShardCore) -> Bool {
         let role = core.cluster.meta.state.role(of: account)

@@ -6,8 +6,10 @@ import pathlib
 
 from wibertests.mqtt.peers import Device
 from wibertests.recovery.sites import Site, api, until
+from wibertests.rig.web import HTTPClient
 
 SHOP = ["--account", "shop"]
+PASSWORD = "a-long-password"
 
 
 class CopyingSite(Site):
@@ -74,6 +76,19 @@ async def has_roles(site):
     await client.close()
 
 
+async def refuse_a_copied_operator(site, remote):
+    await site.run("standby", "start", remote)
+    client = HTTPClient(site.cluster.first.http, ("evelyn", PASSWORD))
+    client.ok("GET /api/standby/role")
+    for line, body in [
+        ("DELETE /api/standby", None),
+        ("DELETE /api/topics/%24STANDBY", None),
+        ("POST /api/standby/promote", {}),
+        ("POST /api/standby/role", {"action": "stop"}),
+    ]:
+        client.refused(line, 403, "FORBIDDEN", body)
+
+
 async def switch_to(site, remote):
     # The command returns once the standby is complete, also if it already follows.
     await site.run("standby", "start", remote)
@@ -101,14 +116,16 @@ async def main():
     east = CopyingSite("east")
     await has_roles(east)
     await api(await east.connect("shop"), "STREAM.CREATE.orders", {"name": "orders"})
+    pathlib.Path("password").write_text(PASSWORD)
     for name, role in ("anna", "reader"), ("boss", "admin"), ("evelyn", "operator"):
-        await east.run("user", "add", name, "--role", role, *SHOP)
+        await east.run("user", "add", name, "--role", role, "--password-file", "password", *SHOP)
     await back_up_and_restore(east)
     await interrupt_a_restore(east)
 
     west = CopyingSite("west", follows=(east, "switch-"))
     await has_roles(west)
     east.follow(west, "switch-")
+    await refuse_a_copied_operator(west, "east-shop")
     await switch_to(west, "east-shop")
     assert await west.names() == {"anna", "boss", "evelyn"}
     await west.run("user", "rm", "evelyn", *SHOP)

@@ -82,9 +82,10 @@ struct StandbyUserTests {
         #expect(link.carriedBytes - start < table(link.primary).total.bytes / 2)
     }
 
-    @Test func `a copied client cannot stop the standby to escape its removal`() throws {
-        let link = connect(.copied(upTo: nil))
-        var eve = user("eve")
+    @Test(arguments: [false, true])
+    func `a copied user cannot stop the standby to escape its removal`(isOperator: Bool) throws {
+        let link = connect(.copied(upTo: .operator))
+        var eve = user("eve", role: isOperator ? .operator : nil)
         eve.credentials = .passwords([NodeHarness.hash(of: "pw")])
         change(link.primary, [.add(eve)])
         #expect(try settle(link) == "")

@@ -1,0 +1,10 @@
+import WiberBase
+
+extension JetStreamSubject {
+    /// Whether the request can start, stop, promote or disturb the account's standby.
+    package var controlsStandby: Bool {
+        guard endpoint.isAdministrative else { return false }
+        return endpoint == .standbyChange || endpoint == .standbyClose
+            || ByteString(bytes: stream) == TopicConfiguration.supervisorName
+    }
+}

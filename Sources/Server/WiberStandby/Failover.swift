@@ -188,6 +188,20 @@ package struct Failover: Sendable {
         state = try await standby.wait(seconds: seconds) { $0.status.map(isDone) ?? true }
     }
 
+    /// Refuses a promotion that may undo the removal of a stored user or of a password.
+    package func requireCurrentUsers() throws {
+        guard mode == .afterLoss || mode == .forced, state.role.isFollowing,
+            state.role.users.areCopies
+        else { return }
+        let time: String = status.completeUntil?.rfc3339 ?? "the last copy"
+        throw ClientError.failed(
+            .badState,
+            "Nothing was promoted, because the stored users of account \(state.account) may be outdated."
+                + " A user or a password that the primary has removed since \(time) would stay valid."
+                + " Check `wiber user ls\(standby.option)`, add --keep-users, and repeat such changes afterwards."
+        )
+    }
+
     private func refusal(_ text: String) -> ClientError {
         .failed(
             .badState,

@@ -135,6 +135,8 @@ struct StandbyCommand: ParsableCommand {
         var undo = false
         @Flag(help: "Promote although the primary is running, or the standby is incomplete.")
         var force = false
+        @Flag(help: "Keep the copied users, although they may lack the latest removals.")
+        var keepUsers = false
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
@@ -162,6 +164,7 @@ struct StandbyCommand: ParsableCommand {
                     mode,
                     progress: StandbyReport.showProgress
                 )
+                for failover in failovers where !keepUsers { try failover.requireCurrentUsers() }
                 let results = await AccountResults(for: failovers) { try await $0.perform() }
                 for outcome in results.values { StandbyReport.print(outcome, as: client.output) }
                 try results.check(escaping: Terminal.safe)

@@ -107,7 +107,8 @@ async def fail_over_without_an_admin(east, west):
 
     await until("a finding", lambda: prints("does not have the stored users", west, "doctor"))
     east.follow(None)
-    promotion = await west.run("standby", "promote", "--force", *SHOP, status=None)
+    assert "--keep-users" in await west.run("standby", "promote", "--force", *SHOP, status=1)
+    promotion = await west.run("standby", "promote", "--force", "--keep-users", *SHOP, status=None)
     assert "Promoted account" not in promotion or "repeat such changes" in promotion
     await until("a warning", lambda: prints("Remove the user there too", east, "user", "rm", "anna", *SHOP))
 

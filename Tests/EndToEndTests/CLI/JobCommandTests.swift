@@ -71,7 +71,7 @@ extension EndToEnd {
             try wait(for: "pub sms.acme x --priority high 2>&1", toPrint: "ignores priorities")
             try cluster.succeed("wiber pub sms.acme x --id b --delay 1h")
             try wait(for: "job info sms b --key acme", toPrint: "delayed")
-            try expect("pub sms.acme x --id b 2>&1", prints: "second job")
+            try cluster.expectFailure("wiber pub sms.acme x --id b", saying: "sent with a delay")
             try cluster.succeed("wiber consumer pause sms workers")
             try expect("queue info sms", prints: "is paused")
             try wait(for: "topic purge sms --yes", toPrint: "duplicates")

@@ -11,6 +11,12 @@ extension TopicConfiguration {
         return ByteString(bytes: name.utf8.dropFirst(prefix.utf8.count))
     }
 
+    /// The other topic of the same job queue that accepts new jobs, if this one does.
+    public var queueTwin: TopicName? {
+        guard let part = stream.queue?.part, part != .dead, let queueName else { return nil }
+        return TopicName(part == .jobs ? DelayQueue.name(for: name) : queueName, in: account)
+    }
+
     /// The names that the topics have which this one owns, whether or not they exist.
     public var partNames: [ByteString] {
         let parts: [JobQueue.Part] = intended.isJobQueue ? [.delayed, .dead] : [.delayed]

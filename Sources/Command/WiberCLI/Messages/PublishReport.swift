@@ -84,7 +84,7 @@ struct PublishReport {
         guard let earlierState, output.duplicate == false else { return }
         Terminal.printError(
             "Warning: this is a second job with this ID, and the first is \(earlierState). An ID is"
-                + " a duplicate only within the window, and if both jobs or neither are delayed."
+                + " a duplicate only within the deduplication window."
         )
     }
 }

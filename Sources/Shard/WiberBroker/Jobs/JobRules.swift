@@ -41,6 +41,14 @@ struct JobRules {
         return true
     }
 
+    /// The refusal of an ID that ``TwinIDs`` has found, whose first job may not be committed.
+    static func refusalOfTwin(isDelayed: Bool) -> PublishRefusal {
+        refusal(
+            "its ID was already sent \(isDelayed ? "without" : "with") a delay. Repeat that publish"
+                + " with the same headers, or use a new ID for a new job"
+        )
+    }
+
     /// Adds the header with the ID of a new job, which will have `sequence`.
     func addID(
         of body: MessageBody,

@@ -32,6 +32,7 @@ final class PublishAdmission: TopicComponent {
     private let idle: IdleExpiry
     unowned var interest: (any InterestOracle)?
     private let lastIDs: LastIDLoader
+    private let twins: TwinIDs
     let rewriter: PublishRewriter
     let subjects: PublishSubjects
     let republisher: Republisher
@@ -74,6 +75,7 @@ final class PublishAdmission: TopicComponent {
         self.commits = commits
         self.idle = idle
         lastIDs = LastIDLoader(lower, commits)
+        twins = TwinIDs(lower)
         rewriter = PublishRewriter(lower)
         subjects = PublishSubjects(lower, rewriter.mapper)
         republisher = Republisher(lower)
@@ -135,7 +137,10 @@ final class PublishAdmission: TopicComponent {
                 run.outcomes.record(error)
             }
         }
-        if !keys.isEmpty || run.usesFeatures { ids[slot]?.forgetAnswers() }
+        if !keys.isEmpty || run.usesFeatures {
+            ids[slot]?.forgetAnswers()
+            if context.rules.rewrites { twins.forgetAnswers(slot) }
+        }
         topics[slot].releaseSubjects(of: .run, count: run.count)
         finish(context)
         groups.markDirty(slot)
@@ -217,6 +222,9 @@ final class PublishAdmission: TopicComponent {
         guard hasIndex || !mayWait else { return false }
         var isReady = subjects.load(run, context.rules, for: .run, slot) || !mayWait
         guard findKeys(&run, context, mayWait: mayWait) else { return false }
+        if run.hasIDs, context.rules.dedup.jobs != nil {
+            guard twins.mark(&run, slot, now: context.now) || !mayWait else { return false }
+        }
         guard mayWait, run.usesFeatures else { return isReady }
         for publish in run.publishes {
             if !publish.body.isBatch {
@@ -266,6 +274,7 @@ final class PublishAdmission: TopicComponent {
         guard context.rules.rewrites || publish.options.usesFeature else {
             return try store(publish.body, publish.options, nil, key, &context, &outcomes)
         }
+        if key.isInTwin { throw JobRules.refusalOfTwin(isDelayed: context.rules.isDelayQueue) }
         let rewrite = try rewriter.rewrite(publish, context)
         try rewrite.apply(to: publish.body) { body throws(PublishRefusal) in
             let options = rewrite.options(of: body, given: publish.options)
@@ -438,6 +447,7 @@ final class PublishAdmission: TopicComponent {
     func stopLeading(_ slot: GroupSlot) {
         republisher.stopLeading(slot)
         fences.drop(slot)
+        twins.stopLeading(slot)
     }
 
     /// Clears the state of a slot that now holds another group, or none.

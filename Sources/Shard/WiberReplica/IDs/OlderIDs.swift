@@ -34,6 +34,9 @@ package final class OlderIDs {
     /// Whether a search would have to wait for work that is already under way.
     package var isBusy: Bool { isLookingUp || !wanted.isEmpty || !files.gaps.isEmpty }
 
+    /// Whether the filters leave it open that a file has a digest.
+    package func mayContain(_ digest: Digest128) -> Bool { files.mayContain(digest) }
+
     /// Searches for a digest, and schedules a read if the filters cannot rule it out.
     package func match(_ digest: Digest128) -> Match {
         guard files.gaps.isEmpty else { return .unknown }

@@ -212,6 +212,25 @@ struct JobStoreTests {
                 #expect(try find("\(number)", harness).sequences == [Sequence(number + 10)])
             }
             #expect(harness.streams("INFO.mail").number(of: "num_subjects") == 1)
+            let late = harness.natsClient(0)
+            let twin = harness.publish(late, "mail.acme", "Nats-Msg-Id: 1", "Wiber-Delay: 1h")
+            #expect(twin.contains("sent without a delay"))
         }
+    }
+
+    @Test func `an ID is refused if it was sent with the other kind of publish`() {
+        let desk = JobDesk(nodes: 3, ["dedup_window": "20s"])
+        let harness = desk.harness
+        let client = harness.natsClient(2)
+        desk.add("now", in: .done)
+        desk.add("later", in: .delayed)
+        harness.run(for: .milliseconds(100))
+        let delayed = harness.publish(client, "mail.acme", "Nats-Msg-Id: now", "Wiber-Delay: 1h")
+        #expect(delayed.contains("sent without a delay"))
+        #expect(harness.publish(client, "mail.acme", "Nats-Msg-Id: later").contains("with a delay"))
+        desk.add("later", key: "zeta")
+        desk.add("now")
+        harness.run(for: .seconds(21))
+        desk.add("later")
     }
 }

@@ -37,8 +37,17 @@ extension DataCommand {
         @Argument(help: "A node's data directory.") var directory: String
         @Flag(name: .shortAndLong, help: "Recover the node. Without it, nothing is changed.")
         var yes = false
+        @Flag(help: "Keep the stored users, although they may lack the latest removals.")
+        var keepUsers = false
+        @Flag(help: "Recover without the stored users.") var dropUsers = false
         @OptionGroup var outputOptions: OutputOptions
         private var output: OutputFormat { outputOptions.format }
+
+        func validate() throws {
+            if keepUsers, dropUsers {
+                throw ValidationError("Pass only one of --keep-users and --drop-users.")
+            }
+        }
 
         func run() throws {
             let path = try DataDirectories.findOne(directory, output)
@@ -67,6 +76,11 @@ extension DataCommand {
                 other nodes with their old data directories.
                 The old files are in \(kept). Delete them when you no longer need them.
                 """
+            if salvage == nil, keepUsers || dropUsers {
+                Terminal.printError(
+                    "The interrupted run has already kept or dropped the users. Check `wiber user ls`."
+                )
+            }
             say(salvage, advice, oldFiles: kept)
         }
 
@@ -83,13 +97,20 @@ extension DataCommand {
             _ data: DataDirectory
         ) throws -> NodeSalvage {
             do {
-                let salvage = try NodeSalvage(data.disk)
+                var salvage = try NodeSalvage(data.disk)
+                if dropUsers { salvage.dropUsers() }
+                guard keepUsers || salvage.userCount == 0 else {
+                    let risk = SalvageReport(salvage: salvage).userAdvice.joined()
+                    throw output.failure(.badArguments, "Nothing was changed. \(risk)")
+                }
                 if salvage.clusterID != nil || !salvage.topics.isEmpty {
                     // A node's directory is named after the node.
                     let name = URL(filePath: data.path).standardizedFileURL.lastPathComponent
                     try recovery.prepare(salvage, nodeName: salvage.nodeName ?? name)
                     return salvage
                 }
+            } catch let reported as ExitCode {
+                throw reported
             } catch {
                 let isFull = (error as? DiskError)?.isNoSpace ?? false
                 let advice =

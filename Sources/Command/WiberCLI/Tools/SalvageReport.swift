@@ -26,9 +26,9 @@ struct SalvageReport {
     var userAdvice: [String] {
         guard salvage.userCount > 0 else { return [] }
         return [
-            "This node has \(Units.count(salvage.userCount, "stored user")). A recovery keeps them,"
-                + " and an export does not. If the node has missed or lost a change, a removed user or"
-                + " an old password works again. Check `wiber user ls` after a recovery."
+            "This node has \(Units.count(salvage.userCount, "stored user")). A recovery needs"
+                + " --keep-users or --drop-users. If you keep them and the node has missed a change, a"
+                + " removed user or an old password works again, so check `wiber user ls` afterwards."
         ]
     }
 

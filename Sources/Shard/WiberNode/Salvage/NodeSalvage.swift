@@ -17,7 +17,7 @@ public struct NodeSalvage {
     /// The number of stored users, which a recovery keeps.
     public var userCount: Int { catalog.users.count }
     let superblock: Superblock?
-    let catalog: TopicCatalog
+    private(set) var catalog: TopicCatalog
 
     /// Reads all of a data directory, and changes nothing.
     ///
@@ -48,6 +48,9 @@ public struct NodeSalvage {
             )
         }
     }
+
+    /// Leaves the stored users out of a recovery, because the node may have missed a removal.
+    public mutating func dropUsers() { catalog.dropUsers() }
 
     /// The cluster that the directory belongs to, or `nil` if it has joined none.
     public var clusterID: UniqueID? {

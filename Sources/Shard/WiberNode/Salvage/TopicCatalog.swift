@@ -75,6 +75,16 @@ struct TopicCatalog {
     /// The newest JWT of each account, ordered by name.
     var accounts: [AccountRecord] { accountRecords.values.sorted { $0.name < $1.name } }
 
+    /// Forgets all users, and any claim to have those of a primary.
+    mutating func dropUsers() {
+        users = StoredUsers()
+        for (account, old) in roles where old.users.areCopies {
+            var role = old
+            role.users = .missing
+            lateRoles[account] = role
+        }
+    }
+
     private mutating func keep(_ record: AccountRecord) {
         guard record.issuedAt >= accountRecords[record.name]?.issuedAt ?? 0 else { return }
         accountRecords[record.name] = record

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import pathlib
+import shutil
 
 from wibertests.mqtt.peers import Device
 from wibertests.recovery.sites import Site, api, until
@@ -38,6 +39,11 @@ async def back_up_and_restore(site):
     assert "Left 2 existing users" in await other.run(*restore, "--users", "--admins")
     assert await other.names() == {"anna", "boss", "evelyn"}
     other.cluster.kill()
+    assert "--drop-users" in await other.run("data", "recover", "other/n1", "--yes", status=1)
+    shutil.copytree("other/n1", "copy/n1")
+    for folder, choice, count in ("other/n1", "--keep-users", 3), ("copy/n1", "--drop-users", None):
+        await other.run("data", "recover", folder, "--yes", choice)
+        assert json.loads(await other.run("data", "recover", folder, "--json")).get("stored_users") == count
 
 
 async def interrupt_a_restore(site):

@@ -4,7 +4,10 @@ package struct BackupAPI: Sendable {
         .get,
         "/api/topics/{name}/backup",
         "Streams the blocks of a topic's backup.",
-        access: .manage
+        access: .manage,
+        query: [
+            RouteParameter("no_users", .text, "Confirms that the stream has no stored users.")
+        ]
     )
     package let beginRestore = Route<RawBody, Done>(
         .post,

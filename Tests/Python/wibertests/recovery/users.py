@@ -22,6 +22,8 @@ class CopyingSite(Site):
 
 
 async def back_up_and_restore(site):
+    # This is the request of the command of release 0.2.
+    HTTPClient(site.cluster.first.http, ("shop", "pw")).refused("GET /api/topics/orders/backup", 400, "BAD_STATE")
     assert "lacks 3 stored users" in await site.run("backup", "--all", "--to", "topics", user="shop")
     assert "Backed up 3 stored users" in await site.run("backup", "--all", "--to", "all")
     assert "Verified 3 stored users" in await site.run("backup", "--verify", "all")

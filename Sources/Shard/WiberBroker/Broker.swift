@@ -74,7 +74,7 @@ package final class Broker {
         logFences = LogFences(lower, commits, consumerLog)
         indexFlags = IndexFlagWriter(lower, commits, consumerLog)
         idle = IdleExpiry(lower, commits)
-        admission = PublishAdmission(lower, commits, idle)
+        admission = PublishAdmission(lower, commits, consumerLog, idle)
         publisher = Publisher(lower, commits, idle, admission)
         internalPublisher = InternalPublisher(groups, transport.clients, publisher)
         autoCreation = TopicAutoCreation(lower, publisher)

@@ -68,7 +68,7 @@ extension EndToEnd {
                 prints: "wiber user add acme --preset tenant:sms"
             )
             try expect("queue info sms", prints: "5s..1h")
-            try wait(for: "pub sms.acme x --priority high 2>&1", toPrint: "ignores priorities")
+            try cluster.expectFailure("wiber pub sms.acme x --priority high", saying: "priorities")
             try cluster.succeed("wiber pub sms.acme x --id b --delay 1h")
             try wait(for: "job info sms b --key acme", toPrint: "delayed")
             try cluster.expectFailure("wiber pub sms.acme x --id b", saying: "sent with a delay")

@@ -235,13 +235,6 @@ struct Pub: AsyncParsableCommand {
     ) async throws {
         try await WiberClient.withCommandConnection(node, name: "wiber pub") { server in
             try await store(body, on: server, report)
-            guard report.isQueue, headers[Self.priorityHeader] != nil,
-                await QueueSetup(server).ignoresPriorities(report.topic)
-            else { return }
-            Terminal.printError(
-                "Warning: queue \(report.topic) ignores priorities. Enable them with"
-                    + " `wiber queue edit \(report.topic) --message-priorities`."
-            )
         }
     }
 

@@ -1,6 +1,5 @@
 import WiberBase
 package import WiberClient
-import WiberConsumer
 import WiberJSON
 package import WiberJetStream
 import WiberNodeClient
@@ -55,15 +54,6 @@ package struct QueueSetup: Sendable {
             .info(topic: name, consumer: JobQueue.consumerName.text, explains: true)
         )
         return info.text("wiber_explanation")
-    }
-
-    /// Returns whether a queue is known to ignore priorities, which a tenant may not ask.
-    package func ignoresPriorities(_ name: String) async -> Bool {
-        let info = try? await server.send(
-            .info(topic: name, consumer: JobQueue.consumerName.text, explains: false)
-        )
-        guard let metadata = info?.object("config")?.object("metadata") else { return false }
-        return metadata.text(Scheduling.prioritiesKey.text) != "true"
     }
 
     /// Returns the current settings of a queue.

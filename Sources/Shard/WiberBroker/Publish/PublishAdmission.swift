@@ -59,7 +59,12 @@ final class PublishAdmission: TopicComponent {
         var newest: Timestamp?
     }
 
-    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ idle: IdleExpiry) {
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ idle: IdleExpiry
+    ) {
         shard = lower.shard
         topics = lower.topics
         log = lower.storage.log
@@ -76,7 +81,7 @@ final class PublishAdmission: TopicComponent {
         self.idle = idle
         lastIDs = LastIDLoader(lower, commits)
         twins = TwinIDs(lower)
-        rewriter = PublishRewriter(lower)
+        rewriter = PublishRewriter(lower, consumerLog)
         subjects = PublishSubjects(lower, rewriter.mapper)
         republisher = Republisher(lower)
         fences = FenceTable(shard)

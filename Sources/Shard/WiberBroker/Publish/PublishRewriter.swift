@@ -15,13 +15,15 @@ final class PublishRewriter {
     private let groups: GroupTable
     private let reports: TopicReports
     private let meta: MetaStore
+    private let consumerLog: ConsumerLog
     let mapper: SubjectMapper
     let recent: RecentMessages
 
     /// The last message of each subject in the atomic batch that is being checked.
     var batch: [[UInt8]: OwnedBody] = [:]
 
-    init(_ lower: BrokerDependencies) {
+    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
+        self.consumerLog = consumerLog
         shard = lower.shard
         groups = lower.replicas.groups
         reports = lower.cluster.reports
@@ -66,6 +68,12 @@ final class PublishRewriter {
         let isNewJob = try rules?.isNewJob(publish) == true
         var rewrite = try applyFeatures(publish, now: context.now, slot)
         guard isNewJob else { return rewrite }
+        if publish.options.hasWiberHeader {
+            try PriorityHeader.checkJob(
+                publish.body,
+                consumers: consumerLog.consumers(groups.delayTarget(of: slot) ?? slot)
+            )
+        }
         var next: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }
         try rules?.addID(
             of: publish.body,

@@ -74,7 +74,7 @@ struct JobStoreTests {
     }
 
     @Test func `the ack of a job has clocks only after a time header`() {
-        let harness = NodeHarness.queue(nodes: 3)
+        let harness = NodeHarness.queue(nodes: 3, ["message_priorities": "true"])
         for node in 0..<3 {
             let client = harness.natsClient(node)
             let delayed = harness.publish(client, "mail.a", "Wiber-Delay: 1h")
@@ -232,5 +232,17 @@ struct JobStoreTests {
         desk.add("now")
         harness.run(for: .seconds(21))
         desk.add("later")
+    }
+
+    @Test func `a priority that would have no effect is refused`() {
+        let harness = JobDesk(nodes: 3).harness
+        let client = harness.natsClient(2)
+        harness.run(for: .milliseconds(500))
+        for other in ["Region: eu", "Wiber-Delay: 1h"] {
+            let urgent = harness.publish(client, "mail.acme", "Wiber-Priority: high", other)
+            #expect(urgent.contains("--message-priorities"))
+            let normal = harness.publish(client, "mail.acme", "Wiber-Priority: normal", other)
+            #expect(normal.number(of: "seq") == 1)
+        }
     }
 }

@@ -11,6 +11,9 @@ public struct StoredUsers: Equatable, Sendable {
         /// The sum of their ``StoredUser/byteCount``.
         public var bytes = 0
 
+        /// An estimate of the bytes that these users take in the memory of a node.
+        public var memoryBytes: Int { 768 * count + 3 * bytes }
+
         /// Creates the usage of no users.
         public init() {}
     }

@@ -31,8 +31,15 @@ struct UserChecks {
     func refusal(byLeader command: UserCommand) -> CommandRefusal? {
         if let cause = refusal(byConfiguration: command) { return cause }
         let limits = shard.accounts[command.account]?.limits ?? AccountLimits()
-        return meta.state.refusal(of: command, limits: limits)
+        return meta.state.refusal(of: command, limits: limits, fitsMemory: fitsMemory)
             ?? meta.cursor.removals.refusal(of: command)
+    }
+
+    /// All accounts share a fifth of the node's memory, because every node holds every user.
+    private func fitsMemory(own: Int, all: Int) -> Bool {
+        guard let total = shard.configuration.memory.total else { return true }
+        let free = total / 5 - all
+        return free >= 0 && shard.tenancy.isFair(own: own, free: free)
     }
 
     private var modeProblem: String? {

@@ -5,7 +5,12 @@ extension MetaState {
     /// Explains why a command's conditions do not hold, or why its result would exceed `limits`.
     ///
     /// Only growth is refused, so that an account can get back below a limit that was lowered.
-    public func refusal(of command: UserCommand, limits: AccountLimits) -> CommandRefusal? {
+    /// `fitsMemory` gets the bytes that the account's users and all users would take.
+    public func refusal(
+        of command: UserCommand,
+        limits: AccountLimits,
+        fitsMemory: (_ own: Int, _ all: Int) -> Bool = { _, _ in true }
+    ) -> CommandRefusal? {
         if let text = refusal(byRoleOfUsers: command) { return CommandRefusal(.badState, text) }
         var changed = users
         if let refusal = changed.perform(command, revision: .max) { return refusal }
@@ -15,6 +20,17 @@ extension MetaState {
                 .quota,
                 "The account can have at most \(limits.usersMax) stored users. Remove some, or"
                     + " raise `max_users` in its limits."
+            )
+        }
+        // The users of other accounts must not prevent a change of a password.
+        let changesRules = command.changes.contains { $0.user?.rules != users[$0.name]?.rules }
+        if new.count > old.count || changesRules && new.bytes > old.bytes,
+            !fitsMemory(new.memoryBytes, changed.total.memoryBytes)
+        {
+            return CommandRefusal(
+                .quota,
+                "The cluster's memory for stored users is full, or this account has used its share."
+                    + " Remove some users, or give the nodes more `memory`."
             )
         }
         guard new.bytes > max(old.bytes, limits.userBytesMax) else { return nil }

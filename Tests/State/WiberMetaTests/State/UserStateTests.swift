@@ -64,6 +64,24 @@ struct UserStateTests {
         #expect(state.refusal(of: .of([.remove("ann", revision: 2)]), limits: limits) == nil)
     }
 
+    @Test func `full memory refuses users of any account, but no new key or removal`() throws {
+        let state = withAnn()
+        func code(_ change: UserChange, in account: AccountName = .global) -> ErrorCode? {
+            let command = UserCommand([change], in: account, basis: .zero)
+            let cause = state.refusal(of: command, limits: AccountLimits()) { _, all in
+                all <= state.users.total.memoryBytes
+            }
+            return cause?.code
+        }
+        #expect(code(.adding("bob"), in: .system) == .quota)
+        #expect(code(.remove("ann", revision: 2)) == nil)
+        var ann = try #require(state.users["ann"])
+        ann.credentials = .nkey("a longer key")
+        #expect(code(.replace(ann)) == nil)
+        ann.rules = UserRules(publish: UserRules.Lists(allow: ["orders"]))
+        #expect(code(.replace(ann)) == .quota)
+    }
+
     @Test func `a delayed addition is refused, also once the removal is forgotten`() {
         var removals = RecentRemovals(after: .zero)
         removals.note(.of([.remove("ann", revision: 0)]), at: LogIndex(5))

@@ -94,7 +94,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
             fields.plain.metadata[ConsumerConfiguration.deadLetterKey] == nil
         {
             let isUpdate = envelope.action == .update
-            try QueueRules(topic).checkDeclaration(fields.plain, of: old, isUpdate: isUpdate)
+            let sent = fields.configuration
+            try QueueRules(topic).checkDeclaration(sent, of: old, isUpdate: isUpdate)
             configuration = old
             action = envelope.action
             return

@@ -2,9 +2,9 @@ import WiberBase
 import WiberConsumer
 
 extension ConsumerFields {
-    private static let waitingMaxDefault: Int64 = 512
-    private static let ackWaitDefault: Int64 = 30_000_000_000
-    private static let ackPendingMaxDefault: Int64 = 1_000
+    static let waitingMaxDefault: Int64 = 512
+    static let ackWaitDefault: Int64 = 30_000_000_000
+    static let ackPendingMaxDefault: Int64 = 1_000
     /// The inactive threshold of a consumer without a durable name.
     private static let ephemeralThresholdDefault: UInt64 = 5_000_000_000
 

@@ -5,7 +5,7 @@ import WiberSettings
 /// The rules for the consumer of a job queue, and for workers that declare it (decision 123).
 ///
 /// Many workers declare their stream and consumer at each start. Such a declaration succeeds and
-/// changes nothing, unless the worker could not work with the queue as it is.
+/// changes nothing, unless the worker asks for something that the queue does not do.
 package struct QueueRules {
     /// The default limit on running jobs.
     package static let runningMaxDefault: Int64 = 10_000
@@ -30,9 +30,7 @@ package struct QueueRules {
         of current: ConsumerConfiguration,
         isUpdate: Bool
     ) throws(APIError) {
-        let differs = sent.metadata.contains {
-            TopicSetting.isOwnKey($0.key) && current.metadata[$0.key] != $0.value
-        }
+        let differs = sent.metadata.contains { current.metadata[$0.key] != $0.value }
         guard !isUpdate, !differs else {
             throw refusal("keeps the settings of its consumer. Change them with `wiber queue edit`")
         }
@@ -43,6 +41,52 @@ package struct QueueRules {
         guard sent.filters.isEmpty || TopicSetting.covers(sent.filters, subjects) else {
             throw refusal("gives its workers all jobs. Remove the filter, or create a second queue")
         }
+        let names = differences(of: sent, from: current).joined(separator: ", ")
+        guard names.isEmpty else {
+            throw refusal(
+                "has other values for these settings of its consumer: \(names). Leave them out, or"
+                    + " change them with `wiber consumer edit \(topic.name) workers`"
+            )
+        }
+    }
+
+    /// Returns the fields that a declaration sets to other values than the consumer has.
+    ///
+    /// A default of NATS counts as unset, because some clients fill it in.
+    private func differences(
+        of sent: ConsumerConfiguration,
+        from current: ConsumerConfiguration
+    ) -> [String] {
+        let blank = ConsumerConfiguration()
+        var names: [String] = []
+        func compare<Value: Equatable>(
+            _ name: String,
+            _ path: KeyPath<ConsumerConfiguration, Value>,
+            or standard: Value? = nil
+        ) {
+            let accepted: [Value?] = [blank[keyPath: path], current[keyPath: path], standard]
+            if !accepted.contains(.some(sent[keyPath: path])) { names.append(name) }
+        }
+        compare("ack_wait", \.ackWait, or: UInt64(ConsumerFields.ackWaitDefault))
+        compare("max_ack_pending", \.ackPendingMax, or: UInt64(ConsumerFields.ackPendingMaxDefault))
+        compare("max_waiting", \.pull.waitingMax, or: UInt64(ConsumerFields.waitingMaxDefault))
+        compare("num_replicas", \.replicas, or: UInt64(clamping: topic.replicas))
+        compare("max_deliver", \.deliveriesMax)
+        compare("backoff", \.backoff)
+        compare("deliver_policy", \.deliverPolicy)
+        compare("replay_policy", \.replayPolicy)
+        compare("max_batch", \.pull.batchMax)
+        compare("max_expires", \.pull.expiryMax)
+        compare("max_bytes", \.pull.bytesMax)
+        compare("headers_only", \.sendsHeadersOnly)
+        compare("inactive_threshold", \.inactiveThreshold)
+        compare("priority_policy", \.priority.policy)
+        compare("priority_groups", \.priority.groups)
+        compare("priority_timeout", \.priority.timeout)
+        compare("sample_freq", \.samplePercent)
+        compare("pause_until", \.pauseUntil)
+        compare("description", \.description)
+        return names
     }
 
     /// Checks the settings of a new, changed or restored consumer.

@@ -79,7 +79,7 @@ struct QueueOwnershipTests {
         for action in ["", #","action":"create""#] {
             let reply = declare(
                 harness,
-                config: #","filter_subject":"mail.>","max_deliver":2"#,
+                config: #","filter_subject":"mail.>","max_deliver":-1,"ack_wait":30000000000"#,
                 beside: action
             )
             #expect(reply.number(of: "max_deliver") == 20)
@@ -91,6 +91,8 @@ struct QueueOwnershipTests {
         let refusals: [(reply: String, words: String)] = [
             (declare(harness, "other"), "only the consumer"),
             (declare(harness, config: #","filter_subject":"mail.a""#), "Remove the filter"),
+            (declare(harness, config: #","max_deliver":2"#), "consumer: max_deliver."),
+            (declare(harness, config: #","max_deliver":20,"ack_wait":5"#), "consumer: ack_wait."),
             (declare(harness, beside: #","action":"update""#), "wiber queue edit"),
             (declare(harness, beside: #","action":"create","wiber_deliberate":true"#), "10148"),
             (declare(harness, config: #","metadata":{"wiber.dlq":"x"}"#), "DEAD_mail"),

@@ -131,14 +131,20 @@ struct BackupCommand: AsyncParsableCommand {
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         if run.users.savedCount > 0 { summary.add("Backed up", users: run.users.savedCount) }
         summary.add(lacking: skipped + doubts + run.users.omissions)
-        if topics.isEmpty, skipped.isEmpty { await record(ofAllAccounts: coversAll, api) }
         if isStream {
             Terminal.printError(summary.text)
         } else {
             say(summary)
         }
-        // One tenant's jobs must not fail the backup of all topics.
-        guard doubts.isEmpty || topics.isEmpty else { throw ExitCode(2) }
+        if try isComplete(skipped: skipped, doubts: doubts) {
+            await record(ofAllAccounts: coversAll, api)
+        }
+    }
+
+    /// Returns whether a written backup has all topics, or exits with status 2 if it may lack a job.
+    func isComplete(skipped: [String], doubts: [String]) throws -> Bool {
+        guard doubts.isEmpty else { throw ExitCode(2) }
+        return topics.isEmpty && skipped.isEmpty
     }
 
     /// Tells the cluster about a complete backup, for `backup_max_age`.

@@ -25,6 +25,8 @@ public struct TopicSalvage {
     let consumers: ConsumerState
     private let log: GroupSalvage
     private let contents: TopicContents
+    /// Returns the digest of a message that is in the deduplication window of a job queue.
+    private let rememberedDigest: (Message) -> Digest128?
 
     /// The number of consumers.
     public var consumerCount: Int { consumers.count }
@@ -32,7 +34,7 @@ public struct TopicSalvage {
     /// Reads the log twice: later entries decide which of the earlier messages still exist.
     ///
     /// - Returns: `nil` if the log has no readable entry.
-    init?(_ log: GroupSalvage, _ configuration: TopicConfiguration) throws {
+    init?(_ log: GroupSalvage, _ configuration: TopicConfiguration, _ digester: Digester?) throws {
         var state = TopicState.offline(configuration)
         var replay = ConsumerSalvage()
         var logStart: Sequence?
@@ -45,6 +47,13 @@ public struct TopicSalvage {
         self.log = log
         self.configuration = configuration
         contents = state.contents
+        let rule = DedupRule(configuration)
+        let last = state.lastTime.rawValue
+        let windowStart = Timestamp(last - min(last, configuration.dedupWindow))
+        rememberedDigest = { message in
+            guard let digester, rule.jobs != nil, message.time >= windowStart else { return nil }
+            return rule.digest(of: message.body, digester)
+        }
         archived = state.firstSequence..<max(state.firstSequence, min(logStart, state.archive.end))
         nextSequence = max(
             state.appliedNextSequence,
@@ -101,23 +110,54 @@ public struct TopicSalvage {
         try visit(writer.block(.end, end.payload))
     }
 
-    /// Visits the messages that were not deleted, with rising sequences and times.
+    /// Visits the retained messages and the remnants of jobs, with rising sequences and times.
     func forEachMessage(_ visit: (Message) throws -> Void) throws {
         var lastTime = Timestamp.zero
-        func take(_ message: Message) throws {
-            guard contents.has(message.sequence), message.time > lastTime else { return }
+        func emit(_ message: Message) throws {
+            guard message.time > lastTime else { return }
             lastTime = message.time
             try visit(message)
         }
+        func take(_ message: Message) throws {
+            if contents.has(message.sequence) { return try emit(message) }
+            try remnant(of: message)?.lend(to: emit)
+        }
         var order = RelocatedOrder(contents)
-        if order.end > contents.firstSequence {
-            try scan { order.noteReadable($0.sequence) }
+        guard order.end > contents.firstSequence else { return try scan(take) }
+        // The remnants that lie between the relocated messages, newest first.
+        var remnants: [Remnant] = []
+        try scan { message in
+            order.noteReadable(message.sequence)
+            if message.sequence < order.end, let found = remnant(of: message) {
+                remnants.append(found)
+            }
+        }
+        remnants.sort { $0.sequence > $1.sequence }
+        func emitRemnants(before end: Sequence) throws {
+            while remnants.last?.sequence ?? end < end { try remnants.removeLast().lend(to: emit) }
         }
         while let next = order.next {
-            try scan(from: next) { if order.take($0.sequence) { try take($0) } }
+            try scan(from: next) { message in
+                guard order.take(message.sequence) else { return }
+                try emitRemnants(before: message.sequence)
+                try take(message)
+            }
             if order.next == next { _ = order.take(next) }  // It has become unreadable.
         }
+        try emitRemnants(before: order.end)
         try scan(from: order.end, take)
+    }
+
+    private func remnant(of message: Message) -> Remnant? {
+        guard contents.isRemoved(message.sequence), let digest = rememberedDigest(message) else {
+            return nil
+        }
+        return Remnant(
+            sequence: message.sequence,
+            time: message.time,
+            lamport: message.lamport,
+            digest: digest
+        )
     }
 
     /// Visits the messages from `first` on in the order of the log, with all relocated copies.
@@ -138,6 +178,7 @@ public struct TopicSalvage {
         var gaps: [ClosedRange<Sequence>] = []
         var expected = contents.firstKept(from: archived.upperBound)
         try forEachMessage { message in
+            guard contents.has(message.sequence) else { return }
             if expected < message.sequence { gaps.append(expected...message.sequence.previous) }
             expected = contents.firstKept(from: max(message.sequence.next, archived.upperBound))
             totals.messages += 1
@@ -145,6 +186,29 @@ public struct TopicSalvage {
         }
         if expected < nextSequence { gaps.append(expected...nextSequence.previous) }
         return (totals, gaps)
+    }
+}
+
+/// The ID or the outcome of a job that is no longer stored.
+private struct Remnant {
+    let sequence: Sequence
+    let time: Timestamp
+    let lamport: UInt64
+    let digest: Digest128
+
+    func lend(to visit: (Message) throws -> Void) throws {
+        var failure: (any Error)?
+        digest.withRemnant { body in
+            let message = Message(
+                sequence: sequence,
+                time: time,
+                lamport: lamport,
+                length: body.encodedLength,
+                body: body
+            )
+            do { try visit(message) } catch { failure = error }
+        }
+        if let failure { throw failure }
     }
 }
 

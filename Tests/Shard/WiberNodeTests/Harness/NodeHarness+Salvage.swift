@@ -18,7 +18,7 @@ extension NodeHarness {
             now: time(nodeIndex).wall
         )
         try rebuild.write(
-            try NodeSalvage(machines[nodeIndex].disk),
+            try NodeSalvage(machines[nodeIndex].disk, digester: Self.digester),
             clusterID: UniqueID(high: random.next(), low: 1)
         )
         machines[nodeIndex].disk = disk.afterPowerCut(seed: 1)

@@ -4,6 +4,7 @@ import WiberBase
 import WiberBroker
 import WiberConsumer
 import WiberIndexFiles
+import WiberJetStream
 import WiberTopic
 
 @testable import WiberNode
@@ -244,5 +245,19 @@ struct JobStoreTests {
             let normal = harness.publish(client, "mail.acme", "Wiber-Priority: normal", other)
             #expect(normal.number(of: "seq") == 1)
         }
+    }
+
+    @Test func `a recovery keeps the IDs and the outcomes of finished jobs`() throws {
+        let desk = JobDesk()
+        let harness = desk.harness
+        let states: [JobState] = [.done, .retrying, .canceled, .waiting]
+        for state in states { desk.add(state.rawValue, in: state) }
+        try harness.recover(0)
+        harness.start(0)
+        #expect(harness.becomesReady(0))
+        harness.run(for: .seconds(1))
+        for state in states { #expect(desk.state(state.rawValue) == state) }
+        let reply = harness.publish(harness.natsClient(0), "mail.acme", "Nats-Msg-Id: done")
+        #expect(reply.contains(#""duplicate":true"#))
     }
 }

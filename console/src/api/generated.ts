@@ -736,6 +736,7 @@ export interface JobDocument {
   last_error?: string;
   attempts?: number;
   error_dropped?: boolean;
+  removed?: boolean;
 }
 
 export type JobDocumentState = "delayed" | "waiting" | "running" | "retrying" | "canceling" | "dead" | "done" | "canceled" | "unknown";

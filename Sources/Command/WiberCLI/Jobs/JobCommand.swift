@@ -32,15 +32,19 @@ struct JobCommand: ParsableCommand {
             try .job(endpoint, id, key: key, in: queue)
         }
 
-        var absence: String {
-            "Queue \(queue) knows no job '\(id)'\(key.map { " with the key \($0)" } ?? "")."
-                + " It forgets a finished job after its deduplication window, and at once after a"
-                + " purge or while a disk is full."
+        func absence(_ job: JobStatus) -> String {
+            let name = "job '\(id)'\(key.map { " with the key \($0)" } ?? "")"
+            if job.isRemoved {
+                return "Queue \(queue) had the \(name), which may have run. It was purged, expired"
+                    + " as a dead job, or ended while a disk was full."
+            }
+            return "Queue \(queue) knows no \(name). It forgets a finished job after its"
+                + " deduplication window, and sooner after a purge or a full disk."
         }
 
         /// Fails a change that has found no job, so that a script does not rely on it.
         func requireKnown(_ job: JobStatus) throws {
-            if job.state == .unknown { throw ClientError.failed(.notFound, absence) }
+            if job.state == .unknown { throw ClientError.failed(.notFound, absence(job)) }
         }
     }
 
@@ -134,7 +138,7 @@ struct JobCommand: ParsableCommand {
             try await client.show(names.call(.jobInfo)) { job in
                 let title = "Job \(Terminal.safe(names.id)) in queue \(names.queue)"
                 DetailSection.print([DetailSection.lines(title, JobText.rows(of: job))])
-                if job.state == .unknown { Terminal.say("\n" + names.absence) }
+                if job.state == .unknown { Terminal.say("\n" + names.absence(job)) }
             }
         }
     }

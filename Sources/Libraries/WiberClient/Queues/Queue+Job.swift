@@ -98,6 +98,8 @@ extension Queue.Job {
         public let lastError: String?
         /// Whether the server has dropped the text of that error to save memory.
         public let isErrorDropped: Bool
+        /// Whether an unknown job is known to have existed, so that it may have run.
+        public let isRemoved: Bool
 
         init?(_ json: JSON) {
             guard let name = json["state"].text else { return nil }
@@ -108,6 +110,7 @@ extension Queue.Job {
             next = json["next"].time
             lastError = json["last_error"].text
             isErrorDropped = json["error_dropped"].flag ?? false
+            isRemoved = json["removed"].flag ?? false
         }
     }
 }

@@ -218,7 +218,7 @@ public enum OpenAPI {
             ["id": text, "state": text],
             [
                 "key": text, "subject": text, "attempts": count, "stored": text, "next": text,
-                "last_error": text, "error_dropped": flag,
+                "last_error": text, "error_dropped": flag, "removed": flag,
             ]
         )
         let problem = object(["title": text, "status": count, "code": text, "detail": text])

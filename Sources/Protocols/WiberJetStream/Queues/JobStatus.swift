@@ -61,6 +61,8 @@ public struct JobStatus: Equatable, Sendable {
     public var lastError = ""
     /// Whether the text of that error was dropped to save memory.
     public var isErrorDropped = false
+    /// Whether an unknown job is known to have existed, and to have left no outcome.
+    public var isRemoved = false
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -75,6 +77,7 @@ public struct JobStatus: Equatable, Sendable {
             Field("next", \.next, .optional(.time)),
             Field("last_error", \.lastError, .text),
             Field("error_dropped", \.isErrorDropped, .flag),
+            Field("removed", \.isRemoved, .flag),
         ]
     )
 

@@ -42,7 +42,7 @@ package struct JobDocument: Document {
     let state: State
     let key, subject, stored, next, lastError: String?
     let attempts: UInt64?
-    let errorDropped: Bool?
+    let errorDropped, removed: Bool?
 }
 
 /// One page of jobs, oldest first.

@@ -65,6 +65,7 @@ package final class JobStore {
     private let finishedJobs: FinishedJobs
     /// The lookups in progress, by token.
     private var lookups: [UInt64: Lookup] = [:]
+    private var unlogged = UnloggedOutcomes()
 
     init(
         _ lower: BrokerDependencies,
@@ -124,10 +125,18 @@ package final class JobStore {
             let time = isTrusted ? clocks.messageTime(slot) : clocks.logTime(slot)
             topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time) }
         } else {
+            let time = max(shard.clock.estimate, groups.withTopic(slot) { $0.newestTime.next })
+            for job in jobs where groups.withTopic(slot, { $0.isLive(job.sequence) }) {
+                unlogged.add(key(job.digest, slot), at: time)
+            }
             for job in jobs { topics[slot].remove(job.sequence, length: job.length) }
         }
         retention.logRemovals(slot)
         return true
+    }
+
+    private func key(_ digest: Digest128, _ slot: GroupSlot) -> UnloggedOutcomes.Key {
+        UnloggedOutcomes.Key(group: groups[slot].id, term: groups[slot].term, digest: digest)
     }
 
     /// Whether the log takes messages; jobs must also end while a disk is full, to free its space.
@@ -204,6 +213,9 @@ package final class JobStore {
         let windowStart = Timestamp(now - min(now, groups[slot].configuration.dedupWindow))
         let start = max(windowStart, groups.withTopic(slot) { $0.ids.expiredBefore })
         let digests = Self.events.map { lookup.job.digest($0, shard.digester) }
+        let inMemory = zip(Self.events, digests).compactMap { event, digest in
+            unlogged[key(digest, slot)].map { Trace(outcome: event, time: $0) }
+        }
         lookup.isReadingIDs = true
         ids.find(digests, slot) { [unowned self] records in
             lookup.isReadingIDs = false
@@ -211,7 +223,7 @@ package final class JobStore {
             let traces = zip(Self.events, records).compactMap { event, record in
                 record.map { Trace(outcome: event, time: $0.time) }
             }
-            let newest = traces.filter { $0.time >= start }.max { $0.time < $1.time }
+            let newest = (traces + inMemory).filter { $0.time >= start }.max { $0.time < $1.time }
             finish(token, Found(trace: newest))
         }
     }

@@ -85,6 +85,7 @@ final class JobLookup {
         let known = request.action == .cancel ? canceledStatus : storedStatus
         var status = known ?? traces.reversed().max { $0.time < $1.time }?.status ?? JobStatus()
         if Mutant.missingJobIsDone.isOn, status.state == .unknown { status.state = .done }
+        status.isRemoved = status.state == .unknown && !traces.isEmpty
         status.id = request.id
         status.key = task.key.text
         return status

@@ -12,7 +12,8 @@ public struct EndedJob: Sendable {
     public let length: UInt32
     /// The way in which the job has ended.
     public let outcome: JobOutcome
-    private let digest: Digest128
+    /// The digest of the job's remnant.
+    public let digest: Digest128
 
     /// Describes the end of the message at `sequence`, whose encoded body has `length` bytes.
     ///

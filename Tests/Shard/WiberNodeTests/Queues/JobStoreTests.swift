@@ -260,4 +260,20 @@ struct JobStoreTests {
         let reply = harness.publish(harness.natsClient(0), "mail.acme", "Nats-Msg-Id: done")
         #expect(reply.contains(#""duplicate":true"#))
     }
+
+    @Test func `a job that ends on a full disk has its outcome, or is known to be removed`() {
+        let desk = JobDesk()
+        let harness = desk.harness
+        desk.add("a", in: .running)
+        harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 1_000)))
+        #expect(harness.run { harness.machines[0].core?.fullDisk != nil })
+        desk.answer("+ACK")
+        #expect(desk.state("a") == .done)
+        harness.kill(0)
+        harness.start(0)
+        #expect(harness.becomesReady(0))
+        harness.run(for: .seconds(1))
+        #expect(desk.job("INFO", "a")?.isRemoved == true)
+        #expect(desk.job("INFO", "b")?.isRemoved == false)
+    }
 }

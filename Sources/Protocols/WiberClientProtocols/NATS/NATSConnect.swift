@@ -19,7 +19,11 @@ public struct NATSConnect: Equatable, Sendable {
     /// The client's name.
     public var name = ""
     /// The language of the client library.
-    public var language = ""
+    public var language = "" {
+        didSet { isRuby = ["ruby", "jruby", "truffleruby"].contains { language.starts(with: $0) } }
+    }
+    /// Whether the library is one for Ruby, where nats-pure rejects an ack with unknown fields.
+    public private(set) var isRuby = false
     /// The version of the client library.
     public var version = ""
 

@@ -72,7 +72,9 @@ extension NATSFrontend {
                 var stream = name(of: group)
                 let isDelayed = client.acknowledgements.target(of: number).isDelayed
                 if isDelayed { stream = DelayQueue.name(for: stream) }
-                let json = json(of: reply, at: number - numbers.lowerBound, stream)
+                let offset = number - numbers.lowerBound
+                let omitsClocks = client.acknowledgements.omitsClocks(number)
+                let json = json(of: reply, at: offset, stream, omitsClocks: omitsClocks)
                 if !json.isEmpty {
                     json.withUnsafeBytes { sender.reply($0, to: inbox, of: client) }
                 }
@@ -104,7 +106,12 @@ extension NATSFrontend {
         groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? ""
     }
 
-    private func json(of reply: PublishReply, at offset: UInt64, _ stream: ByteString) -> [UInt8] {
+    private func json(
+        of reply: PublishReply,
+        at offset: UInt64,
+        _ stream: ByteString,
+        omitsClocks: Bool
+    ) -> [UInt8] {
         var json: [UInt8] = []
         func write(
             _ sequence: UInt64,
@@ -117,7 +124,7 @@ extension NATSFrontend {
                 Sequence(sequence),
                 isDuplicate: isDuplicate,
                 domain: shard.configuration.jetStream.domain,
-                stamp: stamp,
+                stamp: omitsClocks ? nil : stamp,
                 value: value,
                 into: &json
             )

@@ -11,6 +11,7 @@ struct PendingAcknowledgements {
         /// The place of the reply subject, counted from the connection's first; empty for none.
         let reply: Range<Int>
         var isDelayed = false
+        var omitsClocks = false
         var isAnswered = false
     }
 
@@ -47,6 +48,15 @@ struct PendingAcknowledgements {
 
     /// Marks the newest publish as one that goes to the delay queue of its topic.
     mutating func markDelayed() { entries[entries.count - 1].isDelayed = true }
+
+    /// Marks those of the newest publishes that have not asked for clocks with a clock's header.
+    mutating func omitUnwantedClocks(_ run: some Collection<PublishOptions>) {
+        for (index, options) in zip((entries.count - run.count)..., run) {
+            entries[index].omitsClocks = !options.has(.after) && !options.has(.lamport)
+        }
+    }
+
+    func omitsClocks(_ number: UInt64) -> Bool { entries[Int(number - firstNumber)].omitsClocks }
 
     /// Adds the envelope of a batch, which answers its client itself, and returns its number.
     mutating func appendEnvelope(_ group: GroupID) -> UInt64 {

@@ -141,6 +141,9 @@ final class TopicIntake {
         }
         let withReplies = !group.configuration.stream.sendsNoAcks
         client.acknowledgements.append(group.id, messages, withReplies: withReplies)
+        if client.options.isRuby {
+            client.acknowledgements.omitUnwantedClocks(allOptions.prefix(messages.count))
+        }
         if let refusal {
             clients.refuse(client.connection, refusal.code, refusal.text)
         } else if options.has(.delay) {

@@ -121,6 +121,17 @@ struct ClockTests {
         }
     }
 
+    @Test func `a client for Ruby gets clocks only if it asks for them`() {
+        let harness = NodeHarness.news()
+        let client = harness.connect(to: 0)
+        let greeting = #"CONNECT {"headers":true,"lang":"ruby3.3.8"}"#
+        harness.send(client, Array("\(greeting)\r\nSUB ack.\(client.name) 1\r\n".utf8))
+        let delayed = harness.publish(client, "news", "Wiber-Delay: 1h")
+        #expect(delayed == #"{"stream":"DELAYED_news","seq":1}"#)
+        #expect(!harness.publish(client, "news", "Wiber-Priority: high").contains("hlc"))
+        #expect(harness.publish(client, "news", "Wiber-Lamport: 0").contains("hlc"))
+    }
+
     @Test(arguments: [
         "Wiber-After: 9000000000000000000", "Wiber-After: soon", "Wiber-Lamport: -1",
         "Wiber-Lamport: 4611686018427387904", "Wiber-Event-Time: yesterday", "Wiber-Event-Time:",

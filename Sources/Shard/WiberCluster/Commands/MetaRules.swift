@@ -95,7 +95,13 @@ package final class MetaRules {
             if topic.replicas == 0 {
                 (topic.replicas, topic.replicaGoal) = (meta.defaultReplicas, .clusterDefault)
             }
-            let nodes = placement.place(replicas: topic.replicas, on: topic.placement)
+            // Twins check each other's job IDs in their local replicas (decision 125).
+            let twin = topic.intended.queueTwin.flatMap { meta.state.record(named: $0) }
+            let nodes = placement.place(
+                replicas: topic.replicas,
+                on: topic.placement,
+                keeping: twin?.replicas ?? []
+            )
             return .createTopic(topic, replicas: nodes)
         case .resize(let group, let nodes):
             // A list of zeros asks the leader to choose that many nodes.

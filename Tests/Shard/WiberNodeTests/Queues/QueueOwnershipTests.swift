@@ -141,4 +141,9 @@ struct QueueOwnershipTests {
         ]
         for (request, words) in refusals { #expect(harness.response(to: request).contains(words)) }
     }
+
+    @Test func `a new queue has its delayed jobs on its own nodes`() {
+        let harness = NodeHarness.queue(nodes: 3, ["replicas": "1"])
+        #expect(harness.leader("DELAYED_mail") == harness.leader("mail"))
+    }
 }

@@ -49,6 +49,27 @@ public struct TopicChanges: Equatable, Sendable {
         return new
     }
 
+    /// Returns a phrase for the deletion that a user must confirm, if the changes lead to one.
+    ///
+    /// A limit on a plain topic needs no confirmation, because it names the messages to delete. The
+    /// oldest messages of a bucket are current values, or chunks of current objects. An empty topic
+    /// is no exception, because a node's count of messages can be stale.
+    public func deletionToConfirm(in topic: TopicConfiguration) -> String? {
+        guard let bucket = TopicKind.bucket(of: topic.name) else {
+            guard topic.stream.retentionPolicy == .limits,
+                applied(to: topic).stream.retentionPolicy == .interest
+            else { return nil }
+            return "permanently delete all messages of topic \(topic.name) that no consumer needs"
+        }
+        for (setting, value) in entries where setting.shrinks(from: topic[setting], to: value) {
+            let expires = ["default_ttl", "delete_after_idle"].contains(setting.path)
+            guard expires || setting.group == .retention else { continue }
+            return "let \(setting.path) permanently delete data of bucket \(bucket.name), now or"
+                + " later (a quota refuses writes instead)"
+        }
+        return nil
+    }
+
     /// Returns the reason why an existing topic does not accept the changes, if it does not.
     public func refusal(for topic: TopicConfiguration) -> String? {
         if deadMaxAge != nil, !topic.isJobQueue { return "Topic \(topic.name) is not a job queue." }

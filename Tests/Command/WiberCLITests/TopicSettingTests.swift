@@ -38,6 +38,17 @@ struct TopicSettingTests {
 
     private func json(_ body: JSONObject) -> Data { Data(TopicEdit(body).json) }
 
+    @Test(arguments: ["retention.max_bytes", "default_ttl", "delete_after_idle", "quota.bytes"])
+    func `only a lower limit that deletes from a bucket needs a confirmation`(path: String) {
+        let bucket = TopicConfiguration(name: "OBJ_files", replicas: 1)
+        var changes = TopicChanges()
+        changes[path] = .number(1_000_000_000)
+        let asks = changes.deletionToConfirm(in: bucket) != nil
+        #expect(asks == (path != "quota.bytes"))
+        #expect(changes.deletionToConfirm(in: changes.applied(to: bucket)) == nil)
+        #expect(changes.deletionToConfirm(in: Self.blank) == nil)
+    }
+
     private func changed(_ path: String) throws -> (TopicSetting, TopicConfiguration) {
         let setting = try #require(TopicSetting.named[path])
         let options = try Options.parse([example(of: setting)])

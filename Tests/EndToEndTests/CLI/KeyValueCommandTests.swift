@@ -20,6 +20,24 @@ extension EndToEnd {
             let refused = try cluster.nodes[0].run("topic edit KV_b --max-bytes 1KiB")
             #expect(refused.errors.contains("add --yes"))
             try cluster.succeed("wiber topic edit KV_b --max-bytes 1KiB --yes")
+            try cluster.succeed(
+                "wiber topic add t --retention interest; wiber consumer add t c; wiber pub t.a x"
+            )
+            for (path, json) in [
+                ("topics/KV_b", #"{"retention":{"max_messages":1}}"#),
+                ("kv/b", #"{"ttl":"1h"}"#),
+                ("topics/t/consumers/c", #"{"filter_subject":"t.b"}"#),
+            ] {
+                for (query, expected) in [("", "NEEDS_CONFIRMATION"), ("?confirm=true", "done")] {
+                    let reply = try HTTP.send(
+                        "PATCH /api/\(path)\(query)",
+                        headers: ["Host: localhost"],
+                        json: json,
+                        port: cluster.nodes[0].httpPort
+                    )
+                    #expect(reply.text.contains(expected), "\(reply.text)")
+                }
+            }
         }
 
         @Test func `keys are created, reverted, deleted, purged and compacted`() throws {

@@ -216,7 +216,7 @@ struct HTTPRouteCase {
         Self("PATCH /api/kv/{name}", name: "extra", body: #"{"history":2}"#),
         Self("DELETE /api/kv/{name}", name: "extra"),
         Self("POST /api/objects", body: #"{"name":"extra"}"#),
-        Self("PATCH /api/objects/{name}", name: "extra", body: #"{"ttl":"1h"}"#),
+        Self("PATCH /api/objects/{name}", name: "extra", body: #"{"ttl":"none"}"#),
         Self("DELETE /api/objects/{name}", name: "extra"),
     ]
 

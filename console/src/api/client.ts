@@ -1,5 +1,5 @@
 import { chosenAccount } from "./account";
-import { Path, TopicReport, UserListing } from "./generated";
+import { ErrorCode, Path, TopicReport, UserListing } from "./generated";
 import { refreshAll } from "./poll";
 
 const readTimeoutMs = 12_000;
@@ -9,7 +9,14 @@ const purgeTimeoutMs = 3_660_000;
 
 /** A failed request. `status` is 0 if the server did not answer. */
 export class ApiError extends Error {
-  constructor(message: string, readonly status: number) {
+  constructor(message: string, readonly status: number, readonly code?: ErrorCode) {
+    super(message);
+  }
+}
+
+/** A change that can delete data. The server makes it only when `confirm` repeats the request. */
+export class UnconfirmedChange extends Error {
+  constructor(message: string, readonly confirm: () => Promise<unknown>) {
     super(message);
   }
 }
@@ -46,7 +53,8 @@ async function send<T>(method: string, url: string, body?: object, signal?: Abor
     if (response.ok) return { document: (await response.json()) as T, headers: response.headers };
     if (response.status === 401) apiEvents.dispatchEvent(new Event("unauthorized"));
     const failure = await response.json().catch(() => null);
-    throw new ApiError(failure?.error ?? `The server answered with status ${response.status}.`, response.status);
+    const message = failure?.error ?? `The server answered with status ${response.status}.`;
+    throw new ApiError(message, response.status, failure?.code);
   } catch (error) {
     if (error instanceof ApiError) throw error;
     const advice = method === "GET" ? "" : " The change may still take effect. Check before you retry.";
@@ -75,6 +83,10 @@ export async function getUsers(query: Query, signal: AbortSignal) {
 export async function change<T>(method: "POST" | "PATCH" | "DELETE", url: string, body: object = {}): Promise<T> {
   try {
     return (await send<T>(method, url, method === "DELETE" ? undefined : body)).document;
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code !== "NEEDS_CONFIRMATION") throw error;
+    const confirm = () => change(method, `${url}${url.includes("?") ? "&" : "?"}confirm=true`, body);
+    throw new UnconfirmedChange(error.message.replace(/ To confirm, .*$/, ""), confirm);
   } finally {
     refreshAll();
   }

@@ -95,18 +95,12 @@ function BucketDialog({ bucket, onClose }: { bucket?: BucketReport; onClose: () 
     return `Created the bucket ${name}.`;
   }
 
-  const mayDelete = bucket && changed.some(({ key }) => ["history", "ttl", "max_bytes"].includes(key));
   return (
     <FormDialog
       title={bucket ? `Edit ${name}` : "Create a bucket"} submitLabel={bucket ? "Save" : "Create"}
       onSubmit={submit} onClose={onClose}
     >
       {form.fields()}
-      {mayDelete && (
-        <div className="notice form-effect wide tone-warn" role="status">
-          A lower history, TTL or size deletes the entries beyond it. You cannot undo that.
-        </div>
-      )}
     </FormDialog>
   );
 }

@@ -1,4 +1,5 @@
 import { FormEvent, ReactNode, useEffect, useId, useRef, useState } from "react";
+import { UnconfirmedChange } from "../api/client";
 import { Field, TextInput } from "./Inputs";
 import { Notice } from "./Status";
 import { showToast } from "./Toasts";
@@ -21,6 +22,7 @@ export function FormDialog(props: Props) {
   const titleId = useId();
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<string>();
+  const [question, setQuestion] = useState<UnconfirmedChange>();
   useEffect(() => dialog.current?.showModal(), []);
 
   // The browser's close event comes later, and until then the dialog could not be opened again.
@@ -30,18 +32,29 @@ export function FormDialog(props: Props) {
     onClose();
   }
 
-  async function submit(event: FormEvent) {
+  function submit(event: FormEvent) {
     event.preventDefault();
+    void perform(onSubmit);
+  }
+
+  async function confirm() {
+    await question?.confirm();
+    return "Saved the settings.";
+  }
+
+  async function perform(action: () => Promise<string>) {
     if (isBusy) return;
     setBusy(true);
     setError(undefined);
+    setQuestion(undefined);
     try {
-      showToast(await onSubmit());
+      showToast(await action());
       close();
     } catch (failure) {
       const { message } = failure as Error;
-      if (dialog.current) setError(message);
-      else showToast(message, "bad");
+      if (!dialog.current) showToast(message, "bad");
+      else if (failure instanceof UnconfirmedChange) setQuestion(failure);
+      else setError(message);
       setBusy(false);
     }
   }
@@ -49,11 +62,15 @@ export function FormDialog(props: Props) {
   const submitClass = isDestructive ? "button primary danger" : "button primary";
   return (
     <dialog ref={dialog} className="form-dialog" aria-labelledby={titleId} onCancel={close} onClose={onClose}>
-      <form onSubmit={submit}>
+      <form onSubmit={submit} onChange={() => setQuestion(undefined)}>
         <h2 id={titleId}>{title}</h2>
         <div className="form-body">{children}</div>
         {error && <Notice tone="bad">{error}</Notice>}
+        {question && <Notice tone="bad">{question.message}</Notice>}
         <div className="actions">
+          {question && (
+            <button type="button" className="button danger" onClick={() => perform(confirm)}>Save anyway</button>
+          )}
           <button type="button" className="button" onClick={close}>Cancel</button>
           <button className={submitClass} disabled={!canSubmit} aria-busy={isBusy}>
             {isBusy && <span className="spinner" />}{submitLabel}

@@ -113,7 +113,7 @@ function Actions({ topic, source }: { topic: string; source: TopicReportOrigin }
           >
             <p className="wide">
               The topic keeps the messages that it has copied. If you add the source again, it continues where it
-              stopped.
+              stopped. An origin with interest retention can delete the messages that are not copied yet.
             </p>
           </FormDialog>
         )}
@@ -152,7 +152,7 @@ function SourceDialog({ topic, source, onClose }: { topic: string; source?: Topi
       {source && (
         <p className="wide">
           With another filter or remote, copying begins again at the start that you choose. Otherwise, it never goes
-          back.
+          back. An origin with interest retention can delete the messages that the source no longer selects.
         </p>
       )}
       {fields()}

@@ -101,6 +101,8 @@ public enum ErrorCode: String, Sendable, CaseIterable {
     case placement = "PLACEMENT"
     /// The request is valid, but the current state does not allow it; nothing was changed.
     case badState = "BAD_STATE"
+    /// The change can delete data, and the request does not confirm that; nothing was changed.
+    case needsConfirmation = "NEEDS_CONFIRMATION"
     /// The topic or the bucket has reached a limit, and refuses new messages.
     case full = "FULL"
     /// An object or a backup is damaged.

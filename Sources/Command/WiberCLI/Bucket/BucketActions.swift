@@ -25,8 +25,7 @@ struct BucketActions {
             throw ValidationError("Pass at least one setting to change.")
         }
         try await with(name) { bucket in
-            if changes.deletesData(of: try await bucket.status().configuration) {
-                let action = "delete the entries of \(bucket) that exceed the new limits"
+            if let action = try await bucket.deletion(by: changes) {
                 try confirmation.require(to: action, output: client.output)
             }
             client.report("Updated \(bucket).", try await bucket.update(changes.apply).report)

@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberBase
 import WiberJSON
 import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber topic`.
@@ -85,8 +86,7 @@ struct TopicCommand: ParsableCommand {
                 lower retention limit deletes the messages beyond it immediately. A quota never \
                 deletes messages: it rejects new ones. After a change of --tag or --spread, the \
                 topic moves to matching nodes and stays available. A change to interest retention \
-                needs a confirmation if the topic has messages. So does a limit that deletes from a \
-                bucket.
+                needs a confirmation. So does a limit that deletes from a bucket.
 
                 Examples:
                   wiber topic edit orders --max-age 30d
@@ -109,43 +109,21 @@ struct TopicCommand: ParsableCommand {
             }
         }
 
-        /// Unlike a limit, the name of this policy does not say that messages are deleted at once.
-        private func confirmInterest() async throws {
-            let api = try ManagementClient(servers: client.serverWithAccount)
-            let report = JSONObject(try await api.call(API.topics.info, topic.text).bytes)
-            guard report?.object("retention")?.text("policy") == "limits",
-                report?.number("messages") != 0
-            else { return }
-            try confirmation.require(
-                to: "permanently delete all messages of topic \(topic) that no consumer needs",
-                output: client.output
-            )
-        }
-
-        /// A bucket's oldest messages are current values, or chunks of current objects.
-        private func confirmBucketLimits() throws {
-            guard let bucket = TopicKind.bucket(of: topic.text) else { return }
-            let deletes = ["max_age", "max_bytes", "max_messages", "max_per_subject"].contains {
-                let path = "retention.\($0)"
-                return limits.settings[path] ?? JSONObject.null != JSONObject.null
-                    && limits.settings.text(path) != "none"
-            }
-            guard deletes else { return }
-            try confirmation.require(
-                to:
-                    "permanently delete the data of bucket \(bucket.name) beyond this limit, now and"
-                    + " later (--quota-bytes refuses writes instead)",
-                output: client.output
-            )
+        private func send(_ api: ManagementClient, isConfirmed: Bool) async throws {
+            let query: [String: String?] = ["confirm": isConfirmed ? "true" : nil]
+            let body = TopicEdit(limits.body())
+            try await api.call(API.topics.update, topic.text, query: query, body: body)
         }
 
         func run() async throws {
-            try confirmBucketLimits()
-            if limits.settings.text("retention.policy") == "interest", !confirmation.isGiven {
-                try await client.guarded { try await confirmInterest() }
-            }
             try await client.manage { api in
-                try await api.call(API.topics.update, topic.text, body: TopicEdit(limits.body()))
+                do {
+                    try await send(api, isConfirmed: confirmation.isGiven)
+                } catch ClientError.failed(.needsConfirmation, let text) {
+                    let action = APIFailure(.needsConfirmation, text).unconfirmedAction
+                    try confirmation.require(to: action, output: client.output)
+                    try await send(api, isConfirmed: true)
+                }
                 await ScheduleWarning.didEdit(topic.text, limits.body(), api)
                 return await "Updated topic \(topic)." + limits.captureNote(for: topic, api)
             }

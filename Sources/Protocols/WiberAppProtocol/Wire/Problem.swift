@@ -28,6 +28,7 @@ public struct Problem: Error, Equatable, Sendable {
                 404
             case .lineTimeout: 408
             case .sealed, .kept, .copy, .exists, .overlap, .placement, .badState: 409
+            case .needsConfirmation: 400
             case .lost: 410
             case .conflict, .idConflict, .wrongTopic: 412
             case .tooLong, .messageSize: 413

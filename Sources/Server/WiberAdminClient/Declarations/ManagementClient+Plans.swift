@@ -23,14 +23,16 @@ extension ManagementClient {
         }
     }
 
-    /// Sends a step to its route.
+    /// Sends a step to its route, and confirms any deletion, which the caller must have allowed.
     package func perform(_ step: PlanStep) async throws {
         let topic = step.topic
         let consumer = step.consumer ?? ""
         let body = step.body ?? JSONObject()
+        let query: [String: String?] = ["confirm": "true"]
         switch step.action {
         case .createTopic: try await call(API.topics.create, body: TopicCreation(body))
-        case .updateTopic: try await call(API.topics.update, topic, body: TopicEdit(body))
+        case .updateTopic:
+            try await call(API.topics.update, topic, query: query, body: TopicEdit(body))
         case .setReplicas:
             try await call(API.topics.replicas, topic, body: TopicReplicaCount(json: body.bytes))
         case .deleteTopic: try await call(API.topics.delete, topic)
@@ -41,6 +43,7 @@ extension ManagementClient {
                 API.consumers.edit,
                 topic,
                 consumer,
+                query: query,
                 body: ConsumerUpdate(settings: body)
             )
         case .deleteConsumer: try await call(API.consumers.delete, topic, consumer)

@@ -29,7 +29,12 @@ struct BucketEditRoutes: Sendable {
                     throw APIFailure(.badArguments, "A bucket cannot be renamed. Create a new one.")
                 }
                 let settings = try body.settings()
-                return try await change(kind, call.name) { try await $0.update(settings.apply) }
+                return try await change(kind, call.name) { bucket in
+                    if !call.isConfirmed, let action = try await bucket.deletion(by: settings) {
+                        throw APIFailure.needsConfirmation(to: action)
+                    }
+                    try await bucket.update(settings.apply)
+                }
             }
             router.respond(to: delete) { call in
                 try await change(kind, call.name) { try await $0.delete() }

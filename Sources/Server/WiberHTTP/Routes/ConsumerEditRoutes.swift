@@ -12,7 +12,15 @@ struct ConsumerEditRoutes: Sendable {
             let (topic, consumer) = try call.consumerNames()
             let edit = try await Self.edit(call.bytes())
             return try await calls.answer { client in
-                try await ConsumerClient(client).edit(topic: topic, consumer: consumer, edit)
+                let server = ConsumerClient(client)
+                if !call.isConfirmed,
+                    try await server.mayDeleteMessages(topic: topic, consumer: consumer, edit)
+                {
+                    throw APIFailure.needsConfirmation(
+                        to: "let interest retention delete the messages that no filter selects"
+                    )
+                }
+                try await server.edit(topic: topic, consumer: consumer, edit)
                 return Done()
             }
         }

@@ -36,6 +36,9 @@ package struct APICall<Body>: Sendable {
         request.uri.queryParameters[name[...]].map { String($0) }
     }
 
+    /// Whether the request allows a change that can delete data.
+    var isConfirmed: Bool { query("confirm") == "true" }
+
     /// The positions that `offset` and `limit` select, which may go beyond the end of the list.
     func page() throws(APIFailure) -> Range<Int> {
         guard let offset = UInt32(query("offset") ?? "0"),

@@ -34,6 +34,7 @@ package struct BucketAPI: Sendable {
         "/api/kv/{name}",
         "Changes a key-value bucket's settings.",
         access: .manage,
+        query: RouteParameter.confirmation,
         example: #"{"history":10}"#
     )
     package let deleteKeyValue = Route<NoBody, Done>(
@@ -92,6 +93,7 @@ package struct BucketAPI: Sendable {
         "/api/objects/{name}",
         "Changes an object bucket's settings.",
         access: .manage,
+        query: RouteParameter.confirmation,
         example: #"{"ttl":"24h"}"#
     )
     package let deleteObjectStore = Route<NoBody, Done>(

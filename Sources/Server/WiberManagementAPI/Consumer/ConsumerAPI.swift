@@ -40,7 +40,8 @@ package struct ConsumerAPI: Sendable {
         .patch,
         "/api/topics/{name}/consumers/{consumer}",
         "Changes some settings of a consumer, and keeps all others.",
-        access: .manage
+        access: .manage,
+        query: RouteParameter.confirmation
     )
     package let delete = Route<NoBody, Done>(
         .delete,

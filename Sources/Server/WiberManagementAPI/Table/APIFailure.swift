@@ -32,6 +32,19 @@ package struct APIFailure: Error, Document, Equatable, CustomStringConvertible {
         APIFailure(.noTopic, CommandRefusal.noTopic(name).text)
     }
 
+    /// The refusal of a change that would perform `action`, a phrase such as "delete all keys".
+    package static func needsConfirmation(to action: String) -> APIFailure {
+        APIFailure(.needsConfirmation, question.start + action + question.end)
+    }
+
+    /// The phrase from ``needsConfirmation(to:)``, for a client that asks in its own words.
+    package var unconfirmedAction: String {
+        String(error.dropFirst(Self.question.start.count).dropLast(Self.question.end.count))
+    }
+
+    private static let question = (
+        start: "This change would ", end: ". To confirm, add ?confirm=true."
+    )
     private static let codes: [Int: ErrorCode] = [
         401: .unauthorized, 403: .forbidden, 404: .notFound, 409: .conflict, 429: .overloaded,
         500: .badReply, 502: .unreachable, 503: .unavailable, 504: .unknown,

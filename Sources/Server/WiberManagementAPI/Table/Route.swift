@@ -143,6 +143,9 @@ package struct RouteAccess: Equatable, Sendable {
 
 /// A parameter in the query of a URL.
 package struct RouteParameter: Sendable {
+    static let confirmation = [
+        RouteParameter("confirm", .flag, "Allows a change that can delete data.")
+    ]
     static let paging = [
         RouteParameter("offset", .unsigned, "The number of entries to skip."),
         RouteParameter("limit", .unsigned, "The maximum number of entries."),

@@ -40,7 +40,8 @@ package struct TopicAPI: Sendable {
         .patch,
         "/api/topics/{name}",
         "Changes a topic's settings.",
-        access: .manage
+        access: .manage,
+        query: RouteParameter.confirmation
     )
     package let delete = Route<NoBody, Done>(
         .delete,

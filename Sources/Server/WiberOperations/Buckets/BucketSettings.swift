@@ -43,6 +43,12 @@ package struct BucketSettings: Equatable, Sendable {
 }
 
 extension Bucket {
+    /// Returns a phrase for the deletion that a user must confirm, if the settings lead to one.
+    package func deletion(by settings: BucketSettings) async throws -> String? {
+        guard settings.deletesData(of: try await status().configuration) else { return nil }
+        return "delete the entries of \(self) that exceed the new limits"
+    }
+
     /// Creates the bucket, by default with as many replicas as a new topic gets.
     package func create(with settings: BucketSettings) async throws {
         var configuration = Configuration(name: name)

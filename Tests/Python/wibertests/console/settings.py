@@ -104,7 +104,11 @@ class Steps:
         self.go("buckets")
         self.perform("Create bucket", {"Name": "config", "History": "5", "TTL": "1d"}, "Create")
         expect(figure(self.page, "Replicas")).to_have_text("3")
-        self.perform("Edit bucket", {"TTL": "", "Maximum size": "1MiB"}, "Save")
+        button(self.page, "Edit bucket").click()
+        fill(self.dialog, {"TTL": "", "Maximum size": "1MiB"})
+        button(self.dialog, "Save").click()
+        expect(self.dialog).to_contain_text("would delete the entries")
+        self.submit("Save anyway")
         bucket = self.get("kv/config")["bucket"]
         assert (bucket["history"], bucket["max_bytes"], bucket.get("ttl_ms")) == (5, 1 << 20, None)
         self.perform("Delete bucket", {"Type “config” to confirm": "config"}, "Delete")

@@ -11,6 +11,7 @@ import os
 import re
 import sys
 import time
+import traceback
 from pathlib import Path
 
 from comparison import report
@@ -60,6 +61,7 @@ def measure_row(row, bench):
         for server, sample in row.workload(bench):
             result.setdefault(server, []).append(sample)
     except Exception as error:
+        traceback.print_exc()
         result["error"] = f"{type(error).__name__}: {error}"
         # The next row starts new clusters.
         bench.stop()
@@ -108,7 +110,7 @@ def main():
     if options.docs or is_complete:
         page = (options.docs or ROOT / "docs") / "scaling.md"
         report.replace_marked(page, "./dev bench sizing", report.costs(results))
-    if failed := [name for name, result in results["rows"].items() if "error" in result]:
+    if failed := [f"{name} ({result['error']})" for name, result in results["rows"].items() if "error" in result]:
         sys.exit(f"These rows failed to run: {', '.join(failed)}")
 
 

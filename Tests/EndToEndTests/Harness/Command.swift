@@ -1,12 +1,16 @@
 import Foundation
+import Testing
 
 /// The result of a command that has finished.
-struct Command {
+struct Command: CustomTestStringConvertible {
     let exit: ChildProcess.Exit
     let output: String
     let errors: String
 
     var isSuccess: Bool { exit == .code(0) }
+
+    /// Starts with the last errors, because the summary of a run shortens each failure.
+    var testDescription: String { "\(String(errors.suffix(350)).debugDescription) from \(self)" }
 
     /// Runs the binary with these arguments.
     static func wiber(

@@ -24,6 +24,7 @@ from wibertests.rig.ports import free_port
 
 PATIENCE = 30
 PASSWORD = "benchmark"
+STREAM_NOT_FOUND = 10059
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
 # The users of a secure cluster. The first manages the streams, and the second publishes.
@@ -112,12 +113,12 @@ class Requester(Connection):
         if (event := self.next()) != "PONG" or (event := self.perform(f"SUB {self.inbox} 1")) != "PONG":
             raise Failure(f"the server refused the connection: {event}")
 
-    def reply(self):
+    def reply(self, harmless=()):
         event = self.next()
         if not isinstance(event, Message) or event.headers:
             raise Failure(f"the server refused a request or closed the connection: {event}")
         reply = json.loads(event.payload)
-        if "error" in reply:
+        if "error" in reply and reply["error"].get("err_code") not in harmless:
             raise Failure(reply["error"])
         return reply
 
@@ -234,15 +235,24 @@ class Testbed(contextlib.AbstractContextManager):
         # nats-server ignores requests until it has a meta leader, so the timeout is short.
         self.ask([("$JS.API.STREAM.CREATE.ready", {"name": "ready", "num_replicas": len(self.nodes)})], timeout=0.5)
 
-    def ask(self, requests, timeout=PATIENCE):
+    def ask(self, requests, timeout=PATIENCE, harmless=()):
         """Sends pairs of a subject and a body, 50 at a time, and returns the replies in any order."""
         replies = []
         with Requester(self.port, timeout, self.is_secure, self.user) as connection:
             for index, (subject, body) in enumerate(requests):
                 if index >= 50:
-                    replies.append(connection.reply())
+                    replies.append(connection.reply(harmless))
                 connection.publish(subject, json.dumps(body) if body else "", connection.inbox)
-            return replies + [connection.reply() for _ in requests[len(replies) :]]
+            return replies + [connection.reply(harmless) for _ in requests[len(replies) :]]
+
+    def insist(self, requests, harmless=()):
+        """Like `ask`, but repeats the requests for a cluster of nats-server, which may ignore them.
+
+        `harmless` has the codes of the errors that a repetition can cause.
+        """
+        if len(self.nodes) == 1 or not isinstance(self.nodes[0], NATSServer):
+            return self.ask(requests)
+        return retry(lambda: self.ask(requests, PATIENCE / 3, harmless), 2 * PATIENCE)
 
     def add_streams(self, count, has_keys=False, settings=None):
         """Creates streams with one message each, and returns their subjects' prefix and their names."""
@@ -250,18 +260,18 @@ class Testbed(contextlib.AbstractContextManager):
         prefix = f"orders.{group}" if self.is_secure else group
         subjects = {f"{group}-{index}": f"{prefix}.{index:03}" + ".*" * has_keys for index in range(count)}
         shared = {"num_replicas": len(self.nodes)} | (settings or {})
-        self.ask(
+        self.insist(
             [
                 (f"$JS.API.STREAM.CREATE.{name}", {"name": name, "subjects": [subject]} | shared)
                 for name, subject in subjects.items()
             ]
         )
-        retry(lambda: self.ask([(subject.replace("*", "first"), "first") for subject in subjects.values()]))
+        retry(lambda: self.insist([(subject.replace("*", "first"), "first") for subject in subjects.values()]))
         return prefix, list(subjects)
 
     def add_consumers(self, stream, names, **settings):
         configs = {name: {"durable_name": name, "ack_policy": "explicit"} | settings for name in names}
-        self.ask(
+        self.insist(
             [
                 (f"$JS.API.CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
                 for name, config in configs.items()
@@ -269,10 +279,10 @@ class Testbed(contextlib.AbstractContextManager):
         )
 
     def delete_streams(self, names):
-        self.ask([(f"$JS.API.STREAM.DELETE.{name}", None) for name in names])
+        self.insist([(f"$JS.API.STREAM.DELETE.{name}", None) for name in names], [STREAM_NOT_FOUND])
 
     def stream_info(self, stream):
-        return self.ask([(f"$JS.API.STREAM.INFO.{stream}", None)])[0]
+        return self.insist([(f"$JS.API.STREAM.INFO.{stream}", None)])[0]
 
     def leader_port(self, stream):
         return self.port if len(self.nodes) == 1 else self.ports[self.stream_info(stream)["cluster"]["leader"]]

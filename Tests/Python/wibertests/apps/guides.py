@@ -68,7 +68,10 @@ class Guide:
             for (language, text), (kind, output) in zip(blocks, blocks[1:] + [("", "")])
             if language == "sh" and not text.startswith("sudo ")
         ]
-        os.environ["PATH"] = f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}"
+        # WIBER_BINARY may have another name.
+        os.mkdir("bin")
+        os.symlink(BINARY, "bin/wiber")
+        os.environ["PATH"] = f"{os.path.abspath('bin')}:{os.environ['PATH']}"
         os.environ["WIBER_SERVER"] = f"nats://127.0.0.1:{PORTS[9101]}"
         self.shell = spawn("bash", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 

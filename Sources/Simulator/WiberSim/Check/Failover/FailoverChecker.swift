@@ -27,6 +27,8 @@ final class FailoverChecker {
     let west: FailoverSite
     /// Whether the operator has accepted topics that need not agree with each other.
     private(set) var isMixed = false
+    /// The first message that was published after the operator last accepted such topics.
+    private var firstUnmixed = 0
     private(set) var acknowledgedCount = 0
     private var publishes: [Publish] = []
     /// The messages that the primary of each identity must have, with the times of their acknowledgements.
@@ -118,7 +120,7 @@ final class FailoverChecker {
             publishes[number].identity = site.role.identity
             if site.isSealed { fail("\(text), after a switchover has taken its last data") }
         }
-        if !isMixed, Self.withoutRepeats.contains(topic.name),
+        if !mayRepeat(number, in: topic),
             let earlier = topic.live.first(where: { $0.value == number })
         {
             fail("\(text), and already has it at sequence \(earlier.key)")
@@ -130,6 +132,14 @@ final class FailoverChecker {
         } else if topic.name == "dead" {
             world.statistics.deadLetters += 1
         }
+    }
+
+    private func mayRepeat(_ number: Int, in topic: Topic) -> Bool {
+        guard Self.withoutRepeats.contains(topic.name) else { return true }
+        if topic.isDerived { return isMixed }
+        // Mixing repeats only the earlier messages that move from one topic to another.
+        let hasMoved = publishes[number].isDelayed || ["dead", "DEAD_keyed"].contains(topic.name)
+        return hasMoved && number < firstUnmixed
     }
 
     private func remove(from topic: Topic, _ site: FailoverSite, where isGone: (Sequence) -> Bool) {
@@ -224,6 +234,7 @@ final class FailoverChecker {
     private func allowMixing(_ reason: String, _ site: FailoverSite) {
         if !isMixed { note("\(reason), so the topics may disagree from now on", at: site) }
         isMixed = true
+        firstUnmixed = publishes.count
     }
 
     // MARK: Promotions
@@ -267,12 +278,14 @@ final class FailoverChecker {
         owed[site.role.identity] = site.promised
         owedChanges[site.role.identity] = site.promisedChanges
         site.runs = site.promisedRuns
-        if !isMixed, let text = firstOwed(by: site) { fail("after its promotion, \(text)") }
+        if let text = firstOwed(by: site) { fail("after its promotion, \(text)") }
     }
 
     private func firstOwed(by site: FailoverSite) -> String? {
         let present = site.messages
-        let missing = (owed[site.role.identity] ?? [:]).filter { !present.contains($0.key) }
+        let missing = (owed[site.role.identity] ?? [:]).filter {
+            $0.key >= firstUnmixed && !present.contains($0.key)
+        }
         return missing.min { $0.key < $1.key }.map {
             "\(site.name) lacks \(label($0.key)), which was acknowledged at \($0.value / 1_000_000) ms"
         }
@@ -288,7 +301,7 @@ final class FailoverChecker {
             if let text = topic.firstMissing(in: copy) { return "the standby has \(text)" }
             if let text = copy.firstMissing(in: topic) { return "the primary has \(text)" }
         }
-        guard !isMixed else { return nil }
+        guard !isMixed else { return firstOwed(by: primary) }
         if let text = primary.runs?.missing { return text }
         for name in ["DELAYED_orders", "jobs", "DELAYED_keyed", "keyed"] {
             if let number = primary[name]?.live.values.min() {

@@ -1,5 +1,7 @@
 package import WiberBase
+import WiberCluster
 package import WiberJetStream
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberTime
@@ -21,12 +23,16 @@ package final class NamedSchedules: TopicComponent {
         case list(after: String)
         /// Corrects the runs that a wrong clock has planned.
         case replan
+        /// Only deletes the replaced schedules that a promotion has left, as any request does first.
+        case prune
         /// `mayPublish` tells whether the user may publish to the schedule's present subject.
         case change(name: String, Change, mayPublish: (String) -> Bool)
     }
 
     /// Receives the schedules of a list, or the one schedule of a change.
     package typealias Completion = (Result<SchedulePage, APIError>) -> Void
+
+    private typealias Found = (name: ByteString, sequence: Sequence, length: UInt32)
 
     private final class Call {
         let request: Request
@@ -50,11 +56,19 @@ package final class NamedSchedules: TopicComponent {
     private final class Session {
         /// The scan finds the schedules before this sequence; later ones are noted when written.
         let start: Sequence
-        var scan = SubjectScan(pattern: Array("\(DelayQueue.schedulePrefix)*".utf8), for: .newest)
+        /// Whether the scan visits all messages of each schedule, to delete the replaced ones.
+        let prunes: Bool
+        var scan: SubjectScan
+        var lastFound: Found?
         var sequences: [ByteString: Sequence] = [:]
         var calls: [Call] = []
 
-        init(start: Sequence) { self.start = start }
+        init(start: Sequence, prunes: Bool) {
+            self.start = start
+            self.prunes = prunes
+            let pattern = Array("\(DelayQueue.schedulePrefix)*".utf8)
+            scan = SubjectScan(pattern: pattern, for: prunes ? .all : .newest)
+        }
     }
 
     private static let callsMax = 64
@@ -64,17 +78,21 @@ package final class NamedSchedules: TopicComponent {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let meta: MetaStore
     private let topics: TopicWriter
     private let admission: PublishAdmission
     private let writer: ScheduleWriter
     private var sessions: [GroupSlot: Session] = [:]
     /// The latest time since the last replanning, in seconds, of each topic that is far ahead.
     private var replannedAt: [GroupSlot: Int] = [:]
+    /// The identity of the account in which this leader has pruned each topic.
+    private var prunedAs: [GroupSlot: UInt64] = [:]
     private var missedCount: UInt64 = 0
 
     init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ admission: PublishAdmission) {
         shard = lower.shard
         groups = lower.replicas.groups
+        meta = lower.cluster.meta
         topics = lower.topics
         self.admission = admission
         writer = ScheduleWriter(lower, consumerLog, admission)
@@ -84,7 +102,7 @@ package final class NamedSchedules: TopicComponent {
 
     /// Acts on the timer of a schedule, or returns `false` if it must wait.
     func fire(_ sequence: Sequence, at now: Timestamp, _ slot: GroupSlot) -> Bool {
-        guard let stored = writer.load(sequence, slot) else { return false }
+        guard prune(slot), let stored = writer.load(sequence, slot) else { return false }
         guard let next = stored.info.nextRun else { return true }
         guard next <= now else {
             topics[slot].rearm(MessageTimer(sequence, at: next))  // The clock was set back.
@@ -106,10 +124,26 @@ package final class NamedSchedules: TopicComponent {
         return new
     }
 
+    /// Returns whether a forced promotion may have skipped the topic, and left replaced schedules.
+    private func needsPruning(_ slot: GroupSlot) -> Bool {
+        guard let role = meta.state.roles[groups[slot].account] else { return false }
+        return role.skippedCount > 0 && prunedAs[slot] != role.identity
+    }
+
+    /// Starts to delete the replaced schedules if necessary, and returns whether schedules may run.
+    private func prune(_ slot: GroupSlot) -> Bool {
+        // Waiting for an index that cannot be built would also stop the delayed jobs.
+        guard needsPruning(slot), !groups[slot].topic.isIndexTooLarge else { return true }
+        // The first request of a session is never refused, and the next sweep repeats a failed one.
+        if sessions[slot] == nil { try? submit(.prune, slot) { _ in } }
+        groups.retryLater(slot)
+        return false
+    }
+
     /// Replans the schedules after an election or a step back, if their timestamps are far ahead.
     package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, groups.withSettings(slot, { $0.holdsSchedules }),
-            !groups[slot].configuration.isInert
+            !groups[slot].configuration.isInert, prune(slot)
         else { return }
         let now = shard.clock.estimate.wholeSeconds
         let limit = now + ScheduleInfo.clockStepMax
@@ -173,8 +207,8 @@ package final class NamedSchedules: TopicComponent {
     ) throws(APIError) {
         // The check also limits the memory of a waiting request.
         if case .change(_, .create(let new), _) = request { _ = try writer.check(new, slot) }
-        let session =
-            sessions[slot] ?? Session(start: groups.withTopic(slot) { $0.admittedNextSequence })
+        let start = groups.withTopic(slot) { $0.admittedNextSequence }
+        let session = sessions[slot] ?? Session(start: start, prunes: needsPruning(slot))
         guard session.calls.count < Self.callsMax else { throw .tooManyRequests }
         session.calls.append(Call(request, deadline: shard.now + Self.timeout, completion))
         sessions[slot] = session
@@ -218,6 +252,7 @@ package final class NamedSchedules: TopicComponent {
             switch call.request {
             case .list(let after):
                 guard list(after: after, call, session, slot) else { return false }
+            case .prune: break
             case .replan:
                 guard replan(call, session, slot) else { return false }
             case .change(let name, let change, let mayPublish):
@@ -245,26 +280,44 @@ package final class NamedSchedules: TopicComponent {
         guard !groups[slot].topic.isIndexTooLarge else { throw .insufficientResources }
         groups.askForIndex(slot)
         guard !admission.awaitsIndex(slot), session.scan.pendingRead?.hasEnded != false,
-            groups.withTopic(slot, { $0.appliedNextSequence }) >= session.start
+            groups.withTopic(slot, { $0.appliedNextSequence }) >= session.start,
+            !session.prunes || groups[slot].acceptsProposals
         else { return false }
-        var found: [(name: String, sequence: Sequence)] = []
+        var found: [Found] = []
         let steps = groups.withTopic(slot) { topic in
             session.scan.advance(in: topic, .zero..<session.start) { messages in
                 guard let name = DelayQueue.scheduleName(in: messages.subject) else { return }
-                messages.forEachSequence { found.append((name, $0)) }
+                messages.forEachRow { found.append((ByteString(name), $0, $1)) }
             }
         }
         shard.work.charge(steps: steps)
-        // Only a forged backup can exceed the limit.
-        for (name, sequence) in found where session.sequences.count < 2 * ScheduleRequest.countMax {
-            if groups.withTopic(slot, { $0.isLive(sequence) }) {
-                session.sequences[ByteString(name)] = sequence
-            }
+        for message in found { note(message, session, slot) }
+        if session.prunes, session.scan.isDone {
+            prunedAs[slot] = meta.state.roles[groups[slot].account]?.identity
         }
         session.scan.pendingRead?.onEnd = { [groups, weak session] in
             if session != nil { groups.markDirty(slot) }
         }
         return session.scan.isDone
+    }
+
+    /// Notes the message of a schedule, and deletes the one that it has replaced.
+    private func note(_ message: Found, _ session: Session, _ slot: GroupSlot) {
+        guard groups.withTopic(slot, { $0.isLive(message.sequence) }) else { return }
+        if let old = session.lastFound, old.name == message.name, old.sequence < message.sequence {
+            remove(old.sequence, length: old.length, slot)
+            session.sequences[old.name] = nil
+        }
+        session.lastFound = message
+        // Only a forged backup can exceed the limit.
+        guard session.sequences.count < 2 * ScheduleRequest.countMax else { return }
+        session.sequences[message.name] = message.sequence
+    }
+
+    private func remove(_ sequence: Sequence, length: UInt32, _ slot: GroupSlot) {
+        topics[slot].remove(sequence, length: length)
+        groups.markActive(slot)
+        shard.requestTopicSweep()
     }
 
     private func list(after: String, _ call: Call, _ session: Session, _ slot: GroupSlot) -> Bool {
@@ -296,10 +349,8 @@ package final class NamedSchedules: TopicComponent {
         var old = found
         if case .delete = change, let old {
             guard groups[slot].acceptsProposals else { return nil }
-            topics[slot].remove(old.sequence, length: UInt32(clamping: old.length))
+            remove(old.sequence, length: UInt32(clamping: old.length), slot)
             session.sequences[ByteString(name)] = nil
-            groups.markActive(slot)
-            shard.requestTopicSweep()
             return old.info
         }
         guard writer.mayWrite(slot) else { return nil }
@@ -362,6 +413,7 @@ package final class NamedSchedules: TopicComponent {
 
     /// Ends the requests of a delay queue; the next leader may still commit their changes.
     package func reset(_ slot: GroupSlot) {
+        if !prunedAs.isEmpty { prunedAs[slot] = nil }
         if !replannedAt.isEmpty { replannedAt[slot] = nil }
         guard !sessions.isEmpty, let session = sessions.removeValue(forKey: slot) else { return }
         for call in session.calls { call.completion(.failure(.unavailable)) }

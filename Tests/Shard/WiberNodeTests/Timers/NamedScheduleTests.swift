@@ -1,8 +1,12 @@
 import Testing
 import WiberAuth
 import WiberBase
+import WiberCluster
 import WiberJetStream
+import WiberMeta
 import WiberShardContext
+
+@testable import WiberNode
 
 @Suite("Named schedules (decision 128)")
 struct NamedScheduleTests {
@@ -207,6 +211,32 @@ struct NamedScheduleTests {
         #expect(sites.count("DELAYED_mail") ?? 0 > 2)
         sites.promote()
         #expect(sites.count("DELAYED_mail") == 2)
+    }
+
+    @Test func `a delay queue that a promotion has skipped runs no replaced schedule`() throws {
+        let sites = LaggingStandby()
+        let harness = sites.harness
+        try addQueue(harness, sites.primary)
+        sites.publish("$JS.API.SCHEDULE.CREATE.mail.tick", settings("@every 10s"))
+        #expect(harness.eventually(within: 12) { harness.messageCount("A/mail") == 1 })
+        sites.follow()
+        sites.passesOutlines = false
+        sites.publish("$JS.API.SCHEDULE.PAUSE.mail.tick", "")
+        harness.run(for: .seconds(12))
+        #expect(sites.count("DELAYED_mail") == 2)
+        // The promotion ends in the next entry, before any repair.
+        let meta = try #require(harness.machines[0].core).cluster.meta
+        var role = meta.state.role(of: .tenant("B"))
+        try role.beginPromotion(isPlanned: true, isForced: true, at: .zero)
+        meta.propose(.failover(FailoverCommand(.setRole(role), in: .tenant("B"), after: role)))
+        role.version += 1
+        role.finishPromotion(skipping: 1)
+        meta.propose(.failover(FailoverCommand(.setRole(role), in: .tenant("B"), after: role)))
+        harness.run(for: .seconds(5))
+        #expect(sites.count("DELAYED_mail") == 1)
+        #expect(sites.count("mail") == 1)
+        harness.tenantRequest(sites.standby, "$JS.API.SCHEDULE.RESUME.mail.tick")
+        #expect(harness.eventually(within: 12) { sites.count("mail") == 2 })
     }
 
     @Test func `a promotion in the middle of a catch-up keeps the schedule`() throws {

@@ -217,7 +217,17 @@ package struct Failover: Sendable {
     /// Starts the promotion, and waits until the nodes have finished it.
     package func perform() async throws -> Outcome {
         try await begin()
-        let last = try await awaitEnd()
+        let last: StandbyState
+        do { last = try await awaitEnd() } catch let error as ClientError {
+            if case .failed(let code, _) = error, code == .badState || code == .unknown {
+                throw error
+            }
+            throw ClientError.failed(
+                .unknown,
+                "The promotion of account \(state.account) has begun, and the primary may be closed. The nodes"
+                    + " go on. To wait for them, repeat the command against a running node. \(error)"
+            )
+        }
         return Outcome(
             failover: self,
             last: last,
@@ -308,8 +318,6 @@ package struct Failover: Sendable {
         if last.role.skippedCount > 0 {
             notes.append(
                 "\(CountText(last.role.skippedCount, "topic")) did not answer, and may repeat messages. The meta leader's log has the names."
-                    + " If one is a queue's DELAYED_ topic, its schedules may exist several times. Repeat"
-                    + " `wiber schedule rm` until each is gone, and add it again."
             )
         }
         guard last.report.storesRoles else {

@@ -11,6 +11,8 @@ struct PrimaryFailure: Error {
     let text: String
     /// Whether the remote answers, but its role forbids following it.
     var isUnfit = false
+    /// Whether the primary has answered later requests, but not this one.
+    var isTimeout = false
 
     private static let advice: [OriginStatus.Problem: String] = [
         .unreachable: "The primary does not answer. If it is lost, run `wiber standby promote`.",
@@ -150,7 +152,9 @@ final class PrimaryClient: ExportClient {
         let isBroken = awaited.isEmpty && failed.values.contains { $0.sent >= lastResponse }
         if problem != nil || isBroken { close(hasFailed: true) }
         for (_, request) in failed.sorted(by: { $0.key < $1.key }) {
-            request.completion(.failure(PrimaryFailure(problem ?? .unavailable)))
+            var failure = PrimaryFailure(problem ?? .unavailable)
+            failure.isTimeout = problem == nil
+            request.completion(.failure(failure))
         }
     }
 

@@ -247,7 +247,7 @@ final class Supervisor: Job, OriginCopier {
                 topics.fetch(name, in: round, frozenSince: closure?.version ?? 0) { failure in
                     if failure?.problem == .unreachable { lost = failure }
                     // The wait for a lost request was no work for the primary, and earns it no pause.
-                    if failure?.isTimeout == true { roundStart = shard.now }
+                    if failure?.isTimeout == true { self.roundStart = self.shard.now }
                     done()
                 }
             }

@@ -1,11 +1,11 @@
 import Testing
 import WiberAuth
 import WiberBase
-import WiberCluster
 import WiberJetStream
 import WiberMeta
 import WiberShardContext
 
+@testable import WiberCluster
 @testable import WiberNode
 
 @Suite("Named schedules (decision 128)")

@@ -189,9 +189,12 @@ package struct Failover: Sendable {
     }
 
     /// Refuses a promotion that may undo the removal of a stored user or of a password.
-    package func requireCurrentUsers() throws {
-        guard mode == .afterLoss || mode == .forced, state.role.isFollowing,
-            state.role.users.areCopies
+    package func requireCurrentUsers() async throws {
+        let role = state.role
+        let mayBeOutdated =
+            role.state == .closed ? role.isSuperseded : role.isFollowing && role.users.areCopies
+        guard mode == .afterLoss || mode == .forced, mayBeOutdated,
+            try await standby.hasStoredUsers()
         else { return }
         let time: String = status.completeUntil?.rfc3339 ?? "the last copy"
         throw ClientError.failed(

@@ -294,6 +294,11 @@ package struct Standby: Sendable {
         try await client.call(API.standby.promote, body: EmptyRequest())
     }
 
+    func hasStoredUsers() async throws -> Bool {
+        let counts = try await patiently { try await client.call(API.backups.countUsers).value }
+        return !counts.accounts.isEmpty
+    }
+
     /// Returns the number of topics, without the supervisor.
     func topicCount() async throws -> Int { try await topics().count { !$0.isSupervisor } }
 

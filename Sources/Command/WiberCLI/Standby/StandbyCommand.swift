@@ -164,7 +164,9 @@ struct StandbyCommand: ParsableCommand {
                     mode,
                     progress: StandbyReport.showProgress
                 )
-                for failover in failovers where !keepUsers { try failover.requireCurrentUsers() }
+                for failover in failovers where !keepUsers {
+                    try await failover.requireCurrentUsers()
+                }
                 let results = await AccountResults(for: failovers) { try await $0.perform() }
                 for outcome in results.values { StandbyReport.print(outcome, as: client.output) }
                 try results.check(escaping: Terminal.safe)

@@ -136,12 +136,12 @@ struct BackupCommand: AsyncParsableCommand {
         } else {
             say(summary)
         }
-        if try isComplete(skipped: skipped, doubts: doubts) {
+        if try isComplete(skipped: skipped + run.users.omissions, doubts: doubts) {
             await record(ofAllAccounts: coversAll, api)
         }
     }
 
-    /// Returns whether a written backup has all topics, or exits with status 2 if it may lack a job.
+    /// Returns whether a written backup lacks nothing, or exits with status 2 if it may lack a job.
     func isComplete(skipped: [String], doubts: [String]) throws -> Bool {
         guard doubts.isEmpty else { throw ExitCode(2) }
         return topics.isEmpty && skipped.isEmpty

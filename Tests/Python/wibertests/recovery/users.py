@@ -25,6 +25,8 @@ async def back_up_and_restore(site):
     # This is the request of the command of release 0.2.
     HTTPClient(site.cluster.first.http, ("shop", "pw")).refused("GET /api/topics/orders/backup", 400, "BAD_STATE")
     assert "lacks 3 stored users" in await site.run("backup", "--all", "--to", "topics", user="shop")
+    checklist = await site.run("doctor", "--production", status=None)
+    assert "without a complete backup on record: shop" in " ".join(checklist.split()), checklist
     assert "Backed up 3 stored users" in await site.run("backup", "--all", "--to", "all")
     assert "Verified 3 stored users" in await site.run("backup", "--verify", "all")
     only_users = ["restore", "all", "--all-accounts", "--users", "--no-topics"]

@@ -289,7 +289,8 @@ public enum NATSWriter {
         case .badTime, .unknownCommand, .badNumber, .badName, .badWindow, .lineTimeout,
             .unsupported, .notSubscribed, .rejected, .noConsumer, .noMessage, .noBucket, .noKey,
             .noObject, .noNode, .noAccount, .noRoute, .notFound, .exists, .overlap, .placement,
-            .badState, .full, .corrupt, .tls, .unreachable, .unavailable, .badReply, .file:
+            .badState, .full, .corrupt, .tls, .unreachable, .unavailable, .badReply, .file,
+            .needsConfirmation:
             (400, 10_003)
         }
     }

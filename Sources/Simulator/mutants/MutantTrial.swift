@@ -107,9 +107,9 @@ extension Mutant {
         case .requestsNumberedAnew, .forwardSentTwice:
             .nodes(.restarts)
         case .removalsForgotten, .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased,
-            .removalsNotUndone, .eraseForgottenAtStart:
+            .removalsNotUndone, .eraseForgottenAtStart, .removedCounts:
             .nodes(.relocations)
-        case .removedCounts, .rewriteNotSynced,
+        case .rewriteNotSynced,
             .rewriteErasesLive, .deadlinesForgotten,
             .floorIgnored, .quotaIgnored, .archiveEntriesTrimmed, .archiveGapsIgnored,
             .archivedNotErased:
@@ -135,14 +135,15 @@ extension Mutant {
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment, .cursorAheadOfRuns,
             .deliveredBeforeCommit, .ackMovesCursor, .ackConfirmedAtOnce, .infoFromMemory,
             .givenUpCountedAsAcknowledged, .deletedUnreadNotCounted, .deletedStillPending,
-            .deletedStillOpen, .pendingZeroEarly, .pullsForgotten,
+            .deletedStillOpen, .pullsForgotten,
             .copyWithoutJump, .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit,
             .everyRedeliveryLogged, .refusedUpdateApplied:
             .nodes(.consumers)
         case .ackLoggedBeforeRemoval,
             .unscannedNotNeeded, .changeNotSwept, .removedBeforeChangeLogged:
             .nodes(.queues)
-        case .ackLoggedBeforeRead, .exhaustedNotNeeded, .progressNotLogged: .nodes(.handovers)
+        case .ackLoggedBeforeRead, .exhaustedNotNeeded, .progressNotLogged, .pendingZeroEarly:
+            .nodes(.handovers)
         case .sentBeforeReserved, .keysForgottenOnFailover, .deadlineForgotten,
             .deadlineRestarted, .refillSkipsMessage, .priorityOvertakesInKey, .keyLimitExceeded,
             .idleKeyForgetsRate, .retriesIgnoreRate, .keyKeepsTurn, .lowPriorityStarves:

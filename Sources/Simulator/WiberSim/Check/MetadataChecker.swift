@@ -13,6 +13,14 @@ struct MetadataChecker {
     /// The metadata after the last committed entry.
     var current: MetaState { states[states.count - 1] }
 
+    /// A node that the last committed entry has added with the number of an earlier one.
+    var reusedNumber: NodeID? {
+        let earlier = states.dropLast()
+        return current.nodes.map(\.id).first { id in
+            earlier.last?.node(id) == nil && earlier.contains { $0.node(id) != nil }
+        }
+    }
+
     /// Whether a committed entry has deleted the topic.
     func isDeleted(_ group: GroupID) -> Bool {
         group != .meta && group.rawValue < states.count && states.last?.topic(group) == nil

@@ -320,6 +320,8 @@ final class SafetyChecker {
             if let topic = placements.expired { expired(topic, world) }
             let difference = metadata.problem(with: chunk, &world.statistics)
             require(difference == nil, "metadata checkpoints", difference ?? "")
+            let reused = metadata.reusedNumber
+            require(reused == nil, "node numbers", "\(chunk.id) reuses number \(reused ?? .zero)")
             failover?.committed(metadata.current, in: world)
             users?.committed(metadata.current, in: world)
         } else if ended.contains(view.id) {

@@ -77,6 +77,7 @@ extension World {
                 "figure 2",
                 "\(machines[machineIndex].name), group \(step.group): \(refusal?.description ?? "")"
             )
+            checker.check(step, on: machines[machineIndex])
         }
     }
 

@@ -26,8 +26,8 @@ struct SalvageReport {
     var userAdvice: [String] {
         guard salvage.userCount > 0 else { return [] }
         return [
-            "This node has \(Units.count(salvage.userCount, "stored user")). A recovery needs"
-                + " --keep-users or --drop-users. If you keep them and the node has missed a change, a"
+            "This node has \(Units.count(salvage.userCount, "stored user")). Recovery keeps"
+                + " them with --keep-users, and not with --drop-users. If the node missed a change, a"
                 + " removed user or an old password works again, so check `wiber user ls` afterwards."
         ]
     }

@@ -12,33 +12,7 @@ extension MetaState {
         fitsMemory: (_ own: Int, _ all: Int) -> Bool = { _, _ in true }
     ) -> CommandRefusal? {
         if let text = refusal(byRoleOfUsers: command) { return CommandRefusal(.badState, text) }
-        var changed = users
-        if let refusal = changed.perform(command, revision: .max) { return refusal }
-        let (old, new) = (users.usage(of: command.account), changed.usage(of: command.account))
-        if new.count > max(old.count, limits.usersMax) {
-            return CommandRefusal(
-                .quota,
-                "The account can have at most \(limits.usersMax) stored users. Remove some, or"
-                    + " raise `max_users` in its limits."
-            )
-        }
-        // The users of other accounts must not prevent a change of a password.
-        let changesRules = command.changes.contains { $0.user?.rules != users[$0.name]?.rules }
-        if new.count > old.count || changesRules && new.bytes > old.bytes,
-            !fitsMemory(new.memoryBytes, changed.total.memoryBytes)
-        {
-            return CommandRefusal(
-                .quota,
-                "The cluster's memory for stored users is full, or this account has used its share."
-                    + " Remove some users, or give the nodes more `memory`."
-            )
-        }
-        guard new.bytes > max(old.bytes, limits.userBytesMax) else { return nil }
-        return CommandRefusal(
-            .quota,
-            "The account's stored users can take at most \(limits.userBytesMax) bytes. Remove"
-                + " some, or raise `max_user_bytes` in its limits."
-        )
+        return users.refusal(of: command, limits: limits, fitsMemory: fitsMemory)
     }
 
     /// Refuses a copy that is outdated, and a request that a standby would undo or miss.
@@ -122,6 +96,43 @@ extension CommandRefusal {
             .conflict,
             "Another request has changed or removed user \(name). Check the user, and run the"
                 + " command again if necessary."
+        )
+    }
+}
+
+extension StoredUsers {
+    /// Tries a command on a copy, and checks the size of the result.
+    fileprivate func refusal(
+        of command: UserCommand,
+        limits: AccountLimits,
+        fitsMemory: (_ own: Int, _ all: Int) -> Bool
+    ) -> CommandRefusal? {
+        var changed = self
+        if let refusal = changed.perform(command, revision: .max) { return refusal }
+        let (old, new) = (usage(of: command.account), changed.usage(of: command.account))
+        if new.count > max(old.count, limits.usersMax) {
+            return CommandRefusal(
+                .quota,
+                "The account can have at most \(limits.usersMax) stored users. Remove some, or"
+                    + " raise `max_users` in its limits."
+            )
+        }
+        // The users of other accounts must not prevent a change of a password.
+        let changesRules = command.changes.contains { $0.user?.rules != self[$0.name]?.rules }
+        if new.count > old.count || changesRules && new.bytes > old.bytes,
+            !fitsMemory(new.memoryBytes, changed.total.memoryBytes)
+        {
+            return CommandRefusal(
+                .quota,
+                "The cluster's memory for stored users is full, or this account has used its share."
+                    + " Remove some users, or give the nodes more `memory`."
+            )
+        }
+        guard new.bytes > max(old.bytes, limits.userBytesMax) else { return nil }
+        return CommandRefusal(
+            .quota,
+            "The account's stored users can take at most \(limits.userBytesMax) bytes. Remove"
+                + " some, or raise `max_user_bytes` in its limits."
         )
     }
 }

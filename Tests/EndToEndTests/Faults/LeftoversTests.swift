@@ -33,6 +33,26 @@ extension EndToEnd {
             #expect(!mounts.contains(dead.path))
         }
 
+        @Test func `a script ends although a task misses its cancellation`() throws {
+            let script = """
+                import asyncio, contextlib
+                from wibertests.rig.tasks import run_async
+                async def work(started):
+                    started.set()
+                    with contextlib.suppress(asyncio.CancelledError):
+                        await asyncio.Future()
+                    await asyncio.Future()
+                async def main():
+                    started = asyncio.Event()
+                    task = asyncio.create_task(work(started))
+                    await started.wait()
+                    return task
+                assert run_async(main()).cancelled()
+                """
+            let command = try Command.run(Python.program(script))
+            #expect(command.isSuccess, "\(command.errors)")
+        }
+
         @Test func `a script leaves no process behind in its directory`() throws {
             // The grandchild has a session of its own, and outlives its parent.
             let script = """

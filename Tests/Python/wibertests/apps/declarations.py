@@ -3,7 +3,6 @@
 Usage: python -m wibertests.apps.declarations CHECK
 """
 
-import asyncio
 import json
 import os
 import pathlib
@@ -15,6 +14,7 @@ import nats
 from wibertests.apps.support import start_cluster
 from wibertests.rig.checks import expect, run_check, until
 from wibertests.rig.paths import BINARY, ROOT
+from wibertests.rig.tasks import run_async
 from wibertests.rig.web import HTTPClient
 
 
@@ -25,7 +25,7 @@ def with_nats(cluster, action):
         await connection.close()
         return result
 
-    return asyncio.run(run())
+    return run_async(run())
 
 
 def request(cluster, subject, body=None):

@@ -3,7 +3,6 @@
 Usage: python -m wibertests.apps.port CHECK
 """
 
-import asyncio
 import base64
 import pathlib
 import socket
@@ -15,6 +14,7 @@ import nats
 
 from wibertests.apps.support import Events, start_cluster
 from wibertests.rig.checks import expect, run_check, until
+from wibertests.rig.tasks import run_async
 from wibertests.rig.web import HTTPClient
 
 NEXT = "POST /v1/topics/jobs/consumers/workers/next"
@@ -114,7 +114,7 @@ def check_keys():
     for bucket in ("direct", "plain"):
         key = f"/v1/buckets/{bucket}/keys/a/b.c"
         client.refused(f"PUT {key}", 404, "no_bucket", "x")
-        asyncio.run(use(bucket, lambda store: store.put("other", b"nats")))
+        run_async(use(bucket, lambda store: store.put("other", b"nats")))
         expect(client.ok(f"GET /v1/buckets/{bucket}/keys/other").body, b"nats")
         client.refused(f"GET {key}", 404, "no_key")
         client.refused(f"PUT {key}", 412, "conflict", "x", If_Match="*")
@@ -129,12 +129,12 @@ def check_keys():
         for method in ("PUT", "DELETE"):
             client.refused(f"{method} {key}", 412, "conflict", If_Match=tag)
         client.ok(f"PUT {key}", "three", If_Match=f"{tag}, {newer}")
-        expect(asyncio.run(use(bucket, lambda store: store.get("a/b.c"))).value, b"three")
+        expect(run_async(use(bucket, lambda store: store.get("a/b.c"))).value, b"three")
         client.ok(f"DELETE {key}", status=204, If_Match="*")
         client.refused(f"GET {key}", 404, "no_key")
         client.ok(f"PUT {key}", "again", If_None_Match="*")
         client.ok(f"DELETE {key}?purge=true", status=204)
-        expect(len(asyncio.run(use(bucket, lambda store: store.history("a/b.c")))), 1)
+        expect(len(run_async(use(bucket, lambda store: store.history("a/b.c")))), 1)
         client.refused(f"PUT {key}", 400, "bad_request", "x", Wiber_Delay="1s")
     for line, status in [("PUT a", 200), ("PUT b", 200), ("DELETE a", 204)]:
         client.ok(line.replace(" ", " /v1/buckets/plain/keys/"), status=status, Idempotency_Key="one")

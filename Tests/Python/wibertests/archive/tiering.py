@@ -12,6 +12,8 @@ import sys
 import nats
 from nats.js.api import ConsumerConfig, DeliverPolicy
 
+from wibertests.rig.tasks import run_async
+
 SIZE = 32 << 10
 WINDOW = 64
 
@@ -73,4 +75,4 @@ async def main(port, action, *numbers):
     await client.close()
 
 
-asyncio.run(main(*sys.argv[1:]))
+run_async(main(*sys.argv[1:]))

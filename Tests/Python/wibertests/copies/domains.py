@@ -11,6 +11,7 @@ import sys
 from wibertests.copies.remote_setup import BINARY, NODES, PORTS, WIBER, api, connect, create, messages, until
 from wibertests.rig.nodes import Cluster, NATSServer
 from wibertests.rig.ports import free_port
+from wibertests.rig.tasks import run_async
 
 
 class Link:
@@ -273,4 +274,4 @@ async def wiber_edge():
     assert [(await copy.get(key)).value for key in ("a", "large")] == [b"2", large]
 
 
-asyncio.run({"hub": wiber_hub, "edge": wiber_edge}[sys.argv[4]]())
+run_async({"hub": wiber_hub, "edge": wiber_edge}[sys.argv[4]]())

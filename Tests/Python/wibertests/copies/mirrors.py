@@ -13,6 +13,8 @@ import sys
 import nats
 from nats.js.api import RePublish, StreamSource
 
+from wibertests.rig.tasks import run_async
+
 TIMEOUT = 30
 
 
@@ -114,4 +116,4 @@ async def main():
     await failover(connection)
 
 
-asyncio.run(main())
+run_async(main())

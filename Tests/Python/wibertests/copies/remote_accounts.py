@@ -1,6 +1,5 @@
 """Moves two accounts of a nats-server, of which one copies a stream of the other."""
 
-import asyncio
 import subprocess
 
 from wibertests.copies.remote_setup import (
@@ -15,6 +14,7 @@ from wibertests.copies.remote_setup import (
     until,
 )
 from wibertests.rig.nodes import NATSServer
+from wibertests.rig.tasks import run_async
 
 OLD = f"nats://127.0.0.1:{PORTS[0]}"
 SETTINGS = f"""
@@ -84,4 +84,4 @@ async def main():
     await await_copies(audit, ["orders.1", "orders.2", "orders.3"])
 
 
-asyncio.run(main())
+run_async(main())

@@ -1,9 +1,9 @@
 """Moves a consumer with a paused key to another account, as a user who may take no snapshot."""
 
-import asyncio
 import subprocess
 
 from wibertests.copies.remote_setup import BINARY, WIBER, add_to_configuration, api, connect, create, until
+from wibertests.rig.tasks import run_async
 
 
 def finish():
@@ -31,4 +31,4 @@ async def main():
     await old.close()
 
 
-asyncio.run(main())
+run_async(main())

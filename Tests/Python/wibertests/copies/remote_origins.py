@@ -1,6 +1,5 @@
 """Mirrors and sources of a nats-server that has an operator, restarts and loses data."""
 
-import asyncio
 import base64
 import hashlib
 import json
@@ -26,6 +25,7 @@ from wibertests.copies.remote_setup import (
     until,
 )
 from wibertests.rig.nodes import NATSServer
+from wibertests.rig.tasks import run_async
 
 HUB = {"api": "$JS.hub.API"}
 
@@ -186,4 +186,4 @@ async def main():
     assert await messages(wiber, "M") == mirrored
 
 
-asyncio.run(main())
+run_async(main())

@@ -22,6 +22,7 @@ from wibertests.copies.remote_setup import (
 )
 from wibertests.rig.nodes import NATSServer
 from wibertests.rig.paths import ROOT
+from wibertests.rig.tasks import run_async
 
 GUIDE = (ROOT / "docs/how-to/switch-from-nats-server.md").read_text()
 OLD = [f"nats://127.0.0.1:{port}" for port in PORTS[:3]]
@@ -239,4 +240,4 @@ async def main():
     assert "is an earlier copy" in await run(f"{plan.strip()} --stream JOBS", status=1)
 
 
-asyncio.run(main())
+run_async(main())

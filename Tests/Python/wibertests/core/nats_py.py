@@ -14,6 +14,8 @@ import sys
 import nats
 from nats.errors import NoRespondersError
 
+from wibertests.rig.tasks import run_async
+
 numbers = itertools.count()
 
 
@@ -243,4 +245,4 @@ async def main(scenario, arguments):
         raise AssertionError(f"no scenario {scenario}")
 
 
-asyncio.run(asyncio.wait_for(main(sys.argv[1], sys.argv[2:]), 50))
+run_async(asyncio.wait_for(main(sys.argv[1], sys.argv[2:]), 50))

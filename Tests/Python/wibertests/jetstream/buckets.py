@@ -5,12 +5,13 @@
 The exit status is 0 if all checks pass.
 """
 
-import asyncio
 import os
 import sys
 
 import nats
 from nats.js.api import KeyValueConfig, ObjectStoreConfig
+
+from wibertests.rig.tasks import run_async
 
 TIMEOUT = 20
 
@@ -46,4 +47,4 @@ async def main():
         await connection.close()
 
 
-asyncio.run(main())
+run_async(main())

@@ -12,6 +12,8 @@ import sys
 import nats
 from nats.js.api import ConsumerConfig
 
+from wibertests.rig.tasks import run_async
+
 
 async def take(subscription, count):
     messages = []
@@ -63,4 +65,4 @@ async def main(urls):
     await connection.close()
 
 
-asyncio.run(main(sys.argv[1:]))
+run_async(main(sys.argv[1:]))

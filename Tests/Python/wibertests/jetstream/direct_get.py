@@ -5,12 +5,13 @@
 The exit status is 0 if all checks pass.
 """
 
-import asyncio
 import json
 import sys
 
 import nats
 from nats.js.errors import NotFoundError
+
+from wibertests.rig.tasks import run_async
 
 TIMEOUT = 20
 
@@ -54,4 +55,4 @@ async def main(urls):
         await connection.close()
 
 
-asyncio.run(main(sys.argv[1:]))
+run_async(main(sys.argv[1:]))

@@ -23,6 +23,8 @@ import sys
 import nats
 from nats.js.api import ConsumerConfig
 
+from wibertests.rig.tasks import run_async
+
 # Seconds after which a request counts as lost.
 TIMEOUT = 1.0
 ACK_WAIT = 3.0
@@ -100,4 +102,4 @@ async def main(role, argument, urls):
     await connection.close()
 
 
-asyncio.run(main(*sys.argv[1:]))
+run_async(main(*sys.argv[1:]))

@@ -22,6 +22,8 @@ import time
 import nats
 from nats.js.errors import KeyNotFoundError, KeyWrongLastSequenceError
 
+from wibertests.rig.tasks import run_async
+
 KEYS = 3
 # Seconds after which a request counts as lost, and between two operations.
 TIMEOUT = 0.5
@@ -90,4 +92,4 @@ async def main(urls):
     await asyncio.gather(*(client(url, writes) for url in urls for writes in (False, True)))
 
 
-asyncio.run(main(sys.argv[1:]))
+run_async(main(sys.argv[1:]))

@@ -13,6 +13,8 @@ import sys
 import nats
 from nats.js.api import ConsumerConfig
 
+from wibertests.rig.tasks import cancel_all, run_async
+
 KEYS = 8
 ROUNDS = 10
 TIMEOUT = 20
@@ -53,8 +55,7 @@ async def order_by_key(connections):
     tasks = [asyncio.create_task(work(connection)) for connection in connections * 4]
     tasks.append(asyncio.create_task(all_finished.wait()))
     done, rest = await asyncio.wait(tasks, timeout=TIMEOUT, return_when="FIRST_COMPLETED")
-    for task in rest:
-        task.cancel()
+    await cancel_all(rest)
     for task in done:
         task.result()
     assert list(finished.values()) == [list(range(ROUNDS))] * KEYS, finished
@@ -107,4 +108,4 @@ async def main(urls):
     await prioritized(connections[0])
 
 
-asyncio.run(main(sys.argv[1:]))
+run_async(main(sys.argv[1:]))

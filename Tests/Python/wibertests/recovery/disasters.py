@@ -17,6 +17,7 @@ import nats
 from wibertests.mqtt.peers import V311, Device
 from wibertests.recovery.sites import ACCOUNTS, HOUR, Site, add_consumer, api, ask, messages, publish, until
 from wibertests.rig.checks import expect
+from wibertests.rig.tasks import cancel_all, run_async
 
 FAILURES = (nats.errors.Error, asyncio.TimeoutError, AssertionError)
 JOBS = {"name": "jobs", "subjects": ["jobs.>"], "retention": "workqueue", "duplicate_window": HOUR, "num_replicas": 3}
@@ -71,11 +72,7 @@ class Shop:
         await until("more load", lambda: asyncio.sleep(0, self.count >= goal))
 
     async def stop(self):
-        # A task can miss its cancellation if a reply or a failed write ends its wait at the same time.
-        while running := [task for task in self.tasks if not task.done()]:
-            for task in running:
-                task.cancel()
-            await asyncio.wait(running, timeout=0.1)
+        await cancel_all(self.tasks)
         await asyncio.gather(*self.tasks, return_exceptions=True)
 
     async def resume(self, site, safe):
@@ -243,4 +240,4 @@ async def main():
     await {"standby": fail_over, "backup": restore}[sys.argv[1]](east, shops)
 
 
-asyncio.run(main())
+run_async(main())

@@ -3,7 +3,6 @@
 A cell that neither works nor is refused fails the test. To rewrite the page, set WIBER_REWRITE.
 """
 
-import asyncio
 import json
 import os
 import pathlib
@@ -19,6 +18,7 @@ from wibertests.recovery.sites import ReferenceSite, Site, api, ask, messages, u
 from wibertests.recovery.snapshots import back_up, restore
 from wibertests.rig.checks import PATIENCE, expect
 from wibertests.rig.paths import ROOT
+from wibertests.rig.tasks import run_async
 
 PAGE = ROOT / "docs/reference/feature-table.md"
 ARCHIVE = f"archive: {{ directory: {pathlib.Path('bucket').resolve()}, interval: 1s }}\n"
@@ -275,4 +275,4 @@ async def main():
     assert current == PAGE.read_text(), f"{PAGE.name} is stale. Rerun with WIBER_REWRITE=1.\n{table}"
 
 
-asyncio.run(main())
+run_async(main())

@@ -18,6 +18,7 @@ import nats
 from wibertests.mqtt.peers import V311, Device
 from wibertests.recovery.sites import Site, add_consumer, api, ask, publish, pull, until
 from wibertests.rig.checks import expect
+from wibertests.rig.tasks import run_async
 
 # A machine that runs other tests at the same time can cause these for real.
 OF_THE_MACHINE = (
@@ -179,4 +180,4 @@ async def healthy():
     print(f"{checks} checks and {done} deliveries without a finding")
 
 
-asyncio.run({"faults": faults, "recovery": recovery, "healthy": healthy}[sys.argv[1]]())
+run_async({"faults": faults, "recovery": recovery, "healthy": healthy}[sys.argv[1]]())

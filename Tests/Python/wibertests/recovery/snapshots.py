@@ -11,6 +11,8 @@ from datetime import datetime
 
 import nats
 
+from wibertests.rig.tasks import run_async
+
 HOUR = 3600 * 10**9
 
 
@@ -196,4 +198,4 @@ async def main():
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    run_async(main())

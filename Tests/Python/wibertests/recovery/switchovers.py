@@ -16,6 +16,7 @@ import nats
 from wibertests.apps.support import Events
 from wibertests.recovery.sites import ACCOUNTS, HOUR, Site, add_consumer, api, ask, messages, publish, until
 from wibertests.rig.checks import expect
+from wibertests.rig.tasks import run_async
 
 
 async def add_stream(client, name, **settings):
@@ -350,4 +351,4 @@ async def diverged():
     expect((await publish(await connect(east), "orders.new")).seq, 33)
 
 
-asyncio.run({"load": load, "mistakes": mistakes, "diverged": diverged}[sys.argv[1]]())
+run_async({"load": load, "mistakes": mistakes, "diverged": diverged}[sys.argv[1]]())

@@ -1,12 +1,12 @@
 """Stored users in a backup, and through a switchover and back."""
 
-import asyncio
 import json
 import pathlib
 import shutil
 
 from wibertests.mqtt.peers import Device
 from wibertests.recovery.sites import Site, api, until
+from wibertests.rig.tasks import run_async
 from wibertests.rig.web import HTTPClient
 
 SHOP = ["--account", "shop"]
@@ -145,4 +145,4 @@ async def main():
     await fail_over_without_an_admin(east, west)
 
 
-asyncio.run(main())
+run_async(main())

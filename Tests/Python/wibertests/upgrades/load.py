@@ -13,6 +13,8 @@ import sys
 import nats
 from nats.js.api import ConsumerConfig
 
+from wibertests.rig.tasks import run_async
+
 TRANSIENT = (nats.errors.Error, asyncio.TimeoutError)
 
 
@@ -70,4 +72,4 @@ async def main(*ports):
     assert (await insist(lambda: stream.stream_info("orders"))).state.messages == count
 
 
-asyncio.run(main(*sys.argv[1:]))
+run_async(main(*sys.argv[1:]))

@@ -47,8 +47,18 @@ struct Command: CustomTestStringConvertible {
             errors: errors,
             environment: environment
         )
+        guard let exit = try? process.wait(within: limit) else {
+            let printed = try [errors, output].map {
+                String(decoding: try Data(contentsOf: $0).suffix(1_500), as: UTF8.self)
+            }
+            throw DeadlineMissed(
+                what: "the end of \(arguments.suffix(3))",
+                limit: limit,
+                lastError: "its errors and its output ended with \(printed)"
+            )
+        }
         return Command(
-            exit: try process.wait(within: limit),
+            exit: exit,
             output: try String(contentsOf: output, encoding: .utf8),
             errors: try String(contentsOf: errors, encoding: .utf8)
         )

@@ -24,6 +24,7 @@ from wibertests.copies.remote_setup import (
     messages,
     until,
 )
+from wibertests.rig.checks import PATIENCE
 from wibertests.rig.nodes import NATSServer
 from wibertests.rig.tasks import run_async
 
@@ -123,7 +124,7 @@ async def check_copies(hub, wiber, retention, allows_direct):
 
 def check_monitoring():
     port = next(iter(NODES.values()))["http"]
-    page = json.load(urllib.request.urlopen(f"http://127.0.0.1:{port}/jsz?streams=true"))
+    page = json.load(urllib.request.urlopen(f"http://127.0.0.1:{port}/jsz?streams=true", timeout=PATIENCE))
     streams = {stream["name"]: stream for stream in page["account_details"][0]["stream_detail"]}
     for origin in streams["M"]["mirror"], streams["D"]["sources"][0]:
         assert origin["external"] == HUB and origin["lag"] == 0 and origin["active"] >= 0, origin

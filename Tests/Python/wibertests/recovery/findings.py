@@ -17,7 +17,7 @@ import nats
 
 from wibertests.mqtt.peers import V311, Device
 from wibertests.recovery.sites import Site, add_consumer, api, ask, publish, pull, until
-from wibertests.rig.checks import expect
+from wibertests.rig.checks import PATIENCE, expect
 from wibertests.rig.tasks import run_async
 
 # A machine that runs other tests at the same time can cause these for real.
@@ -35,7 +35,7 @@ async def get(node, path, user="ops"):
     login = base64.b64encode(f"{user}:pw".encode()).decode()
     request = urllib.request.Request(node.http_url + path)
     request.add_header("Authorization", f"Basic {login}")
-    return await asyncio.to_thread(lambda: urllib.request.urlopen(request).read().decode())
+    return await asyncio.to_thread(lambda: urllib.request.urlopen(request, timeout=PATIENCE).read().decode())
 
 
 async def listed(node, user="ops"):
@@ -177,7 +177,7 @@ async def healthy():
         expect(await exported(site.cluster.nodes), set())
         checks += 1
     assert done > 100, done
-    print(f"{checks} checks and {done} deliveries without a finding")
+    print(f"{checks} checks and {done} deliveries without a finding", flush=True)
 
 
 run_async({"faults": faults, "recovery": recovery, "healthy": healthy}[sys.argv[1]]())

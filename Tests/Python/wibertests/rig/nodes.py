@@ -231,8 +231,13 @@ class Cluster:
         """Starts all nodes, and waits until they are ready."""
         for node in self.nodes:
             node.start()
-        for node in self.nodes:
-            node.await_ready()
+        try:
+            for node in self.nodes:
+                node.await_ready()
+        except AssertionError as error:
+            # One node may be waiting for another that has failed.
+            error.add_note("\n".join(node.log_tail() for node in self.nodes))
+            raise
         return self
 
     def stop(self, *names, how=signal.SIGTERM):

@@ -14,7 +14,7 @@ import time
 import urllib.error
 import urllib.request
 
-from wibertests.rig.checks import eventually, expect
+from wibertests.rig.checks import PATIENCE, eventually, expect
 from wibertests.rig.connection import Connection, admitted
 from wibertests.rig.nodes import NATSServer
 from wibertests.rig.tokens import CurveKey, Key, claims_of
@@ -62,7 +62,7 @@ def status(path, token):
     request = urllib.request.Request(f"http://127.0.0.1:{PORTS[6]}{path}")
     request.add_header("Authorization", "Bearer " + token)
     try:
-        return urllib.request.urlopen(request).status
+        return urllib.request.urlopen(request, timeout=PATIENCE).status
     except urllib.error.HTTPError as error:
         return error.code
 

@@ -215,6 +215,21 @@ extension EndToEnd {
             for command in ["rm all news", "edit all news --new-filter news.b --from 1"] {
                 try cluster.expectFailure("wiber topic source \(command)", saying: "add --yes")
             }
+            for (line, json) in [
+                ("DELETE /api/topics/all/sources/news", "{}"),
+                ("PATCH /api/topics/all/sources/news", #"{"start_sequence":9}"#),
+                ("PATCH /api/topics/all", #"{"sources":[]}"#),
+            ] {
+                let port = cluster.nodes[0].httpPort
+                let reply = try HTTP.send(
+                    line,
+                    headers: ["Host: localhost"],
+                    json: json,
+                    port: port
+                )
+                #expect(reply.text.contains("NEEDS_CONFIRMATION"), "\(reply.text)")
+            }
+            try cluster.succeed("wiber topic edit all --max-age 1h")
             try cluster.succeed("wiber topic source rm all news --yes")
         }
 

@@ -1,4 +1,4 @@
-import { change, endpoint } from "../api/client";
+import { change, endpoint, UnconfirmedChange } from "../api/client";
 import { TopicReport, TopicReportOrigin } from "../api/generated";
 import { Column, DataTable } from "../components/DataTable";
 import { formatCount, formatTime } from "../components/format";
@@ -97,7 +97,13 @@ export function Sources({ topic: { name, origins = [] } }: { topic: TopicReport 
 
 function Actions({ topic, source }: { topic: string; source: TopicReportOrigin }) {
   async function remove() {
-    await change("DELETE", address(topic, source));
+    try {
+      await change("DELETE", address(topic, source));
+    } catch (error) {
+      // The dialog has already warned of the deletion.
+      if (!(error instanceof UnconfirmedChange)) throw error;
+      await error.confirm();
+    }
     return `Removed the source ${source.name}.`;
   }
   return (

@@ -1,9 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberBase
-import WiberJSON
 import WiberManagementAPI
-import WiberNodeClient
 
 extension TopicCommand {
     struct Source: ParsableCommand {
@@ -100,17 +98,16 @@ extension TopicCommand {
         }
 
         func run() async throws {
-            if newFilter != nil || newRemote != nil {
-                try await source.confirmRelease(confirmation, client)
-            }
             try await client.manage { api in
-                try await api.call(
-                    API.topics.editSource,
-                    source.topic.text,
-                    source.origin.text,
-                    query: source.query,
-                    body: body
-                )
+                try await confirmation.send(for: client) { confirm in
+                    _ = try await api.call(
+                        API.topics.editSource,
+                        source.topic.text,
+                        source.origin.text,
+                        query: source.query(confirm: confirm),
+                        body: body
+                    )
+                }
                 return "Changed the source \(source.origin) of topic \(source.topic)."
             }
         }
@@ -136,14 +133,15 @@ extension TopicCommand {
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            try await source.confirmRelease(confirmation, client)
             try await client.manage { api in
-                try await api.call(
-                    API.topics.removeSource,
-                    source.topic.text,
-                    source.origin.text,
-                    query: source.query
-                )
+                try await confirmation.send(for: client) { confirm in
+                    _ = try await api.call(
+                        API.topics.removeSource,
+                        source.topic.text,
+                        source.origin.text,
+                        query: source.query(confirm: confirm)
+                    )
+                }
                 return "Removed the source \(source.origin) from topic \(source.topic)."
             }
         }
@@ -162,44 +160,8 @@ struct SourceNames: ParsableArguments {
     @Option(help: ArgumentHelp("The pattern of the copied subjects.", valueName: "subject"))
     var filter: String?
 
-    /// The parameters that choose among several sources of the same name.
-    var query: [String: String?] { ["remote": remote, "filter": filter] }
-
-    /// Asks before the source stops holding messages that an interest topic would then delete.
-    func confirmRelease(_ confirmation: Confirmation, _ client: ClientOptions) async throws {
-        guard !confirmation.isGiven else { return }
-        try await client.guarded {
-            guard try await mayHoldMessages(ManagementClient(servers: client.serverWithAccount))
-            else { return }
-            try confirmation.require(
-                to:
-                    "let interest retention in \(origin) delete the messages that \(topic) has not copied",
-                output: client.output
-            )
-        }
-    }
-
-    private func mayHoldMessages(_ api: ManagementClient) async throws -> Bool {
-        func report(_ name: ProtocolToken) async throws -> JSONObject? {
-            do {
-                return JSONObject(try await api.call(API.topics.info, name.text).bytes)
-            } catch ClientError.failed(.noTopic, _), ClientError.failed(.notFound, _) {
-                return nil
-            }
-        }
-        let sources = try await report(topic)?.objects("origins")
-        for source in sources ?? [] where source.text("name") == origin.text {
-            if source.text("remote") ?? source.text("api") != nil {
-                // The retention of a topic in another cluster or account is unknown.
-                let isBehind = source.number("lag") != 0 || source.text("error") != nil
-                if isBehind, source.flag("consume") != false { return true }
-            } else if remote == nil, let local = try await report(origin),
-                local.object("retention")?.text("policy") == "interest"
-            {
-                // The answering node's count of messages can be stale, so zero proves nothing.
-                return true
-            }
-        }
-        return false
+    /// Returns the parameters of a change, which also choose among sources of the same name.
+    func query(confirm: String?) -> [String: String?] {
+        ["remote": remote, "filter": filter, "confirm": confirm]
     }
 }

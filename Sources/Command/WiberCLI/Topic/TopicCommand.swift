@@ -3,7 +3,6 @@ import WiberAdminClient
 import WiberBase
 import WiberJSON
 import WiberManagementAPI
-import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber topic`.
@@ -109,20 +108,12 @@ struct TopicCommand: ParsableCommand {
             }
         }
 
-        private func send(_ api: ManagementClient, isConfirmed: Bool) async throws {
-            let query: [String: String?] = ["confirm": isConfirmed ? "true" : nil]
-            let body = TopicEdit(limits.body())
-            try await api.call(API.topics.update, topic.text, query: query, body: body)
-        }
-
         func run() async throws {
             try await client.manage { api in
-                do {
-                    try await send(api, isConfirmed: confirmation.isGiven)
-                } catch ClientError.failed(.needsConfirmation, let text) {
-                    let action = APIFailure(.needsConfirmation, text).unconfirmedAction
-                    try confirmation.require(to: action, output: client.output)
-                    try await send(api, isConfirmed: true)
+                try await confirmation.send(for: client) { confirm in
+                    let query: [String: String?] = ["confirm": confirm]
+                    let body = TopicEdit(limits.body())
+                    try await api.call(API.topics.update, topic.text, query: query, body: body)
                 }
                 await ScheduleWarning.didEdit(topic.text, limits.body(), api)
                 return await "Updated topic \(topic)." + limits.captureNote(for: topic, api)

@@ -113,7 +113,7 @@ package struct NodeRoutes: Sendable {
         ConsumerEditRoutes(calls: clients).add(to: router)
         QueueRoutes(host: host, api: api, clients: clients).add(to: router)
         BucketEditRoutes(calls: clients).add(to: router)
-        OriginRoutes(calls: clients, remotes: remotes).add(to: router)
+        OriginRoutes(host: host, calls: clients, remotes: remotes).add(to: router)
         PlanRoutes(host: host, api: api).add(to: router)
         StandbyRoutes(api: api).add(to: router)
         ActivationRoutes(host: host, api: api).add(to: router)

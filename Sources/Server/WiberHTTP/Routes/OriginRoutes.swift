@@ -6,11 +6,13 @@ import WiberClient
 import WiberConfig
 import WiberJSON
 import WiberManagementAPI
+import WiberNIO
 import WiberOperations
 import WiberRemote
 
 /// The routes that change a topic's sources, promote a mirror, and list the remotes.
 struct OriginRoutes: Sendable {
+    let host: ShardHost
     let calls: ClientCalls
     let remotes: RemotePool
 
@@ -40,15 +42,30 @@ struct OriginRoutes: Sendable {
                 )
             }
             let fields = try source.fields()
+            try await requireConfirmation(call, startsConsuming: source.consume == true)
             return try await change(call.name) {
                 try await $0.editSource(Self.selector(call), fields)
             }
         }
         router.respond(to: API.topics.removeSource) { call in
-            try await change(call.name) { try await $0.removeSource(Self.selector(call)) }
+            try await requireConfirmation(call, startsConsuming: false)
+            return try await change(call.name) { try await $0.removeSource(Self.selector(call)) }
         }
         router.on(API.topics.remotes) { _ in
             RemoteList(remotes: await remotes.statuses(in: Caller.current.account).map(Self.report))
+        }
+    }
+
+    /// Refuses an unconfirmed change if any source of the given name may hold messages.
+    private func requireConfirmation<Body>(
+        _ call: APICall<Body>,
+        startsConsuming: Bool
+    ) async throws {
+        guard !call.isConfirmed, let topic = try await host.currentSettings(of: call.name)
+        else { return }
+        let name = ByteString(call["source"])
+        try await host.refuseRelease(by: topic) { source in
+            source.name == name && !(startsConsuming && source.isRemote && source.isPassive)
         }
     }
 

@@ -31,7 +31,7 @@ struct TopicRoutes: Sendable {
         }
         router.respond(to: API.topics.update) { call in
             let changes = try Self.parse(await call.bytes(), with: TopicRequest.changes)
-            if !call.isConfirmed { try await refuseDeletion(by: changes, in: call.name) }
+            if !call.isConfirmed { try await host.refuseDeletion(by: changes, in: call.name) }
             return try await submit(.updateTopic(name: call.name, changes))
         }
         router.respond(to: API.topics.delete) { try await submit(.deleteTopic(name: $0.name)) }
@@ -66,18 +66,6 @@ struct TopicRoutes: Sendable {
             )
         }
         return .page(page.json, total: page.total)
-    }
-
-    private func refuseDeletion(by changes: TopicChanges, in name: String) async throws {
-        let topic = Caller.current.topic(name)
-        if try await host.inspect({ $0.settings(of: topic) }) == nil {
-            // It may have been created through another node just now.
-            try await host.administer(.confirmState, in: topic.account).reply()
-        }
-        guard let settings = try await host.inspect({ $0.settings(of: topic) }),
-            let action = changes.deletionToConfirm(in: settings)
-        else { return }
-        throw APIFailure.needsConfirmation(to: action)
     }
 
     private func submit(_ command: AdminCommand) async throws -> Response {

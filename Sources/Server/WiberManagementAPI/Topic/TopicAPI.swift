@@ -97,7 +97,7 @@ package struct TopicAPI: Sendable {
         "/api/topics/{name}/sources/{source}",
         "Changes a source.",
         access: .manage,
-        query: TopicAPI.selector,
+        query: TopicAPI.selector + RouteParameter.confirmation,
         example: #"{"filter":"orders.eu.>"}"#
     )
     package let removeSource = Route<NoBody, Done>(
@@ -105,7 +105,7 @@ package struct TopicAPI: Sendable {
         "/api/topics/{name}/sources/{source}",
         "Stops copying from a source.",
         access: .manage,
-        query: TopicAPI.selector
+        query: TopicAPI.selector + RouteParameter.confirmation
     )
     package let remotes = Route<NoBody, RemoteList>(
         .get,

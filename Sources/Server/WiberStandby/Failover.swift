@@ -190,10 +190,7 @@ package struct Failover: Sendable {
 
     /// Refuses a promotion that may undo the removal of a stored user or of a password.
     package func requireCurrentUsers() async throws {
-        let role = state.role
-        let mayBeOutdated =
-            role.state == .closed ? role.isSuperseded : role.isFollowing && role.users.areCopies
-        guard mode == .afterLoss || mode == .forced, mayBeOutdated,
+        guard mode == .afterLoss || mode == .forced, state.role.mayHaveOutdatedUsers,
             try await standby.hasStoredUsers()
         else { return }
         let time: String = status.completeUntil?.rfc3339 ?? "the last copy"

@@ -206,9 +206,11 @@ package struct Standby: Sendable {
 
     // MARK: Changing
 
+    /// Changes the role; before a promotion, the caller must have checked the stored users.
     func change(_ request: RoleChange) async throws {
+        let query: [String: String?] = ["keep_users": request.action == .promote ? "true" : nil]
         do {
-            try await client.call(API.standby.changeRole, body: request)
+            try await client.call(API.standby.changeRole, query: query, body: request)
         } catch let error as ClientError {
             throw ClientError.failed(error.failure.code, scoped("Account \(account): \(error)"))
         }

@@ -115,7 +115,7 @@ package struct NodeRoutes: Sendable {
         BucketEditRoutes(calls: clients).add(to: router)
         OriginRoutes(host: host, calls: clients, remotes: remotes).add(to: router)
         PlanRoutes(host: host, api: api).add(to: router)
-        StandbyRoutes(api: api).add(to: router)
+        StandbyRoutes(host: host, api: api).add(to: router)
         ActivationRoutes(host: host, api: api).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)

@@ -1,11 +1,14 @@
 import Hummingbird
+import WiberAuth
 import WiberBase
 import WiberJSON
 import WiberJetStream
 import WiberManagementAPI
+import WiberNIO
 
 /// The routes that make an account the standby of a primary cluster, and that promote it.
 struct StandbyRoutes: Sendable {
+    let host: ShardHost
     let api: JetStreamCalls
 
     func add(to router: APIRouter) {
@@ -29,6 +32,7 @@ struct StandbyRoutes: Sendable {
         }
         router.respond(to: API.standby.promote) { call in
             _ = try await call.bytes()
+            try await requireCurrentUsers(call)
             return try await change {
                 try await supervisor(.streamPromote)
                 try await awaitPromotion()
@@ -36,8 +40,26 @@ struct StandbyRoutes: Sendable {
         }
         router.respond(to: API.standby.role) { _ in .json(try await role(.standbyInfo)) }
         router.respond(to: API.standby.changeRole) { call in
-            .json(try await role(.standbyChange, call.body().json))
+            let request = try await call.body()
+            if request.action == .promote { try await requireCurrentUsers(call) }
+            return .json(try await role(.standbyChange, request.json))
         }
+    }
+
+    /// Refuses a promotion that may undo the removal of a stored user, unless the call accepts that.
+    private func requireCurrentUsers<Body>(_ call: APICall<Body>) async throws {
+        guard call.query("keep_users") != "true" else { return }
+        try await host.confirmUsers()
+        let users = try await host.appliedUsers().policy.stored
+        guard users.usage(of: Caller.current.account).count > 0 else { return }
+        let report = try RoleReport.table.decode(await role(.standbyInfo))
+        guard report.role.mayHaveOutdatedUsers else { return }
+        throw APIFailure(
+            .badState,
+            "Nothing was promoted, because the stored users may be outdated. A user or a password"
+                + " that the primary has removed since the last copy would stay valid. Check the"
+                + " users, add ?keep_users=true, and repeat such changes afterwards."
+        )
     }
 
     private func role(_ endpoint: Endpoint, _ payload: [UInt8] = []) async throws -> [UInt8] {

@@ -1,5 +1,9 @@
 /// The routes for the standby.
 package struct StandbyAPI: Sendable {
+    private static let promotion = [
+        RouteParameter("keep_users", .flag, "Promotes although the stored users may be outdated.")
+    ]
+
     package let status = Route<NoBody, StandbyProgress>(
         .get,
         "/api/standby",
@@ -22,7 +26,8 @@ package struct StandbyAPI: Sendable {
         .post,
         "/api/standby/promote",
         "Promotes all standby topics, without checking the primary or the lag.",
-        access: .manage
+        access: .manage,
+        query: StandbyAPI.promotion
     )
     package let role = Route<NoBody, StandbyRole>(
         .get,
@@ -34,6 +39,7 @@ package struct StandbyAPI: Sendable {
         .post,
         "/api/standby/role",
         "Starts a change of the account's role.",
-        access: .manage
+        access: .manage,
+        query: StandbyAPI.promotion
     )
 }

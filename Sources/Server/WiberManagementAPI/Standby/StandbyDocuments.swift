@@ -17,7 +17,7 @@ package struct RoleChange: RequestDocument {
 
     package static let example = #"{"action":"switch_over"}"#
 
-    private let action: Action
+    package let action: Action
     /// Whether a promotion also opens a closed account, and skips topics without a leader.
     package var force: Bool?
     /// Whether the operator knows that a promotion loses nothing.

@@ -93,7 +93,7 @@ async def refuse_a_copied_operator(site, remote):
     for line, body in [
         ("DELETE /api/standby", None),
         ("DELETE /api/topics/%24STANDBY", None),
-        ("POST /api/standby/promote", {}),
+        ("POST /api/standby/promote?keep_users=true", {}),
         ("POST /api/standby/role", {"action": "stop"}),
     ]:
         client.refused(line, 403, "FORBIDDEN", body)
@@ -118,6 +118,9 @@ async def fail_over_without_an_admin(east, west):
     await until("a finding", lambda: prints("does not have the stored users", west, "doctor"))
     east.follow(None)
     assert "--keep-users" in await west.run("standby", "promote", "--force", *SHOP, status=1)
+    client = HTTPClient(west.cluster.first.http, ("shop", "pw"))
+    for path, body in ("promote", {}), ("role", {"action": "promote", "force": True}):
+        assert "keep_users" in client.refused(f"POST /api/standby/{path}", 400, "BAD_STATE", body).json["error"]
     promotion = await west.run("standby", "promote", "--force", "--keep-users", *SHOP, status=None)
     assert "Promoted account" not in promotion or "repeat such changes" in promotion
     await until("a warning", lambda: prints("Remove the user there too", east, "user", "rm", "anna", *SHOP))

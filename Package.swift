@@ -748,7 +748,7 @@ targets += folder(
                 "WiberConfig",
                 "WiberConsumer", "WiberJSON", "WiberJetStream", "WiberManagementAPI", "WiberMeta",
                 "WiberNode", "WiberNodeClient", "WiberPeerProtocol", "WiberProcess",
-                "WiberSettings", "WiberShardContext", "ArgumentParser",
+                "WiberSettings", "WiberShardContext", "WiberStandby", "ArgumentParser",
             ]
         ),
     ]

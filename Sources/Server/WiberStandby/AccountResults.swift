@@ -25,7 +25,14 @@ package struct AccountResults<Value: Sendable> {
     package func check(escaping escaped: (String) -> String = { $0 }) throws {
         guard let first = errors.first else { return }
         let code = ClientError(reporting: first)?.failure.code ?? .unknown
-        throw ClientError.failed(code, errors.map { escaped("\($0)") }.joined(separator: "\n"))
+        let lines = errors.map { (error: any Error) -> String in
+            // The description of the combined error ends with the code.
+            guard let failure = (error as? ClientError)?.failure, failure.code == code else {
+                return "\(error)"
+            }
+            return failure.error
+        }
+        throw ClientError.failed(code, lines.map { escaped($0) }.joined(separator: "\n"))
     }
 
     /// Returns the values, unless a step has failed.

@@ -28,6 +28,7 @@ package final class Cluster {
     package let barrier: ApplyBarrier
     package let commands: CommandRouter
     package let users: UserCommands
+    package let userLease: UserLease
     package let reassigner: Reassigner
     package let controller: Controller
     package let checkpoints: MetaCheckpoints
@@ -87,7 +88,17 @@ package final class Cluster {
             levels
         )
         users = UserCommands(shard, meta, lookups, barrier, commands)
-        reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
+        userLease = UserLease(lower, meta, topicSync)
+        reassigner = Reassigner(
+            lower,
+            meta,
+            topicSync,
+            levels,
+            leadership,
+            placement,
+            commands,
+            userLease
+        )
         controller = Controller(
             lower,
             meta,

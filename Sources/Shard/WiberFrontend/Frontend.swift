@@ -315,6 +315,7 @@ package final class Frontend {
 
     /// Checks all clients for timeouts, about once a second.
     package func sweepSessions() {
+        storedUsers.sweep()
         gate.sweep()
         sessions.adapters.leaf?.advance()
         guard nextSweep <= shard.now else { return }

@@ -69,7 +69,7 @@ function OutcomeDialog({ outcome: { title, result, repeat }, onClose }: { outcom
         {unconfirmed.length > 0 && (
           <Notice tone="bad">
             Not confirmed by {unconfirmed.join(", ")}. A node that is cut off keeps the earlier users, passwords and
-            permissions until it catches up. Reconnect or stop each such node.
+            permissions for up to five minutes. Reconnect or stop each such node.
           </Notice>
         )}
         {warnings.map((warning) => <Notice key={warning} tone="warn">{warning}</Notice>)}

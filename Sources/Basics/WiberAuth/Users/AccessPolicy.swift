@@ -27,7 +27,7 @@ public struct AccessPolicy: Equatable, Sendable {
     public var timeout = Instant.Span.seconds(2)
     /// The users of the cluster's metadata, as far as this node has applied it.
     public var stored = StoredUsers()
-    /// Whether ``stored`` may be older than the start of this node, so that its users must wait.
+    /// Whether ``stored`` may be older than this node's start or lease, so that its users must wait.
     public var isCatchingUp = false
     /// Whether stored users may log in, which they may not on a port that lists its own users.
     public var admitsStoredUsers = true
@@ -175,7 +175,7 @@ public struct AccessPolicy: Equatable, Sendable {
         guard let since = user.storedSince else {
             return self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
         }
-        guard let found = storedUser(named: user.name), found.firstRevision == since,
+        guard !isCatchingUp, let found = storedUser(named: user.name), found.firstRevision == since,
             found.proofs.contains(user.proof)
         else { return nil }
         // A connection ends with the password that it used, and not with the other one.

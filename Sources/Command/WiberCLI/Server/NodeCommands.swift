@@ -184,6 +184,8 @@ struct NodeProgress {
                 Terminal.printError(
                     "No progress for 10s. Run `wiber cluster status` to check for a node that is"
                         + " down or not started. The change continues in the background."
+                        + " With stored users, a node that is down takes about six minutes"
+                        + " to leave."
                 )
             }
             try await Task.sleep(for: .milliseconds(500))

@@ -29,8 +29,8 @@ extension UserChangeResult {
             let nodes = Terminal.safe(unconfirmed.joined(separator: ", "))
             Terminal.printError(
                 "wiber: The change is stored, but not confirmed by \(nodes). A node that is"
-                    + " running but cut off keeps its earlier users until it catches up. Check"
-                    + " the nodes with `wiber doctor`."
+                    + " running but cut off keeps its earlier users for up to five minutes."
+                    + " Check the nodes with `wiber doctor`."
             )
         }
         throw ExitCode(2)

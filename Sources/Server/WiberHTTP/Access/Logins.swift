@@ -56,8 +56,8 @@ struct Logins: Sendable {
         }
         return .failure(
             .overloaded,
-            "This node has not confirmed its stored users since it started. Try again, use another"
-                + " node, or log in as a user of the configuration file."
+            "This node has not confirmed its stored users with the meta leader. Try again, use"
+                + " another node, or log in as a user of the configuration file."
         )
     }
 

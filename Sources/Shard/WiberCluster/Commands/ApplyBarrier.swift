@@ -107,7 +107,10 @@ package final class ApplyBarrier {
         }
         if Mutant.silentNodeConfirmsRemoval.isOn { missing = [] }
         confirmations[id] = nil
-        wait.completion(missing.isEmpty ? .done : .unconfirmed(nodes: missing.map(\.name)))
+        // A node and its replacement can have the same name.
+        var names: [String] = []
+        for node in missing where !names.contains(node.name) { names.append(node.name) }
+        wait.completion(names.isEmpty ? .done : .unconfirmed(nodes: names))
     }
 
     /// Handles a node's reply, and returns `false` if it does not belong to a wait.

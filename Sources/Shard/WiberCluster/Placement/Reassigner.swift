@@ -28,6 +28,7 @@ package final class Reassigner: TopicComponent {
     private let leadership: Leadership
     private let placement: TopicPlacement
     private let commands: CommandRouter
+    private let userLease: UserLease
 
     /// The interval between two steps of a membership change.
     private static let stepInterval = Instant.Span.milliseconds(100)
@@ -49,7 +50,8 @@ package final class Reassigner: TopicComponent {
         _ levels: FeatureLevels,
         _ leadership: Leadership,
         _ placement: TopicPlacement,
-        _ commands: CommandRouter
+        _ commands: CommandRouter,
+        _ userLease: UserLease
     ) {
         shard = lower.shard
         peers = lower.transport.peers
@@ -61,6 +63,7 @@ package final class Reassigner: TopicComponent {
         self.leadership = leadership
         self.placement = placement
         self.commands = commands
+        self.userLease = userLease
     }
 
     /// Clears the state of a slot that is being freed or reused.
@@ -107,6 +110,8 @@ package final class Reassigner: TopicComponent {
         let gone = meta.state.nodes.first { node in
             guard node.isLeaving else { return false }
             if Mutant.nodeForgottenEarly.isOn { return true }
+            // Only listed nodes are asked to confirm the removal of a user.
+            if userLease.mayBeHeld(byUnreachable: node) { return false }
             return !meta.state.isInUse(node.id) && !raft.configuration.contains(node.id)
         }
         if let gone { meta.propose(.forgetNode(gone.id)) }

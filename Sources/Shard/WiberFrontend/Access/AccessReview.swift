@@ -80,6 +80,18 @@ final class AccessReview {
         }
     }
 
+    /// Disconnects the clients of all stored users, so that they try another node.
+    func disconnectStoredUsers() {
+        let text = "This node cannot confirm its stored users. Use another node."
+        // A title would become an error, after which some NATS clients do not reconnect.
+        let notice = CloseNotice(.authenticationTimeout, title: nil, .overloaded, text)
+        for name in sessions.connectedStoredUsers {
+            for connection in sessions.storedUserConnections(name) {
+                if let session = sessions[connection] { close(session, notice) }
+            }
+        }
+    }
+
     private func update(_ session: Session, to user: User?) {
         // A connection cannot take its subscriptions to another account.
         if user?.account ?? .global == session.account {

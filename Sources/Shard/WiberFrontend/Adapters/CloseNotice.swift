@@ -11,7 +11,7 @@ package struct CloseNotice {
     /// Creates a notice without an error message.
     package init(_ reason: CloseReason) { self.reason = reason }
 
-    package init(_ reason: CloseReason, title: String, _ code: ErrorCode, _ text: String) {
+    package init(_ reason: CloseReason, title: String?, _ code: ErrorCode, _ text: String) {
         self.reason = reason
         self.title = title
         error = (code, text)

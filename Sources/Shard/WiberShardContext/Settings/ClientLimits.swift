@@ -40,6 +40,10 @@ public struct ClientLimits: Equatable, Sendable {
     /// How long a client may take to finish a line that it has begun, or a large message while
     /// others wait for its memory.
     package internal(set) var halfLine = Instant.Span.seconds(60)
+    /// How long a node admits stored users without the meta leader, or `nil` for no limit.
+    ///
+    /// All nodes must have the same value.
+    package var userLease: Instant.Span? = Instant.Span.seconds(300)
 
     /// Creates the default limits.
     public init() {}

@@ -41,6 +41,7 @@ public struct Field<Root: Sendable>: Sendable {
     let write: @Sendable (Root, _ blank: Root, inout JSONWriter) -> Void
     private(set) var applyDefault: (@Sendable (inout Root, _ blank: Root) -> Void)?
     private(set) var refusal: (@Sendable (_ old: Root, _ new: Root) -> APIError?)?
+    private(set) var differs: (@Sendable (Root, Root) -> Bool)?
     private(set) var destinations: (@Sendable (Root) -> [Destination])?
 }
 
@@ -67,6 +68,7 @@ extension Field {
             kind.write(value, &json)
         }
         destinations = { kind.destinations($0[keyPath: path]) }
+        differs = { $0[keyPath: path] != $1[keyPath: path] }
         if let standard {
             applyDefault = { root, blank in
                 if root[keyPath: path] == blank[keyPath: path] { root[keyPath: path] = standard }

@@ -61,6 +61,11 @@ public struct FieldTable<Root: Sendable>: Sendable {
         rows.lazy.compactMap { $0.refusal?(old, new) }.first
     }
 
+    /// Returns the names of the fields whose value in `root` none of the `others` has.
+    func differences(of root: Root, from others: [Root]) -> [String] {
+        rows.filter { row in others.allSatisfy { row.differs?(root, $0) == true } }.map(\.name)
+    }
+
     /// Reads an object and applies the defaults; `null` counts as an empty object.
     func read(from json: inout JSONReader) throws -> Root {
         var root = blank

@@ -15,13 +15,43 @@ package struct QueueRules {
     /// Creates the rules for a topic, which accept any consumer unless it is a job queue.
     package init(_ topic: TopicConfiguration) { self.topic = topic }
 
-    /// Refuses a declaration of the stream with subjects that the queue would not store.
-    package func checkDeclaration(subjects: [ByteString]) throws(APIError) {
+    /// Refuses a declaration of the stream with subjects or settings that the queue does not have.
+    package func checkDeclaration(_ sent: StreamConfiguration) throws(APIError) {
         // JetStream gives a stream without subjects its name.
-        guard !TopicSetting.covers(topic.subjects + [topic.name], subjects) else { return }
-        throw .invalidStream(
-            "queue \(topic.name) does not have these subjects. Add them with `wiber queue edit`"
-        )
+        guard TopicSetting.covers(topic.subjects + [topic.name], sent.subjects) else {
+            throw .invalidStream(
+                "queue \(topic.name) does not have these subjects. Add them with `wiber queue edit`"
+            )
+        }
+        let names = differences(of: sent).joined(separator: ", ")
+        guard names.isEmpty else {
+            throw .invalidStream(
+                "queue \(topic.name) has other values for these settings: \(names). Leave them out,"
+                    + " or change them with `wiber queue edit` or `wiber topic edit`"
+            )
+        }
+    }
+
+    /// Returns the fields that a declaration sets to other values than the stream has.
+    ///
+    /// A default of NATS counts as unset, because some clients fill it in.
+    private func differences(of sent: StreamConfiguration) -> [String] {
+        let (table, current) = (StreamConfiguration.table, StreamConfiguration(topic))
+        var standard = table.blank
+        standard.replicas = 1
+        standard.duplicateWindow = StreamConfiguration.defaultWindow
+        var asked = sent
+        asked.subjects = []
+        asked.placement.cluster = ""
+        asked.isPedantic = false
+        asked.metadata[WiberMetadata.replicasKey] = nil
+        // These values have several spellings.
+        for (name, setting) in WiberMetadata.keys
+        where sent.metadata[name].flatMap({ WiberMetadata.parse($0, setting) }) == topic[setting] {
+            asked.metadata[name] = nil
+        }
+        asked.metadata = asked.metadata.filter { current.metadata[$0.key] != $0.value }
+        return table.differences(of: asked, from: [table.blank, standard, current])
     }
 
     /// Refuses a declaration of the consumer that expects other deliveries than it would get.

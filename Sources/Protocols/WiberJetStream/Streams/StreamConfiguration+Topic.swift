@@ -5,7 +5,7 @@ import WiberSettings
 extension StreamConfiguration {
     /// The bytes that nats-server counts for a message beyond the body that Wiber stores.
     private static let overhead: (file: UInt64, memory: UInt64) = (27, 13)
-    private static let defaultWindow: Int64 = 120_000_000_000
+    static let defaultWindow: Int64 = 120_000_000_000
 
     /// Describes a topic, however it was created.
     public init(_ topic: TopicConfiguration) {
@@ -108,7 +108,7 @@ extension StreamConfiguration {
         }
         // An edit starts from the stream's settings, and so has the mark that a declaration lacks.
         if topic.isJobQueue, metadata[QueueMetadata.partKey] == nil {
-            try QueueRules(topic).checkDeclaration(subjects: subjects)
+            try QueueRules(topic).checkDeclaration(self)
             return topic
         }
         guard !topic.stream.isDelayQueue else {

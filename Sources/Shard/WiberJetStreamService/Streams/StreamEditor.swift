@@ -116,7 +116,7 @@ final class StreamEditor {
             }
             topic.account = request.account
             topic.placement.spread = topic.placement.spread ?? defaults.defaultSpread
-            return .create(topic)
+            return .create(topic, sent: settings)
         case .streamUpdate: return .update(try configuration(request, payload))
         case .streamDelete:
             try StreamDeleteRequest.check(payload)

@@ -11,7 +11,8 @@ import WiberTransport
 struct StreamPlanner {
     /// The remaining work of a request.
     enum Change {
-        case create(TopicConfiguration)
+        /// A new topic, and the settings that a client has sent, without this node's defaults.
+        case create(TopicConfiguration, sent: StreamConfiguration? = nil)
         case update(StreamConfiguration)
         /// The second half of an update, which sets the number of replicas.
         case resize(Int)
@@ -51,7 +52,7 @@ struct StreamPlanner {
             meta.state.topic(groups[$0].id)
         }
         switch (change, record) {
-        case (.create(let topic), _): return try create(topic, besides: record)
+        case (.create(let topic, let sent), _): return try create(topic, sent, besides: record)
         case (_, nil): throw .streamNotFound
         case (.update(let settings), let record?): return try update(record, settings)
         case (.resize(let count), let record?): return resize(record, to: count)
@@ -90,15 +91,16 @@ struct StreamPlanner {
 
     private func create(
         _ requested: TopicConfiguration,
+        _ sent: StreamConfiguration?,
         besides record: TopicRecord?
     ) throws(APIError) -> Step? {
         if let text = meta.state.refusal(byRoleOf: requested) { throw .invalidStream(text) }
         var topic = try checkOrigins(of: requested, replacing: record?.configuration)
         if let record {
             guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
-            if record.configuration.isJobQueue, topic.standby == nil {
+            if record.configuration.isJobQueue, topic.standby == nil, let sent {
                 guard topic.isJobQueue else {
-                    try QueueRules(record.configuration).checkDeclaration(subjects: topic.subjects)
+                    try QueueRules(record.configuration).checkDeclaration(sent)
                     return nil
                 }
                 if topic.replicaGoal == .clusterDefault {

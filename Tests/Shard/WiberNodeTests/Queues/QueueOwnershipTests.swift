@@ -86,6 +86,29 @@ struct QueueOwnershipTests {
         }
     }
 
+    @Test(arguments: ["CREATE", "UPDATE"])
+    func `a declaration of the stream with other settings is refused`(verb: String) {
+        let harness = NodeHarness.queue(nodes: 3, ["replicas": "3", "quota_messages": "9"])
+        func send(_ fields: String) -> String {
+            harness.streams("\(verb).mail", #"{"name":"mail",\#(fields)}"#)
+        }
+        let accepted = [
+            #""retention":"limits","discard":"old","max_msgs":-1,"consumer_limits":{}"#,
+            #""num_replicas":1,"duplicate_window":120000000000"#,
+            #""retention":"workqueue","discard":"new","max_msgs":9,"num_replicas":3"#,
+            #""metadata":{"wiber.dedup":"id","_nats.level":"1"}"#,
+        ]
+        for fields in accepted { #expect(send(fields).number(of: "max_msgs") == 9, "\(fields)") }
+        let refused = [
+            ("max_msgs", "5"), ("num_replicas", "2"), ("duplicate_window", "7200000000000"),
+            ("retention", #""interest""#), ("allow_direct", "true"), ("metadata", #"{"a":"b"}"#),
+        ]
+        for (name, value) in refused {
+            let reply = send(#""\#(name)":\#(value)"#)
+            #expect(reply.contains("these settings: \(name)."), "\(reply)")
+        }
+    }
+
     @Test func `a request that would be misled or would lose jobs is refused`() {
         let harness = NodeHarness.queue()
         let refusals: [(reply: String, words: String)] = [

@@ -5,10 +5,12 @@ import WiberBase
 import WiberClient
 import WiberConfig
 import WiberManagementAPI
+import WiberNIO
 import WiberOperations
 
 /// The routes that create, change and delete buckets, as `wiber kv` and `wiber object` do.
 struct BucketEditRoutes: Sendable {
+    let host: ShardHost
     let calls: ClientCalls
 
     func add(to router: APIRouter) {
@@ -30,10 +32,18 @@ struct BucketEditRoutes: Sendable {
                 }
                 let settings = try body.settings()
                 return try await change(kind, call.name) { bucket in
-                    if !call.isConfirmed, let action = try await bucket.deletion(by: settings) {
+                    // The bucket's leader reports its settings, and may lack the latest change.
+                    let topic = try await host.currentSettings(of: kind.topicPrefix + call.name)
+                    let current = topic.map { BucketSettings(limitsOf: $0, kind) }
+                    if !call.isConfirmed,
+                        let action = try await bucket.deletion(by: settings, after: current)
+                    {
                         throw APIFailure.needsConfirmation(to: action)
                     }
-                    try await bucket.update(settings.apply)
+                    try await bucket.update { configuration in
+                        current?.apply(to: &configuration)
+                        settings.apply(to: &configuration)
+                    }
                 }
             }
             router.respond(to: delete) { call in
@@ -52,6 +62,15 @@ struct BucketEditRoutes: Sendable {
             try await bucket.withRemedies { try await body(bucket) }
             return Done()
         }
+    }
+}
+
+extension BucketSettings {
+    /// Creates the settings that restate the TTL and the history of a bucket's topic.
+    init(limitsOf topic: TopicConfiguration, _ kind: Bucket.Kind) {
+        self.init()
+        timeToLive = .nanoseconds(topic.retention.maxAge ?? 0)
+        if kind == .keyValue { history = topic.retention.maxPerSubject.map { Int(clamping: $0) } }
     }
 }
 

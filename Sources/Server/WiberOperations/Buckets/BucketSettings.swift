@@ -44,8 +44,15 @@ package struct BucketSettings: Equatable, Sendable {
 
 extension Bucket {
     /// Returns a phrase for the deletion that a user must confirm, if the settings lead to one.
-    package func deletion(by settings: BucketSettings) async throws -> String? {
-        guard settings.deletesData(of: try await status().configuration) else { return nil }
+    ///
+    /// `current` replaces settings that the server may report from before a recent change.
+    package func deletion(
+        by settings: BucketSettings,
+        after current: BucketSettings? = nil
+    ) async throws -> String? {
+        var old = try await status().configuration
+        current?.apply(to: &old)
+        guard settings.deletesData(of: old) else { return nil }
         return "delete the entries of \(self) that exceed the new limits"
     }
 

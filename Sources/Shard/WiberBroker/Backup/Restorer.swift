@@ -105,8 +105,15 @@ final class Restorer: TopicComponent {
         do throws(ImportError) {
             for _ in 0..<Self.chunksPerTurn {
                 guard mayImport(slot) else { break }
+                let waiting = task.messages.value
                 if let chunk = try nextChunk(slot, &task) {
+                    // Another restore may have taken the space since this block was accepted.
+                    let taken = waiting.dropLast(task.messages.value.count)
+                    if let text = validator.refusal(toStore: taken, slot) {
+                        return commands.refuse(task.origin, .badArguments, text)
+                    }
                     consensus.propose(slot, chunk)
+                    validator.didAppend(slot)
                     // Each removal can stand for a million sequences.
                     shard.work.charge(steps: 64 * Int(chunk.header.removalCount))
                     if chunk.header.count == 0, shard.work.isExhausted { break }

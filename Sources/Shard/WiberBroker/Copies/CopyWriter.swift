@@ -138,11 +138,12 @@ package final class CopyWriter {
         }
         // A stored timestamp advances the clock of the whole cluster.
         guard chunk.lastTime <= shard.clock.clientLimit.hlc else { return .refused(.future) }
-        guard validator.hasSpace(for: messages.value.prefix(count), slot) else {
+        guard validator.refusal(toStore: messages.value.prefix(count), slot) == nil else {
             return .refused(.full)
         }
         shard.work.charge(steps: 64 * Int(chunk.header.removalCount))
         consensus.propose(slot, chunk)
+        validator.didAppend(slot)
         messages.removeFirst(count)
         return .done
     }

@@ -48,6 +48,8 @@ struct ImportQuotas {
         guard allowance.admits(size: size) else { throw storageRefusal("data", slot) }
     }
 
+    func didGrow(_ slot: GroupSlot) { quotas.didGrow(slot) }
+
     /// Refuses rising sequences if the record of the account's gaps would exceed its storage limit.
     func checkGaps(before sequences: [Sequence], _ slot: GroupSlot) throws(ImportRefusal) {
         guard let limit = quotas.sizeLimit(slot), let first = sequences.first else { return }

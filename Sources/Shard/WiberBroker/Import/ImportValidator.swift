@@ -128,10 +128,16 @@ package final class ImportValidator {
         return Validated(messages)
     }
 
-    /// Whether the account's limit on storage admits these messages.
-    func hasSpace(for messages: ArraySlice<ImportedMessage>, _ slot: GroupSlot) -> Bool {
-        (try? quotas.checkStorage(adding: BackupTotals(messages), slot)) != nil
+    /// Returns why the account has no space for these messages, or `nil` if it has.
+    func refusal(toStore messages: ArraySlice<ImportedMessage>, _ slot: GroupSlot) -> String? {
+        do { try quotas.checkStorage(adding: BackupTotals(messages), slot) } catch {
+            return error.text
+        }
+        return nil
     }
+
+    /// Counts an appended chunk at once, so that the account's other imports cannot use its space.
+    func didAppend(_ slot: GroupSlot) { quotas.didGrow(slot) }
 
     /// Checks the sequence at which a topic continues after deleted messages.
     func validate(next: Sequence, _ slot: GroupSlot) throws(ImportRefusal) -> Validated<Sequence> {

@@ -223,6 +223,25 @@ struct AccountTopicLimitTests {
         #expect(tenant.count("m") ?? 0 > 5)
     }
 
+    @Test func `restores in the same turn share the space that is left`() throws {
+        let harness = NodeHarness.stream()
+        harness.store(letters: String(repeating: "a", count: 50))
+        let blocks = harness.backUp("S", at: 0)
+        var (policy, account) = (AccessPolicy(), Account(.global, hasJetStream: true))
+        let size = harness.streams("INFO.S").number(of: "bytes") ?? 0
+        account.jetStream?.all.diskBytes = 2 * size + 100
+        policy.accounts = AccountTable([account])
+        harness.handle(0, .accessReloaded(policy))
+        for name in ["a", "b"] { try harness.beginRestore(blocks, as: name, at: 0) }
+        harness.run(for: .seconds(1))
+        harness.handle(0, .admin(1, .importBlock(topic: "a", blocks[1])))
+        harness.handle(0, .admin(2, .importBlock(topic: "b", blocks[1])))
+        harness.run(for: .seconds(2))
+        let outcomes = Array(harness.machines[0].outcomes.suffix(2))
+        #expect(outcomes.contains(.done))
+        #expect("\(outcomes)".contains("limit on storage"))
+    }
+
     @Test func `a restore stops at the limit`() throws {
         let harness = NodeHarness.stream()
         harness.store(letters: String(repeating: "a", count: 50))

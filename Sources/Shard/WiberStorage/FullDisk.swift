@@ -46,7 +46,9 @@ package struct FullDisk {
         } else if isQuota {
             let quota = shard.diskLimits.quota ?? 0
             cause = "Node \(node) has nearly reached its disk_quota of \(quota) bytes"
-            remedy = "delete or purge topics on that node, or raise the quota"
+            remedy =
+                "delete or purge topics on that node, or raise the quota. Purged messages with IDs"
+                + " keep their space until the deduplication window ends or is shortened"
         } else if !isExhausted {
             cause = "Node \(node) has less than \(reserve) bytes free (disk_reserve)"
         }

@@ -169,6 +169,15 @@ package final class DiskHealth {
     /// The quota, or else the size of the file system once that is known, in bytes.
     package var size: UInt64? { shard.diskLimits.quota ?? diskSpace?.size }
 
+    /// The bytes that can be written until the quota or the reserve blocks publishes.
+    package var headroom: UInt64 {
+        let free = diskSpace.map { $0.free - min($0.free, diskReserve) } ?? UInt64.max
+        guard let quota = shard.diskLimits.quota else { return free }
+        let threshold = quota - Self.quotaMargin(quota)
+        let estimate = usage.bytes &+ (log.appendedBytes &- usage.appendedBytes)
+        return min(free, threshold - min(threshold, estimate))
+    }
+
     /// The free space below which publishes are refused, in bytes.
     private var diskReserve: UInt64 {
         shard.diskLimits.reserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)

@@ -71,7 +71,11 @@ enum TopicFindings {
         case .quotaOfBytes: ("It reached its maximum size.", raise)
         case .quotaOfSubject: ("A subject reached its maximum number of messages.", raise)
         case .accountFull:
-            ("Its account ran out of storage.", "Delete messages, or raise the account's limit.")
+            (
+                "Its account ran out of storage.",
+                "Delete messages, or raise the account's limit. If deleting does not help, shorten"
+                    + " the deduplication window, which keeps deleted messages."
+            )
         case .subjectsFull: ("subject_memory is used up.", Budget.subjectMemory.remedy)
         case .timesToLiveFull: ("ttl_memory is used up.", Budget.ttlMemory.remedy)
         case .clockUntrusted:

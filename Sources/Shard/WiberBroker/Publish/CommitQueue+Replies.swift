@@ -12,6 +12,7 @@ extension CommitQueue {
     private static let accountFullText =
         ErrorCode.accountFullText
         + ": its topics have reached its limit on storage. The message was not stored. Purge messages, or raise max_disk or max_memory."
+        + " If a purge does not help, shorten the deduplication window, which keeps deleted messages."
 
     private static let badSubjectText =
         "Nats-Expected-Last-Subject-Sequence-Subject must be a valid subject, and requires"

@@ -15,6 +15,7 @@ package final class AccountQuotas {
     private let groups: GroupTable
     private let meta: MetaStore
     private let reports: TopicReports
+    private let pinned: PinnedSpace
 
     /// A leader reports at once when its topic has grown by this fraction of the account's limit.
     private static let reportsPerLimit: UInt64 = 64
@@ -38,6 +39,7 @@ package final class AccountQuotas {
         var sizes: [GroupSlot: UInt64] = [:]
         var total: UInt64 = 0
         var expiry = Instant.zero
+        var pinned = PinnedSpace.Verdict()
 
         func set(_ size: UInt64, _ slot: GroupSlot) {
             total = total &- (sizes.updateValue(size, forKey: slot) ?? 0) &+ size
@@ -52,6 +54,7 @@ package final class AccountQuotas {
         groups = lower.replicas.groups
         self.meta = meta
         self.reports = reports
+        pinned = PinnedSpace(lower)
     }
 
     // MARK: Usage
@@ -272,13 +275,18 @@ package final class AccountQuotas {
     /// How far a topic that this node leads may grow; `nil` if its account's storage has no limit.
     package func allowance(_ slot: GroupSlot) -> StorageAllowance? {
         guard let (pool, limit) = storageLimit(slot) else { return nil }
-        let measurement = measure(pool)
+        let measurement = measure(pool, limit: limit)
         let others = measurement.total &- (measurement.sizes[slot] ?? 0)
         let copies = UInt64(pool.copies(ofReplicas: groups[slot].configuration.replicas))
         func share(of limit: UInt64) -> UInt64 { (limit - min(limit, others)) / copies }
+        let extended = share(of: min(limit, .max / 2) * 2)
+        guard !measurement.pinned.blocked.contains(slot) else {
+            let most = measurement.pinned.isSevere ? 0 : extended
+            return StorageAllowance(sizeMax: 0, extendedSizeMax: most, replacingSize: .max)
+        }
         return StorageAllowance(
             sizeMax: share(of: limit),
-            extendedSizeMax: share(of: min(limit, .max / 2) * 2),
+            extendedSizeMax: extended,
             replacingSize: groups[slot].configuration.replacingSize
         )
     }
@@ -323,7 +331,7 @@ package final class AccountQuotas {
         return limits.bytes(isMemory: pool.isMemory).map { (pool, $0) }
     }
 
-    private func measure(_ pool: Pool) -> Measurement {
+    private func measure(_ pool: Pool, limit: UInt64) -> Measurement {
         let slots = slots(of: pool.account)
         if let known = measurements[pool], shard.now < known.expiry { return known }
         let measurement = Measurement()
@@ -333,6 +341,8 @@ package final class AccountQuotas {
         {
             measurement.set(size(slot, in: pool), slot)
         }
+        let last = measurements[pool]?.pinned ?? measurement.pinned
+        measurement.pinned = pinned.verdict(on: slots, limit: limit, after: last)
         shard.work.charge(steps: 4 * slots.count)
         measurement.expiry =
             shard.now + Instant.Span(nanoseconds: Self.validityPerTopic * UInt64(slots.count))

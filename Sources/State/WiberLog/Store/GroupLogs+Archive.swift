@@ -22,6 +22,17 @@ extension GroupLogs {
         segmentBytes(group) + (slots[group].map { groups[$0].unflushedBytes } ?? 0)
     }
 
+    /// Returns the size of a group's closed segments that have entries from `index` on, in bytes.
+    public func closedBytes(_ group: GroupID, from index: LogIndex) -> Int {
+        guard let slot = slots[group] else { return 0 }
+        var total = 0
+        for segment in groups[slot].closed.reversed() {
+            guard segment.trailer.lastIndex >= index else { break }
+            total += segment.size
+        }
+        return total
+    }
+
     /// Returns the segments that end before `time`, or without which the rest fits `maxBytes`.
     public func surplus(_ group: GroupID, maxBytes: Int, before time: Timestamp) -> SurplusSegments?
     {

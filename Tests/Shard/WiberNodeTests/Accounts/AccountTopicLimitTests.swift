@@ -223,6 +223,26 @@ struct AccountTopicLimitTests {
         #expect(tenant.count("m") ?? 0 > 5)
     }
 
+    @Test func `deleted messages with IDs cannot fill the disk`() {
+        let tenant = Tenant { $0.all.diskBytes = 50_000 }
+        tenant.harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 2 << 20)))
+        tenant.stream("s", #""max_msgs":1,"duplicate_window":3600000000000"#)
+        tenant.stream("t")
+        var (reply, count) = ("", 0)
+        while count < 300, !reply.contains("error") {
+            count += 1
+            reply = tenant.publish("s.a", bytes: 8_000, header: "Nats-Msg-Id: \(count)")
+            tenant.harness.run(for: .milliseconds(100))
+        }
+        #expect(reply.number(of: "err_code") == 10_002, "\(reply)")
+        #expect(count > 30, "While the disk has space, they may exceed the account's limit.")
+        #expect(tenant.publish("s.a", header: "Nats-Msg-Id: 1").contains("duplicate"))
+        #expect(tenant.publish("t.a").number(of: "seq") == 1)
+        tenant.stream("s", #""max_msgs":1,"duplicate_window":1000000000"#, verb: "UPDATE")
+        tenant.harness.run(for: .seconds(5))
+        #expect(tenant.publish("s.a").number(of: "seq") == UInt64(count))
+    }
+
     @Test func `restores in the same turn share the space that is left`() throws {
         let harness = NodeHarness.stream()
         harness.store(letters: String(repeating: "a", count: 50))

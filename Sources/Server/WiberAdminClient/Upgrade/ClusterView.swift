@@ -29,7 +29,7 @@ package struct ClusterView: Sendable {
     /// The reason why the answering node has not caught up, or `nil` if it has.
     package var lag: String? {
         let own = cluster.node
-        guard cluster.nodes.count(where: { $0.id == own }) == 1 else {
+        guard cluster.nodes.count(where: { $0.id == own && !$0.isRetired }) == 1 else {
             return "it is still taking over the replicas of the node that it replaces"
         }
         // A topic's only replica has nothing to catch up with.
@@ -64,6 +64,13 @@ package struct ClusterView: Sendable {
             + " Lower their counts first, as in `wiber topic replicas \(topic.name)"
             + " \(staying.count)\(account)`."
     }
+}
+
+extension ClusterReport.Node {
+    /// Whether the node is down and has handed everything over, so that nothing must wait for it.
+    ///
+    /// It stays listed until its lease for stored users has ended.
+    var isRetired: Bool { leaving && !isUp && replicas == 0 && meta == "none" }
 }
 
 extension ManagementClient {

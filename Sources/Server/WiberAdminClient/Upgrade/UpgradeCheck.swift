@@ -52,7 +52,7 @@ package struct UpgradeCheck: Sendable {
     package var isReady: Bool { problems.isEmpty }
 
     private mutating func check(_ report: ClusterReport) {
-        for node in report.nodes where !node.isUp && node.id != first {
+        for node in report.nodes where !node.isUp && node.id != first && !node.isRetired {
             problems.append(
                 "Node \(node.id) is \(node.state). Start it before you stop another node."
             )
@@ -64,7 +64,7 @@ package struct UpgradeCheck: Sendable {
         } else if let first {
             notes.append("--first has no effect, because the cluster has no node \(first).")
         }
-        for node in report.nodes where node.leaving {
+        for node in report.nodes where node.leaving && !node.isRetired {
             problems.append("Node \(node.id) is leaving the cluster. Wait until it has left.")
         }
         if report.metaLeader == nil {

@@ -88,6 +88,9 @@ struct UpgradeCheckTests {
         #expect(try lag(three, isCurrent: true) == nil)
         #expect(try lag(three, isCurrent: false) == "it is behind in 1 topic, such as news")
         #expect(try lag(three + [node("n2", "dead", leaving: true)], isCurrent: true) != nil)
+        let retired = node("n2", "dead", leaving: true).replacing("voter", with: "none")
+        #expect(try lag(three + [retired], isCurrent: true) == nil)
+        #expect(try check(cluster(three + [retired])).isReady)
     }
 
     @Test func `a cluster shrinks only to running nodes that can hold every replica`() throws {

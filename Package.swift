@@ -670,7 +670,10 @@ targets += folder(
         executable("mutants", ["WiberBase", "WiberModelCheck", "WiberProcess", "WiberSim"]),
         tests(
             "WiberSimTests",
-            ["WiberAuth", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberLog", "WiberSim"],
+            [
+                "WiberAuth", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberLog",
+                "WiberShardContext", "WiberSim",
+            ],
             exclude: ["World/golden-traces.txt"]
         ),
         tests("WiberGuidesTests", ["WiberGuides"]),

@@ -444,8 +444,7 @@ extension Settings {
     /// Keeps the topics nearly idle, because users are only in the meta log.
     fileprivate mutating func drawForUsers(_ random: inout RandomSource) {
         drawForJobs(&random)
-        // A run is shorter than the lease, for which the replacement of a lost node would wait.
-        limits.clients.userLease = nil
+        limits.clients.userLease = UserChecker.lease(forSeed: seed)
         if seed % 4 == 2 { (spares, sparesOnlyJoin) = (2, true) }
     }
 

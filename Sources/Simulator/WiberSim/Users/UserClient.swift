@@ -11,12 +11,14 @@ final class UserClient {
 
     private let checker: UserChecker
     private let subject: String
+    private let epoch: Int
 
     /// Tries to connect, and sends a publish right behind the credentials.
     init(_ password: PasswordRecord, on machine: Machine, _ checker: UserChecker, _ world: World) {
         self.password = password
         self.machine = machine
         self.checker = checker
+        epoch = machine.epoch
         let name = "u\(password.number)-\(world.now)"
         subject = "probe.\(machine.index).\(name)"
         session = NATSSession(name: name, user: password.user.text, seed: world.random.next())
@@ -45,7 +47,7 @@ final class UserClient {
 
     func publish(_ world: World) {
         guard session.isOpen else { return }
-        let number = checker.willPublish(with: password, to: machine)
+        let number = checker.willPublish(with: password, to: machine, at: world.now)
         session.publish(subject, Array("\(number)".utf8), world)
     }
 
@@ -63,6 +65,7 @@ final class UserClient {
         echoCount += 1
         guard echoCount == 1 else { return }
         world.statistics.features.users.admitted += 1
+        if epoch == machine.epoch { checker.didServe(on: machine, at: world.now) }
         checker.didAdmit(password, on: machine, world)
     }
 

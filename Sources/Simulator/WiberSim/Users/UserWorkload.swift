@@ -19,7 +19,7 @@ final class UserWorkload {
 
     /// Starts the admin and the clients.
     init(in world: World, _ options: SimulationOptions) {
-        let checker = UserChecker()
+        let checker = UserChecker(lease: UserChecker.lease(forSeed: world.settings.seed))
         self.checker = checker
         world.checker.users = checker
         random = RandomSource(seed: world.random.next())

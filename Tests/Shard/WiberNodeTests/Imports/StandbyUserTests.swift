@@ -66,6 +66,27 @@ struct StandbyUserTests {
         )
     }
 
+    @Test func `the nodes of a standby renew their leases`() throws {
+        let standby = NodeHarness.mqtt(seed: 2) {
+            $0.mqtt = nil
+            $0.limits.clients.userLease = .seconds(3)
+        }
+        standby.reloadTenants { _ in }
+        let link = StandbyLink(
+            from: .tenants(),
+            to: standby,
+            topics: ["s"],
+            permissions: Self.copying
+        )
+        link.run(seconds: 2)
+        link.reload(storedUsers: .copied(upTo: .reader))
+        change(link.primary, [.add(user("ann"))])
+        link.run(seconds: 5)
+        #expect(names(standby) == ["ann"])
+        link.run(seconds: 5)
+        #expect(!standby.logLines.contains { $0.contains("stored users refused") })
+    }
+
     @Test func `changes follow, and the other users are not sent again`() throws {
         let link = connect(.copied(upTo: .reader))
         change(link.primary, (0..<600).map { UserChange.add(user("u\($0)")) })

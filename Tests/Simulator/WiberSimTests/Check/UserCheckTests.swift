@@ -1,6 +1,7 @@
 import Testing
 import WiberAuth
 import WiberBase
+import WiberShardContext
 
 @testable import WiberSim
 
@@ -65,6 +66,20 @@ struct UserCheckTests {
         checker.didAcknowledge(checker.willChange(from: [], to: []), confirmedBy: [node], world)
         publish()
         #expect(hasFailed)
+    }
+
+    @Test(arguments: [true, false])
+    func `a node that stays cut off passes only with its lease`(hasLease: Bool) {
+        let second: UInt64 = 1_000_000_000
+        var settings = Settings(drawing: 4, .users)
+        if !hasLease { settings.limits.clients.userLease = nil }
+        let cluster = World(settings)
+        let cut = Fault(number: 0, kind: .isolate, at: 8 * second, length: 20 * second, seed: 1)
+        cluster.begin(FaultPlan(faults: [cut]))
+        _ = UserWorkload(in: cluster, SimulationOptions(.users))
+        cluster.run(until: 25 * second)
+        let text = cluster.checker.violation?.text ?? ""
+        #expect(hasLease ? text.isEmpty : text.contains("a lease after its removal"), "\(text)")
     }
 
     @Test func `a retirement ends only the old password`() {

@@ -12,6 +12,8 @@ final class PasswordRecord: CustomStringConvertible {
     /// The first version with the password, and the first later one without it.
     var start = Int.max
     var end = Int.max
+    /// The true time of ``end``, in nanoseconds.
+    var endedAt: UInt64?
     /// Whether a command was sent that retires the password or removes its user.
     var mayEnd = false
     /// Whether the standby has the password, and whether it has removed it.

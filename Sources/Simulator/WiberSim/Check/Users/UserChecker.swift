@@ -5,7 +5,7 @@ import WiberMeta
 /// Checks that a confirmed change of users holds (docs/invariants.md, "Stored users").
 ///
 /// A node must know each change that it has confirmed, or that was committed before its start. It
-/// may or may not know any later change.
+/// may or may not know any later change, until a lease has passed.
 final class UserChecker {
     /// The passwords that a command adds and removes.
     struct Command {
@@ -16,13 +16,25 @@ final class UserChecker {
     }
 
     static let check = "stored users"
+    /// The time that a node has to notice the end of its lease, in nanoseconds.
+    private static let leaseMargin: UInt64 = 500_000_000
 
+    private let lease: Instant.Span?
+    /// When each process first served a stored user, which is after the start of its first lease.
+    private var firstServed: [Int: (epoch: Int, at: UInt64)] = [:]
     private(set) var passwords: [PasswordRecord] = []
     private var version = 0
     /// The version that each machine's process must know.
     private var duties: [Int: (epoch: Int, version: Int)] = [:]
     /// For each publish, the reason why its node must not accept it; `nil` if it may.
     private var publishes: [String?] = []
+
+    init(lease: Instant.Span? = nil) { self.lease = lease }
+
+    /// Half of the seeds have a lease, which is short enough to end during their faults.
+    static func lease(forSeed seed: UInt64) -> Instant.Span? {
+        seed.isMultiple(of: 2) ? Instant.Span.seconds(3) : nil
+    }
 
     func newPassword(of user: ByteString) -> PasswordRecord {
         let password = PasswordRecord(user: user, number: passwords.count)
@@ -61,6 +73,7 @@ final class UserChecker {
             if password.hasEnded { return fail("\(password) returns after its removal", world) }
             if password.hasStarted {
                 password.end = version
+                password.endedAt = world.now
                 if !password.mayEnd { fail("\(password) is lost", world) }
             } else {
                 password.start = version
@@ -112,11 +125,29 @@ final class UserChecker {
     // MARK: Connections
 
     /// Returns the number of a publish that a client is about to send.
-    func willPublish(with password: PasswordRecord, to machine: Machine) -> Int {
+    func willPublish(with password: PasswordRecord, to machine: Machine, at now: UInt64 = 0) -> Int
+    {
         let isForbidden = password.end <= duty(of: machine)
         let text = "\(machine.name) accepts a publish with \(password), whose removal it must know"
-        publishes.append(isForbidden ? text : nil)
+        let late = "\(machine.name) accepts a publish with \(password), a lease after its removal"
+        let isLate = hasLeasePassed(since: password.endedAt, on: machine, at: now)
+        publishes.append(isForbidden ? text : isLate ? late : nil)
         return publishes.count - 1
+    }
+
+    private func hasLeasePassed(since end: UInt64?, on machine: Machine, at now: UInt64) -> Bool {
+        // A paused process reads its input before its next sweep.
+        guard let lease, let end, !machine.isPaused, let first = firstServed[machine.index],
+            first.epoch == machine.epoch
+        else { return false }
+        let expiry: UInt64 = max(end, first.at) + lease.nanoseconds
+        return now > max(expiry, machine.runningSince) + Self.leaseMargin
+    }
+
+    /// Notes that a machine's current process has served a stored user.
+    func didServe(on machine: Machine, at now: UInt64) {
+        guard firstServed[machine.index]?.epoch != machine.epoch else { return }
+        firstServed[machine.index] = (machine.epoch, now)
     }
 
     func didDeliver(_ publish: Int, _ world: World) {

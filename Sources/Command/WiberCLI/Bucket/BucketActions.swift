@@ -25,10 +25,14 @@ struct BucketActions {
             throw ValidationError("Pass at least one setting to change.")
         }
         try await with(name) { bucket in
-            if let action = try await bucket.deletion(by: changes) {
+            var current = try await bucket.listedLimits()
+            if let action = try await bucket.deletion(by: changes, after: current) {
                 try confirmation.require(to: action, output: client.output)
+                // The answer may have taken long.
+                current = try await bucket.listedLimits()
             }
-            client.report("Updated \(bucket).", try await bucket.update(changes.apply).report)
+            let status = try await bucket.apply(changes, after: current)
+            client.report("Updated \(bucket).", status.report)
         }
     }
 

@@ -40,10 +40,7 @@ struct BucketEditRoutes: Sendable {
                     {
                         throw APIFailure.needsConfirmation(to: action)
                     }
-                    try await bucket.update { configuration in
-                        current?.apply(to: &configuration)
-                        settings.apply(to: &configuration)
-                    }
+                    try await bucket.apply(settings, after: current)
                 }
             }
             router.respond(to: delete) { call in

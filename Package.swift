@@ -595,7 +595,7 @@ targets += folder(
             "WiberHTTPTests",
             [
                 "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberConfig", "WiberHTTP",
-                "WiberClient", "WiberJSON",
+                "WiberJSON",
                 "WiberJetStream", "WiberManagementAPI", "WiberMeta", "WiberMonitoring", "WiberNode",
                 "WiberNodeClient", "WiberOperations", "WiberPeerProtocol", "WiberShardContext",
                 "WiberTime", "Hummingbird", "NIOCore", "NIOEmbedded",

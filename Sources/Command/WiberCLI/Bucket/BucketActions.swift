@@ -25,14 +25,10 @@ struct BucketActions {
             throw ValidationError("Pass at least one setting to change.")
         }
         try await with(name) { bucket in
-            var current = try await bucket.listedLimits()
-            if let action = try await bucket.deletion(by: changes, after: current) {
+            if let action = try await bucket.deletion(by: changes) {
                 try confirmation.require(to: action, output: client.output)
-                // The answer may have taken long.
-                current = try await bucket.listedLimits()
             }
-            let status = try await bucket.apply(changes, after: current)
-            client.report("Updated \(bucket).", status.report)
+            client.report("Updated \(bucket).", try await bucket.update(changes.apply).report)
         }
     }
 

@@ -66,6 +66,11 @@ public struct Bucket: Sendable, CustomStringConvertible {
         Status(kind, name, try await explained { try await topic.info() })
     }
 
+    /// Returns the configuration from which an edit would start.
+    package func currentConfiguration() async throws -> Configuration {
+        Status(kind, name, try await explained { try await topic.currentInfo() }).configuration
+    }
+
     /// Changes some settings, and keeps the others.
     ///
     /// Lowering `history`, `maxAge` or `maxBytes` deletes the entries that exceed the new limit.

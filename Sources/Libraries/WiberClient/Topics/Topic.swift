@@ -22,6 +22,21 @@ public struct Topic: Sendable {
         Info(try await jetStream.call("STREAM.INFO.\(name)", .null, .read))
     }
 
+    /// Returns the settings from which an edit must start.
+    ///
+    /// A leader that lags in the metadata answers ``info()`` with old limits, and storing those
+    /// again could delete messages.
+    func currentInfo() async throws -> Info {
+        guard jetStream.client.server.isWiber else { return try await info() }
+        do {
+            let query: JSON = ["wiber_current": true]
+            return Info(try await jetStream.call("STREAM.INFO.\(name)", query, .read))
+        } catch let error as WiberError where error.serverCode == 10_025 {
+            // A nats-server in another domain can refuse the unknown field as invalid JSON.
+            return try await info()
+        }
+    }
+
     /// Reads the settings, lets `change` edit them, and stores the result.
     ///
     /// Settings that this library does not know are kept. Of two concurrent updates, the later wins.
@@ -29,7 +44,7 @@ public struct Topic: Sendable {
     /// - Throws: ``WiberError/Code/refused`` if a setting cannot change.
     @discardableResult
     public func update(_ change: (inout Configuration) throws -> Void) async throws -> Info {
-        var configuration = try await info().configuration
+        var configuration = try await currentInfo().configuration
         try change(&configuration)
         return Info(
             try await jetStream.call(

@@ -38,6 +38,8 @@ public struct StreamInfoRequest: Equatable, Sendable {
     public var listsDeleted = false
     /// The subjects whose messages are counted; empty for none.
     public var filter: ByteString = ""
+    /// Whether the settings must include every committed change, which needs the meta leader.
+    public var needsCurrentSettings = false
 
     /// The request's fields.
     public static let table = FieldTable(
@@ -45,6 +47,7 @@ public struct StreamInfoRequest: Equatable, Sendable {
         [
             Field("offset", \.offset, .signed), Field("deleted_details", \.listsDeleted, .flag),
             Field("subjects_filter", \.filter, .text),
+            Field("wiber_current", \.needsCurrentSettings, .flag),
         ]
     )
 }

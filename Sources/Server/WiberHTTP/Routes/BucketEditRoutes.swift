@@ -5,12 +5,10 @@ import WiberBase
 import WiberClient
 import WiberConfig
 import WiberManagementAPI
-import WiberNIO
 import WiberOperations
 
 /// The routes that create, change and delete buckets, as `wiber kv` and `wiber object` do.
 struct BucketEditRoutes: Sendable {
-    let host: ShardHost
     let calls: ClientCalls
 
     func add(to router: APIRouter) {
@@ -32,15 +30,10 @@ struct BucketEditRoutes: Sendable {
                 }
                 let settings = try body.settings()
                 return try await change(kind, call.name) { bucket in
-                    // The bucket's leader reports its settings, and may lack the latest change.
-                    let topic = try await host.currentSettings(of: kind.topicPrefix + call.name)
-                    let current = topic.map { BucketSettings(limitsOf: $0, kind) }
-                    if !call.isConfirmed,
-                        let action = try await bucket.deletion(by: settings, after: current)
-                    {
+                    if !call.isConfirmed, let action = try await bucket.deletion(by: settings) {
                         throw APIFailure.needsConfirmation(to: action)
                     }
-                    try await bucket.apply(settings, after: current)
+                    try await bucket.update(settings.apply)
                 }
             }
             router.respond(to: delete) { call in
@@ -59,15 +52,6 @@ struct BucketEditRoutes: Sendable {
             try await bucket.withRemedies { try await body(bucket) }
             return Done()
         }
-    }
-}
-
-extension BucketSettings {
-    /// Creates the settings that restate the TTL and the history of a bucket's topic.
-    init(limitsOf topic: TopicConfiguration, _ kind: Bucket.Kind) {
-        self.init()
-        timeToLive = .nanoseconds(topic.retention.maxAge ?? 0)
-        if kind == .keyValue { history = topic.retention.maxPerSubject.map { Int(clamping: $0) } }
     }
 }
 

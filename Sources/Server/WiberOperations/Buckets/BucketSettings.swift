@@ -43,46 +43,9 @@ package struct BucketSettings: Equatable, Sendable {
 }
 
 extension Bucket {
-    /// Returns the TTL and the history from the list of topics, for which a node confirms its metadata.
-    ///
-    /// The result is `nil` for another server, for a mirror, and for a user who may not list topics.
-    package func listedLimits() async throws -> BucketSettings? {
-        guard topic.jetStream.client.server.isWiber else { return nil }
-        let all: [Status]
-        do {
-            all = try await topic.jetStream.buckets(kind)
-        } catch let error as WiberError where error.code == .permissionDenied {
-            return nil
-        }
-        guard let listed = all.first(where: { $0.name == name })?.configuration else { return nil }
-        var limits = BucketSettings()
-        limits.timeToLive = listed.maxAge ?? Duration.zero
-        limits.history = listed.history
-        return limits
-    }
-
-    /// Applies `settings` on top of `current`, as in ``deletion(by:after:)``.
-    @discardableResult
-    package func apply(
-        _ settings: BucketSettings,
-        after current: BucketSettings?
-    ) async throws -> Status {
-        try await update { configuration in
-            current?.apply(to: &configuration)
-            settings.apply(to: &configuration)
-        }
-    }
-
     /// Returns a phrase for the deletion that a user must confirm, if the settings lead to one.
-    ///
-    /// `current` replaces settings that the server may report from before a recent change.
-    package func deletion(
-        by settings: BucketSettings,
-        after current: BucketSettings?
-    ) async throws -> String? {
-        var old = try await status().configuration
-        current?.apply(to: &old)
-        guard settings.deletesData(of: old) else { return nil }
+    package func deletion(by settings: BucketSettings) async throws -> String? {
+        guard settings.deletesData(of: try await currentConfiguration()) else { return nil }
         return "delete the entries of \(self) that exceed the new limits"
     }
 

@@ -124,9 +124,7 @@ extension ConsumerClient {
         guard ConsumerSetting.named["filter"]?.shrinks(from: old, to: new) == true else {
             return false
         }
-        guard
-            let stream = try? await send(ConsumerRequest(.streamInfo, topic: topic, consumer: nil))
-        else { return true }
+        guard let stream = try? await send(.stream(topic, isCurrent: explains)) else { return true }
         return stream.object("config")?.text("retention") == "interest"
             && stream.object("state")?.number("messages") != 0
     }

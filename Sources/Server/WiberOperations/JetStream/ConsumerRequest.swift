@@ -32,6 +32,12 @@ package struct ConsumerRequest: Sendable {
             .joined(separator: ".")
     }
 
+    /// Asks for a topic; an edit sets `isCurrent`, so that a lagging leader reports no old settings.
+    static func stream(_ topic: String, isCurrent: Bool) -> Self {
+        let payload = isCurrent ? Array(#"{"wiber_current":true}"#.utf8) : []
+        return Self(.streamInfo, topic: topic, consumer: nil, payload: payload)
+    }
+
     /// Asks for one consumer, with the explanation of its state if the server has one.
     package static func info(topic: String, consumer: String, explains: Bool = true) -> Self {
         let payload = explains ? Array(#"{"wiber_explain":true}"#.utf8) : []

@@ -56,9 +56,9 @@ package struct QueueSetup: Sendable {
         return info.text("wiber_explanation")
     }
 
-    /// Returns the current settings of a queue.
-    package func settings(of name: String) async throws -> QueuePlan {
-        let stream = try await stream(name)
+    /// Returns the settings of a queue; with `isCurrent`, the meta leader must confirm them.
+    package func settings(of name: String, isCurrent: Bool = false) async throws -> QueuePlan {
+        let stream = try await stream(name, isCurrent: isCurrent)
         let info = try await server.send(
             .info(topic: name, consumer: JobQueue.consumerName.text, explains: false)
         )
@@ -75,7 +75,7 @@ package struct QueueSetup: Sendable {
 
     /// Changes some settings of a queue, and keeps all others.
     package func edit(_ name: String, _ changes: [String: String]) async throws {
-        let old = try await settings(of: name)
+        let old = try await settings(of: name, isCurrent: true)
         var new = old
         do { try new.change(changes) } catch { throw ClientError.failed(.badArguments, error.text) }
         let needed = new.updates.filter { $0.endpoint != .streamUpdate || new.topic != old.topic }
@@ -84,12 +84,12 @@ package struct QueueSetup: Sendable {
 
     /// Deletes a queue with all its jobs and schedules, but never an ordinary topic.
     package func remove(_ name: String) async throws {
-        _ = try await stream(name)
+        _ = try await stream(name, isCurrent: true)
         try await server.send(ConsumerRequest(.streamDelete, topic: name, consumer: nil))
     }
 
-    private func stream(_ name: String) async throws -> JSONObject {
-        let info = try await server.send(ConsumerRequest(.streamInfo, topic: name, consumer: nil))
+    private func stream(_ name: String, isCurrent: Bool) async throws -> JSONObject {
+        let info = try await server.send(.stream(name, isCurrent: isCurrent && server.explains))
         guard let config = info.object("config"),
             config.object("metadata")?.text(QueueMetadata.partKey.text) == "jobs"
         else {

@@ -22,6 +22,7 @@ final class StreamInspector {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let lookups: TopicLookups
     private let reports: TopicReports
     private let messages: MessageReader
     private let copies: CopyService
@@ -39,6 +40,7 @@ final class StreamInspector {
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
+        lookups = lower.cluster.lookups
         reports = lower.cluster.reports
         messages = lower.broker.messages
         copies = lower.copies
@@ -49,6 +51,23 @@ final class StreamInspector {
     }
 
     func describe(_ request: APIRequest, _ query: StreamInfoRequest, _ slot: GroupSlot) {
+        guard query.needsCurrentSettings else { return inspect(request, query, slot) }
+        // A filter can be large, and no budget counts it during the lookup.
+        guard query.filter.isEmpty else { return responder.fail(request, .badRequest) }
+        let group = groups[slot].id
+        lookups.lookUp { [unowned self] result in
+            guard let slot = groups.slotOfGroup[group] else {
+                return responder.fail(request, .streamNotFound)
+            }
+            switch result {
+            case .current where groups[slot].isLeader: inspect(request, query, slot)
+            case .current, .late: responder.fail(request, .unavailable)
+            case .busy: responder.fail(request, .tooManyRequests)
+            }
+        }
+    }
+
+    private func inspect(_ request: APIRequest, _ query: StreamInfoRequest, _ slot: GroupSlot) {
         let offset = max(0, Int(query.offset))
         let pattern = SubjectPattern(query.filter)
         let key = SubjectBookmarks.Key(

@@ -36,7 +36,7 @@ package final class Cluster {
     /// Builds the components on top of the lower layers.
     ///
     /// Call ``connect(to:)`` next.
-    package init(
+    package convenience init(
         _ shard: ShardContext,
         _ storage: Storage,
         _ writer: LogWriter,
@@ -50,6 +50,10 @@ package final class Cluster {
             transport: transport,
             replicas: replicas
         )
+        self.init(lower)
+    }
+
+    private init(_ lower: ClusterDependencies) {
         meta = MetaStore(lower)
         topicSync = TopicSync(lower, meta)
         discovery = Discovery(lower, meta)
@@ -87,7 +91,7 @@ package final class Cluster {
             barrier,
             levels
         )
-        users = UserCommands(shard, meta, lookups, barrier, commands)
+        users = UserCommands(lower.shard, meta, lookups, barrier, commands)
         userLease = UserLease(lower, meta, topicSync)
         reassigner = Reassigner(
             lower,

@@ -303,12 +303,18 @@ def check_access():
     cluster.reload(USERS.replace("VIEWS", "other"))
     expect(viewer.take("end")["status"], 403)
 
-    streams = []
-    while (reply := HTTPClient(port, "b").send("GET /v1/buckets/kv/keys/k")).status == 200 and len(streams) < 8:
-        streams.append(Events(port, path, "b", Accept="text/event-stream"))
+    def admitted_stream():
+        # A closed connection counts until the node has noticed its end.
+        events = Events(port, path + "?from=first", "b", Accept="text/event-stream")
+        return events if events.next()[0] != "end" else None
+
+    streams = [until(admitted_stream, "a free connection") for _ in range(8)]
+    reply = HTTPClient(port, "b").send("GET /v1/buckets/kv/keys/k")
     expect((reply.status, reply.headers["Retry-After"]), (429, "1"))
     # A browser would give up after that status.
     expect(Events(port, path, "b", Accept="text/event-stream").take("end")["status"], 429)
+    streams.pop().close()
+    until(admitted_stream, "the connection of a closed stream")
 
 
 def check_certificates():

@@ -1,4 +1,5 @@
 import Foundation
+import Synchronization
 public import WiberBase
 
 /// The encodings that releases have recorded in `Tests/Fixtures/*/encodings.txt`.
@@ -6,9 +7,15 @@ public import WiberBase
 /// Each line has a label and the bytes in hexadecimal. The label of a sample consists of its list,
 /// the name of its case or type, and its position among the samples of that name. Append new
 /// samples to the end of a list, so that the other labels stay.
+///
+/// The folder `next` has the encodings that are not released yet. `WIBER_REWRITE=1` records those
+/// again, and never changes the file of a release.
 public enum Recording {
     private static let folder = URL(filePath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().appending(path: "Fixtures")
+    private static let unreleased = "next"
+    /// Serializes the rewrites of tests that run in parallel.
+    private static let rewriting = Mutex(())
 
     /// Returns the ways in which the samples of a list differ from their recordings.
     ///
@@ -19,21 +26,22 @@ public enum Recording {
         encode: (Value, inout [UInt8]) -> Void,
         decode: (inout ByteReader) throws -> Value?
     ) throws -> [String] {
-        var recorded = try self.samples(of: list)
         var counts: [Substring: Int] = [:]
-        var problems: [String] = []
-        for sample in samples {
+        let encodings = samples.map { sample in
             let name = "\(sample)".prefix { $0.isLetter }
             counts[name, default: 0] += 1
-            let label = "\(list).\(name).\(counts[name] ?? 0)"
             var encoded: [UInt8] = []
             encode(sample, &encoded)
+            return (label: "\(list).\(name).\(counts[name] ?? 0)", bytes: encoded)
+        }
+        if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
+            try rewriting.withLock { _ in try rewrite(list, encodings) }
+        }
+        var recorded = try self.samples(of: list)
+        var problems: [String] = []
+        for (sample, (label, encoded)) in zip(samples, encodings) {
             guard let bytes = recorded.removeValue(forKey: label) else {
-                let hex = encoded.map { String(format: "%02x", $0) }.joined()
-                print("Not recorded: \(label) \(hex)")
-                problems.append(
-                    "\(label) is new. Add its printed line to the next release's encodings.txt."
-                )
+                problems.append("\(label) is new. Rerun with WIBER_REWRITE=1 to record it.")
                 continue
             }
             let decoded = bytes.withUnsafeBytes { bytes in
@@ -83,9 +91,34 @@ public enum Recording {
         try lines().filter { $0.key.hasPrefix(list + ".") }
     }
 
-    private static func lines() throws -> [String: [UInt8]] {
+    /// Replaces the unreleased lines of a list, and keeps the file sorted by list.
+    private static func rewrite(
+        _ list: String,
+        _ encodings: [(label: String, bytes: [UInt8])]
+    ) throws {
+        let released = try lines(without: unreleased)
+        let new = encodings.filter { released[$0.label] == nil }.map { label, bytes in
+            label + " " + bytes.map { String(format: "%02x", $0) }.joined()
+        }
+        let directory = folder.appending(path: unreleased)
+        let file = directory.appending(path: "encodings.txt")
+        let exists = FileManager.default.fileExists(atPath: file.path)
+        let old = exists ? try String(contentsOf: file, encoding: .utf8) : ""
+        let others = old.split(separator: "\n").map(String.init).filter {
+            !$0.hasPrefix(list + ".")
+        }
+        let position = others.firstIndex { $0 > list + "." } ?? others.count
+        let all = Array(others[..<position]) + new + Array(others[position...])
+        let text = all.map { $0 + "\n" }.joined()
+        guard text != old else { return }
+        try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
+        try text.write(to: file, atomically: true, encoding: .utf8)
+    }
+
+    private static func lines(without skipped: String? = nil) throws -> [String: [UInt8]] {
         var lines: [String: [UInt8]] = [:]
-        for release in try FileManager.default.contentsOfDirectory(atPath: folder.path) {
+        for release in try FileManager.default.contentsOfDirectory(atPath: folder.path)
+        where release != skipped {
             let file = folder.appending(path: "\(release)/encodings.txt")
             guard FileManager.default.fileExists(atPath: file.path) else { continue }
             for line in try String(contentsOf: file, encoding: .utf8).split(separator: "\n") {

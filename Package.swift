@@ -298,13 +298,22 @@ targets += folder(
             ]
         ),
         pure(
-            "WiberJetStreamService",
+            "WiberCopies",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberJSON", "WiberJetStream",
-                "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberSettings",
-                "WiberShardContext", "WiberSnapshot", "WiberStorage", "WiberSubject", "WiberTime",
-                "WiberTopic", "WiberTransport",
+                "WiberMeta", "WiberPeerProtocol", "WiberReplica", "WiberShardContext",
+                "WiberSubject", "WiberTopic", "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberJetStreamService",
+            [
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
+                "WiberCluster", "WiberConsumer", "WiberCopies", "WiberDelivery", "WiberJSON",
+                "WiberJetStream", "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica",
+                "WiberSettings", "WiberShardContext", "WiberSnapshot", "WiberStorage",
+                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
         pure(
@@ -348,7 +357,7 @@ targets += folder(
             "WiberAppService",
             [
                 "WiberAppProtocol", "WiberAuth", "WiberBase", "WiberClientProtocols",
-                "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberFrontend", "WiberJSON",
+                "WiberCluster", "WiberConsumer", "WiberCopies", "WiberFrontend", "WiberJSON",
                 "WiberJetStream", "WiberJetStreamService", "WiberMeta", "WiberPeerProtocol",
                 "WiberReplica", "WiberShardContext", "WiberSubject", "WiberTransport",
             ]
@@ -367,7 +376,7 @@ targets += folder(
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDedup", "WiberIndexFiles", "WiberDelivery",
-                "WiberFrontend",
+                "WiberCopies", "WiberFrontend",
                 "WiberJSON", "WiberJetStream", "WiberJetStreamService", "WiberLeafService",
                 "WiberLog",
                 "WiberAppService",
@@ -388,7 +397,7 @@ targets += folder(
             [
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
                 "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberDedup",
-                "WiberIndexFiles",
+                "WiberCopies", "WiberIndexFiles",
                 "WiberDelivery", "WiberFrontend", "WiberJSON", "WiberJetStream",
                 "WiberJetStreamService", "WiberLog", "WiberMQTT", "WiberMQTTService", "WiberMeta",
                 "WiberMonitoring", "WiberNode", "WiberPeerProtocol", "WiberRaft", "WiberRepair",

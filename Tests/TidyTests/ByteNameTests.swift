@@ -8,7 +8,7 @@ struct ByteNameTests {
         "WiberConsumer", "WiberJetStream", "WiberCluster", "WiberBroker", "WiberDelivery",
         "WiberJetStreamService", "WiberFrontend", "WiberSnapshot", "WiberMQTT", "WiberMQTTService",
         "WiberLeafService", "WiberMonitoring", "WiberTextService", "WiberAppProtocol",
-        "WiberAppService",
+        "WiberAppService", "WiberCopies",
     ]
 
     /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.

@@ -85,9 +85,9 @@ struct PureTargetTests {
     /// Each may import the layers before it.
     static let shardLayers = [
         "WiberShardContext", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
-        "WiberCluster", "WiberBroker", "WiberDelivery", "WiberJetStreamService", "WiberFrontend",
-        "WiberTextService", "WiberLeafService", "WiberMonitoring", "WiberMQTTService",
-        "WiberAppService", "WiberNode",
+        "WiberCluster", "WiberBroker", "WiberDelivery", "WiberCopies", "WiberJetStreamService",
+        "WiberFrontend", "WiberTextService", "WiberLeafService", "WiberMonitoring",
+        "WiberMQTTService", "WiberAppService", "WiberNode",
     ]
 
     static let targets =

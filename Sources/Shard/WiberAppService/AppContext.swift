@@ -2,7 +2,7 @@ import WiberAppProtocol
 import WiberBase
 import WiberClientProtocols
 import WiberCluster
-import WiberDelivery
+import WiberCopies
 import WiberFrontend
 import WiberReplica
 import WiberShardContext

@@ -1,7 +1,7 @@
 import WiberAppProtocol
 package import WiberAuth
 package import WiberBase
-package import WiberDelivery
+package import WiberCopies
 package import WiberFrontend
 package import WiberShardContext
 

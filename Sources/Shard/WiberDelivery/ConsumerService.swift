@@ -16,7 +16,7 @@ package import WiberTransport
 /// them when it stops leading. On the other replicas, the service keeps the copies of volatile
 /// consumers.
 package final class ConsumerService: InterestOracle, TopicComponent {
-    let context: DeliveryContext
+    package let context: DeliveryContext
     private let groups: GroupTable
     private let consumerLog: ConsumerLog
     private let scheduler: Scheduler

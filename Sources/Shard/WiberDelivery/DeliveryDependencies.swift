@@ -1,29 +1,28 @@
 import WiberBase
-import WiberBroker
-import WiberCluster
-import WiberReplica
-import WiberShardContext
+package import WiberBroker
+package import WiberCluster
+package import WiberReplica
+package import WiberShardContext
 import WiberStorage
-import WiberTransport
+package import WiberTransport
 
 /// The lower layers, from which each component takes the parts that it uses.
-struct DeliveryDependencies {
-    let shard: ShardContext
+package struct DeliveryDependencies {
+    package let shard: ShardContext
     let storage: Storage
-    let transport: Transport
-    let replicas: Replicas
-    let cluster: Cluster
-    let broker: Broker
+    package let transport: Transport
+    package let replicas: Replicas
+    package let cluster: Cluster
+    package let broker: Broker
 }
 
 /// The parts of a node that the consumers of all topics share.
-final class DeliveryContext {
-    let lower: DeliveryDependencies
+package final class DeliveryContext {
+    package let lower: DeliveryDependencies
     let shard: ShardContext
-    let output = ClientOutput()
-    let scheduler: Scheduler
-    let retries = RetryPacer()
-    let cache: ChunkCache
+    package let output = ClientOutput()
+    package let scheduler: Scheduler
+    package let cache: ChunkCache
     let rangeIndexes: RangeIndexCache
     let backlogs: BacklogCache
     let pushTargets: PushTargets
@@ -38,7 +37,6 @@ final class DeliveryContext {
         var exhausted: UInt64 = 0
         var dropped: UInt64 = 0
         var runs: UInt64 = 0
-        var copies: UInt64 = 0
         var deadLetters: UInt64 = 0
         var deadLetterFailures: UInt64 = 0
         var deadLettersLost: UInt64 = 0

@@ -1,5 +1,6 @@
 import WiberBroker
 import WiberCluster
+import WiberCopies
 import WiberDelivery
 import WiberReplica
 import WiberShardContext

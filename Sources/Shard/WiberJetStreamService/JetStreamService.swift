@@ -1,6 +1,7 @@
 package import WiberBase
 package import WiberBroker
 package import WiberCluster
+package import WiberCopies
 package import WiberDelivery
 package import WiberReplica
 package import WiberShardContext

@@ -1,6 +1,7 @@
 import WiberAppService
 import WiberBroker
 import WiberCluster
+import WiberCopies
 import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService

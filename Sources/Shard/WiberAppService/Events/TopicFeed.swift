@@ -1,7 +1,7 @@
 import WiberAppProtocol
 import WiberBase
 import WiberCluster
-import WiberDelivery
+import WiberCopies
 import WiberFrontend
 import WiberPeerProtocol
 import WiberReplica

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberLog
 import WiberReplica
 import WiberShardContext
@@ -9,7 +9,7 @@ import WiberTopic
 ///
 /// Consumers at nearby positions share one read, and a consumer that reads in order finds its next
 /// chunks already loaded. A reader of scattered messages loads only the page around each.
-final class ChunkCache: Job {
+package final class ChunkCache: Job {
     private let shard: ShardContext
     private let diskReads: DiskReads
     private let groups: GroupTable
@@ -64,7 +64,7 @@ final class ChunkCache: Job {
     /// Returns the chunk with a message that exists, or `nil` if it must be read first.
     ///
     /// In that case `job` is woken later, and must ask again.
-    func chunk(
+    package func chunk(
         containing sequence: Sequence,
         _ slot: GroupSlot,
         readsAhead: Bool,
@@ -95,7 +95,7 @@ final class ChunkCache: Job {
     func drop(_ group: GroupID) { extents.removeAll(of: group) }
 
     /// Drops unused extents, and lets blocked jobs try again.
-    override func run() {
+    package override func run() {
         if nextExpiry <= shard.now {
             extents.removeUnused(now: shard.now)
             nextExpiry = shard.now + Self.patience

@@ -1,28 +1,33 @@
-import WiberBase
+package import WiberBase
 import WiberShardContext
 
 /// Work that the ``Scheduler`` runs when it is woken, or when its timer fires.
-package class Job {
+///
+/// The class is open because `package` does not allow subclasses in another target.
+open class Job {
     /// The account whose turn the job uses.
-    var owner = AccountName.global
-    fileprivate var isQueued = false
-    fileprivate var isCongested = false
-    fileprivate var timer = Instant.distantFuture
+    package final var owner = AccountName.global
+    fileprivate final var isQueued = false
+    fileprivate final var isCongested = false
+    fileprivate final var timer = Instant.distantFuture
     /// Whether the job has ended, and must not run again.
-    fileprivate(set) var isCancelled = false
+    package fileprivate(set) final var isCancelled = false
+
+    /// Creates a job that belongs to the global account.
+    public init() {}
 
     /// Does the work.
     ///
     /// A job may run more often than it has asked for.
-    func run() {}
+    open func run() {}
 }
 
-/// Runs the jobs of all consumers on a node.
+/// Runs the jobs of all consumers and copies on a node.
 ///
 /// A job without work costs nothing, and its timers do not keep its topic active. The jobs that
 /// were woken and those that continue long work get equal shares of a turn, so a short job never
 /// waits for a round of the long ones (decision 49). Within each kind, accounts take turns.
-final class Scheduler {
+package final class Scheduler {
     private let shard: ShardContext
 
     /// The bytes that all jobs together may send or scan in one turn.
@@ -66,7 +71,9 @@ final class Scheduler {
 
     /// Whether a job can run in this turn.
     var hasWork: Bool { !(ready.isEmpty && continuing.isEmpty) && hasBudget }
-    var hasBudget: Bool { turnBytes < turnBytesLimit && !(isRunning && shard.work.isExhausted) }
+    package var hasBudget: Bool {
+        turnBytes < turnBytesLimit && !(isRunning && shard.work.isExhausted)
+    }
 
     /// Whether work for many consumers may still be done at once, while a message is handled.
     ///
@@ -80,35 +87,35 @@ final class Scheduler {
     }
 
     /// Runs a job before the turn ends, or in the next one if this turn has used its budget.
-    func wake(_ job: Job) {
+    package func wake(_ job: Job) {
         guard !job.isQueued, !job.isCancelled else { return }
         job.isQueued = true
         ready.append(job, for: job.owner)
     }
 
     /// Runs a job in the next turn, so that other work is not held up.
-    func yield(_ job: Job) {
+    package func yield(_ job: Job) {
         guard !job.isQueued else { return }
         job.isQueued = true
         yielded.append(job)
     }
 
     /// Continues a job after all others that have long work, in this turn if the budget lasts.
-    func requeue(_ job: Job) {
+    package func requeue(_ job: Job) {
         guard !job.isQueued else { return }
         job.isQueued = true
         continuing.append(job, for: job.owner)
     }
 
     /// Runs a job when any connection becomes writable.
-    func waitUntilWritable(_ job: Job) {
+    package func waitUntilWritable(_ job: Job) {
         guard !job.isCongested else { return }
         job.isCongested = true
         congested.append(job)
     }
 
     /// Runs a job at `time`, or earlier if it has an earlier timer.
-    func wake(_ job: Job, by time: Instant) {
+    package func wake(_ job: Job, by time: Instant) {
         guard time < job.timer, !job.isCancelled else { return }
         if job.timer == .distantFuture { timerCount += 1 }
         job.timer = time
@@ -118,19 +125,19 @@ final class Scheduler {
     }
 
     /// Ends a job for good.
-    func cancel(_ job: Job) {
+    package func cancel(_ job: Job) {
         job.isCancelled = true
         if job.timer != .distantFuture { timerCount -= 1 }
         job.timer = .distantFuture
     }
 
     /// Counts work against the turn's budget.
-    func charge(bytes: Int) {
+    package func charge(bytes: Int) {
         turnBytes += bytes
         shard.work.charge(bytes: bytes)
     }
 
-    func charge(steps: Int) { charge(bytes: steps * WorkMeter.step) }
+    package func charge(steps: Int) { charge(bytes: steps * WorkMeter.step) }
 
     /// Counts work against ``hasInlineBudget``.
     func chargeInline(steps: Int) {

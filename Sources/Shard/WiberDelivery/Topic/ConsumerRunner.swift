@@ -274,7 +274,7 @@ package final class ConsumerRunner: Job {
     /// Publishes an advisory about this consumer.
     package func report(_ event: ConsumerEvent) { host.report(event) }
 
-    override func run() {
+    package override func run() {
         let scheduler = context.scheduler
         forgetMissedDeletions()
         guard topic.mayDeliver else {

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberCopies
 import WiberDelivery
 import WiberJetStream
 import WiberReplica

@@ -3,6 +3,7 @@ import WiberBroker
 import WiberClientProtocols
 import WiberCluster
 package import WiberConsumer
+import WiberCopies
 import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberCopies
 import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService

@@ -3,6 +3,7 @@ import WiberAuth
 public import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberCopies
 public import WiberDedup
 import WiberDelivery
 import WiberFrontend

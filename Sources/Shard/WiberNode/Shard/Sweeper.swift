@@ -1,7 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
-import WiberDelivery
+import WiberCopies
 import WiberFrontend
 import WiberJetStreamService
 import WiberRepair

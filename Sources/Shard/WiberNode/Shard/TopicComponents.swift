@@ -2,6 +2,7 @@ import WiberAppService
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberCopies
 import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService

@@ -4,6 +4,7 @@ import WiberBase
 import WiberBroker
 import WiberClientProtocols
 import WiberCluster
+import WiberCopies
 import WiberDelivery
 import WiberFrontend
 import WiberJSON

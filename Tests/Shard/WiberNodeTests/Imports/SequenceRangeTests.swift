@@ -1,7 +1,7 @@
 import Testing
 import WiberBase
 
-@testable import WiberDelivery
+@testable import WiberCopies
 
 @Suite("Ranges of sequences")
 struct SequenceRangeTests {

@@ -1,8 +1,8 @@
-import WiberBase
+package import WiberBase
 import WiberCluster
 import WiberConsumer
 import WiberJetStream
-import WiberPeerProtocol
+package import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 
@@ -11,7 +11,7 @@ import WiberShardContext
 /// The consumer delivers nothing. It makes the topic keep messages until the copy has committed
 /// them, and is deleted together with the copy. A copy may instead name a consumer that a user has
 /// created, on an origin with any retention.
-final class CopyConsumers {
+package final class CopyConsumers {
     private let groups: GroupTable
     private let lookups: TopicLookups
     private let consumers: ConsumerService
@@ -22,7 +22,7 @@ final class CopyConsumers {
     /// The index of the meta log at which each topic's consumers were last checked, by slot.
     private var checkedAt: [GroupSlot: LogIndex] = [:]
 
-    init(_ consumers: ConsumerService) {
+    package init(_ consumers: ConsumerService) {
         groups = consumers.context.lower.replicas.groups
         lookups = consumers.context.lower.cluster.lookups
         self.consumers = consumers
@@ -31,7 +31,10 @@ final class CopyConsumers {
     /// Acknowledges what the copy has committed, and returns why the request must fail, if it must.
     ///
     /// If the request names a consumer, it gets that consumer's filters and position.
-    func follow(_ request: inout OriginRequest, _ topic: TopicConsumers) -> OriginStatus.Problem? {
+    package func follow(
+        _ request: inout OriginRequest,
+        _ topic: TopicConsumers
+    ) -> OriginStatus.Problem? {
         guard request.copy != OriginRequest.noCopy else { return nil }
         return request.consumer.isEmpty ? followKept(request, topic) : followNamed(&request, topic)
     }
@@ -110,7 +113,7 @@ final class CopyConsumers {
     }
 
     /// Deletes the consumers of copies that no longer exist, after any change of the metadata.
-    func sweep(_ slot: GroupSlot) {
+    package func sweep(_ slot: GroupSlot) {
         guard let topic = consumers[slot], topic.count > 0, checkedAt[slot] != groups.meta.applied,
             groups[slot].configuration.stream.retentionPolicy != .limits
         else { return }
@@ -127,7 +130,7 @@ final class CopyConsumers {
     }
 
     /// Forgets a topic that this node no longer leads.
-    func reset(_ slot: GroupSlot) { if !checkedAt.isEmpty { checkedAt[slot] = nil } }
+    package func reset(_ slot: GroupSlot) { if !checkedAt.isEmpty { checkedAt[slot] = nil } }
 
     private func orphans(in topic: TopicConsumers) -> [ConsumerRunner] {
         topic.all.filter { consumer in

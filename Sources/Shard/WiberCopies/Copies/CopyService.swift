@@ -1,6 +1,7 @@
 package import WiberBase
 import WiberBroker
 import WiberCluster
+package import WiberDelivery
 package import WiberJetStream
 import WiberMeta
 package import WiberPeerProtocol
@@ -18,7 +19,7 @@ package final class CopyService: TopicComponent {
         _ token: UInt64, _ endpoint: String, _ payload: [UInt8], AccountName
     ) -> Void
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let groups: GroupTable
     private let consumers: ConsumerService
     private let server: OriginServer
@@ -37,10 +38,10 @@ package final class CopyService: TopicComponent {
 
     /// Creates the service beside the consumers, whose scheduler and cache it shares.
     package init(_ consumers: ConsumerService) {
-        context = consumers.context
+        context = CopyContext(consumers.context)
         groups = context.lower.replicas.groups
         self.consumers = consumers
-        server = OriginServer(consumers)
+        server = OriginServer(context, consumers)
         client = OriginClient(context, server)
         links = OriginLinks(context)
         roles = RoleTasks(context, links)
@@ -225,7 +226,7 @@ package final class CopyService: TopicComponent {
             .counter(
                 "wiber_copied_total",
                 "Messages that this node has copied into mirrors and from sources.",
-                context.counters.copies
+                context.copiedCount
             ),
             .gauge(
                 "wiber_copy_lag",

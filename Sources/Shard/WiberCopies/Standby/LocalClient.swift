@@ -1,6 +1,7 @@
 import WiberBackup
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol
@@ -22,7 +23,7 @@ final class LocalClient: ExportClient {
 
     init(
         _ account: AccountName,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ links: OriginLinks,
         wake: @escaping () -> Void
     ) {

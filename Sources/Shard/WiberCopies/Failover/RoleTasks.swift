@@ -1,19 +1,20 @@
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberMeta
 import WiberReplica
 import WiberShardContext
 
 /// Runs a ``RoleTask`` for each account that is between two roles, on the meta leader (decision 110).
 final class RoleTasks {
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let links: OriginLinks
 
     private var tasks: [AccountName: RoleTask] = [:]
     /// The entry of the meta log for which the tasks were chosen; zero unless this node leads.
     private var chosenAt = LogIndex.zero
 
-    init(_ context: DeliveryContext, _ links: OriginLinks) {
+    init(_ context: CopyContext, _ links: OriginLinks) {
         self.context = context
         self.links = links
     }
@@ -48,7 +49,7 @@ final class RoleTasks {
 ///
 /// A task keeps nothing that its successor on another node would need.
 class RoleTask: Job {
-    let context: DeliveryContext
+    let context: CopyContext
     let links: OriginLinks
     private(set) lazy var local = LocalClient(owner, context, links) { [unowned self] in
         context.scheduler.wake(self)
@@ -60,7 +61,7 @@ class RoleTask: Job {
     /// The time of the next attempt; `nil` during one.
     private var nextAttempt: Instant? = .zero
 
-    init(_ account: AccountName, _ context: DeliveryContext, _ links: OriginLinks) {
+    init(_ account: AccountName, _ context: CopyContext, _ links: OriginLinks) {
         self.context = context
         self.links = links
         initial = context.lower.cluster.meta.state.role(of: account)

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberDelivery
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -24,7 +25,7 @@ final class OriginClient {
     private var requests: [UInt64: Outstanding] = [:]
     private lazy var held = SharedBudget(limit: Self.heldBytesMax, shard.tenancy)
 
-    init(_ context: DeliveryContext, _ server: OriginServer) {
+    init(_ context: CopyContext, _ server: OriginServer) {
         shard = context.shard
         peers = context.lower.transport.peers
         links = context.lower.transport.links

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -18,7 +19,7 @@ final class CopyOrder {
     /// The time for which a copy waits for an origin that the primary may no longer have.
     private static let patience = Instant.Span.seconds(3)
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let groups: GroupTable
     private let slot: GroupSlot
 
@@ -34,7 +35,7 @@ final class CopyOrder {
     /// Whether the topic copies from itself through others, as of an entry of the meta log.
     private var cycle: (index: LogIndex, exists: Bool)?
 
-    init(_ slot: GroupSlot, _ context: DeliveryContext) {
+    init(_ slot: GroupSlot, _ context: CopyContext) {
         self.context = context
         self.slot = slot
         groups = context.lower.replicas.groups

@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberConsumer
+import WiberDelivery
 import WiberMeta
 import WiberPeerProtocol
 import WiberReplica
@@ -13,7 +14,7 @@ import WiberTopic
 /// The copier has at most one request or one reply in progress, so any failure just repeats a
 /// request.
 final class Copier: Job, OriginCopier {
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let shard: ShardContext
     private let groups: GroupTable
     private let client: OriginClient
@@ -44,7 +45,7 @@ final class Copier: Job, OriginCopier {
     init(
         _ origin: TopicConfiguration.Origin,
         _ slot: GroupSlot,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ client: OriginClient
     ) {
         self.context = context

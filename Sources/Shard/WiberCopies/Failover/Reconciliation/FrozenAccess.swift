@@ -2,6 +2,7 @@ import WiberBackup
 import WiberBase
 import WiberCluster
 import WiberConsumer
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol
@@ -28,7 +29,7 @@ struct FrozenAccess {
         ]
     )
 
-    let context: DeliveryContext
+    let context: CopyContext
     let local: LocalClient
     let fail: (FrozenTopic, PrimaryFailure) -> Void
 

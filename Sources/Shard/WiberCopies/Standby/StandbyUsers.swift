@@ -2,6 +2,7 @@ import WiberAuth
 import WiberBackup
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol
@@ -52,7 +53,7 @@ final class StandbyUsers {
 
     init(
         _ target: CopyTarget,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ client: PrimaryClient,
         _ local: LocalClient
     ) {

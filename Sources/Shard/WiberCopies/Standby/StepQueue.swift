@@ -1,5 +1,6 @@
 import WiberBase
 import WiberCluster
+import WiberDelivery
 
 /// Runs a step for each of many topics, a few at a time, whenever its job runs.
 final class StepQueue {
@@ -9,7 +10,7 @@ final class StepQueue {
     /// The number of steps that run at once.
     private static let runningMax = 16
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let wake: () -> Void
 
     private var steps: ArraySlice<Step> = []
@@ -17,7 +18,7 @@ final class StepQueue {
     /// The work that follows once all steps have ended.
     private var next: (() -> Void)?
 
-    init(_ context: DeliveryContext, wake: @escaping () -> Void) {
+    init(_ context: CopyContext, wake: @escaping () -> Void) {
         self.context = context
         self.wake = wake
     }

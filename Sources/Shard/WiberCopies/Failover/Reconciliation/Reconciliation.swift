@@ -8,7 +8,7 @@ import WiberConsumer
 final class Reconciliation {
     private typealias Repair = (FrozenAccess, @escaping FrozenAccess.Completion) -> Void
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let local: LocalClient
     private let isPlanned: Bool
     private let didFail: (_ topic: ByteString, _ reason: String) -> Void
@@ -20,7 +20,7 @@ final class Reconciliation {
     private var mirroredEnds: [ByteString: Sequence] = [:]
 
     init(
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ local: LocalClient,
         isPlanned: Bool,
         didFail: @escaping (_ topic: ByteString, _ reason: String) -> Void

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol

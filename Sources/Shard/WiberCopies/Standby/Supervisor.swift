@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberConsumer
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol
@@ -25,7 +26,7 @@ final class Supervisor: Job, OriginCopier {
     /// The approximate memory for one topic of the primary, in bytes.
     private static let bytesPerTopic = 512
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let shard: ShardContext
     private let links: OriginLinks
     let target: CopyTarget
@@ -64,7 +65,7 @@ final class Supervisor: Job, OriginCopier {
     init(
         _ origin: TopicConfiguration.Origin,
         _ slot: GroupSlot,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ links: OriginLinks
     ) {
         (self.context, self.links, shard) = (context, links, context.shard)

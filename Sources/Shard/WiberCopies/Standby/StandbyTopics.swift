@@ -4,6 +4,7 @@ import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberConsumer
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol
@@ -33,7 +34,7 @@ final class StandbyTopics {
         "Below feature level 3, this cluster cannot copy a consumer's paused or limited keys, or all of"
         + " its retries and turns. A promotion would lose them. Finish the upgrade of both clusters."
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let shard: ShardContext
     private let groups: GroupTable
     private let meta: MetaStore
@@ -64,7 +65,7 @@ final class StandbyTopics {
 
     init(
         _ target: CopyTarget,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ client: PrimaryClient,
         _ local: LocalClient,
         wakeCopier: @escaping (GroupID) -> Void

@@ -1,6 +1,7 @@
 import WiberBackup
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberReplica

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberDelivery
 import WiberJetStream
 import WiberPeerProtocol
 import WiberShardContext
@@ -33,7 +34,7 @@ final class OriginLinks {
     private var budget: SharedBudget
     private var counts = (reads: UInt64(0), failures: UInt64(0))
 
-    init(_ context: DeliveryContext) {
+    init(_ context: CopyContext) {
         (shard, output) = (context.shard, context.output)
         standbyMemory = StandbyMemory(shard)
         budget = SharedBudget(

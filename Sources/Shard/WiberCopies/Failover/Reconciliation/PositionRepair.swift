@@ -1,6 +1,7 @@
 import WiberBase
 import WiberCluster
 import WiberConsumer
+import WiberDelivery
 import WiberMeta
 import WiberShardContext
 

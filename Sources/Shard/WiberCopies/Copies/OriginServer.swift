@@ -1,5 +1,6 @@
 import WiberBase
 import WiberConsumer
+import WiberDelivery
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -7,7 +8,7 @@ import WiberTransport
 
 /// Serves the mirrors and sources of the topics that this node leads.
 final class OriginServer {
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let groups: GroupTable
     private let consumers: ConsumerService
     let copyConsumers: CopyConsumers
@@ -30,8 +31,8 @@ final class OriginServer {
     private var readers: [GroupSlot: [Feed: OriginReader]] = [:]
     private var places: SharedBudget
 
-    init(_ consumers: ConsumerService) {
-        context = consumers.context
+    init(_ context: CopyContext, _ consumers: ConsumerService) {
+        self.context = context
         groups = context.lower.replicas.groups
         self.consumers = consumers
         copyConsumers = CopyConsumers(consumers)

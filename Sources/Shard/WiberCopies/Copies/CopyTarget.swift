@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberConsumer
+import WiberDelivery
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -35,7 +36,7 @@ extension OriginCopier {
 ///
 /// The position moves only past messages that are in the log or the open chunk.
 final class CopyTarget {
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let shard: ShardContext
     private let groups: GroupTable
     private let writer: CopyWriter
@@ -62,7 +63,7 @@ final class CopyTarget {
         _ origin: TopicConfiguration.Origin,
         isExternal: Bool,
         _ slot: GroupSlot,
-        _ context: DeliveryContext
+        _ context: CopyContext
     ) {
         (self.context, self.slot, self.origin, self.isExternal) = (
             context, slot, origin, isExternal
@@ -180,7 +181,7 @@ final class CopyTarget {
                 reply.next, max(position.lastTime, reply.lastTime)
             )
         }
-        context.counters.copies += count
+        context.copiedCount += count
         if isRetimed || isLogDue(after: logged, hasCopied: count > 0) { logPosition() }
         if case .chunkFull = outcome { context.lower.broker.commits.finishChunk(slot) }
         if count > 0 { groups.markDirty(slot) }

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberBroker
+import WiberDelivery
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -11,7 +12,7 @@ import WiberTransport
 ///
 /// A request that waits for messages holds none in memory, and does not keep the topic active.
 final class OriginReader: Job {
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let groups: GroupTable
     private let slot: GroupSlot
     private let request: OriginRequest
@@ -37,7 +38,7 @@ final class OriginReader: Job {
         _ request: OriginRequest,
         from node: NodeID,
         _ slot: GroupSlot,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         completion: @escaping (OriginReply) -> Void
     ) {
         self.context = context

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberConsumer
+import WiberDelivery
 import WiberJetStream
 import WiberPeerProtocol
 import WiberShardContext

@@ -1,6 +1,7 @@
 import WiberBackup
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol
@@ -15,7 +16,7 @@ import WiberTopic
 final class Failback {
     typealias Completion = (PrimaryFailure?) -> Void
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let groups: GroupTable
     private let local: LocalClient
     private let account: AccountName
@@ -23,7 +24,7 @@ final class Failback {
     /// The saved topics that are not counted yet, by their former names.
     private var seeds: [ByteString: Group] = [:]
 
-    init(_ account: AccountName, _ context: DeliveryContext, _ local: LocalClient) {
+    init(_ account: AccountName, _ context: CopyContext, _ local: LocalClient) {
         self.account = account
         self.context = context
         self.local = local

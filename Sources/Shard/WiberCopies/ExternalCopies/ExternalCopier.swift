@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberConsumer
+import WiberDelivery
 import WiberJetStream
 import WiberMeta
 import WiberPeerProtocol
@@ -12,7 +13,7 @@ import WiberShardContext
 ///
 /// It stores what its current attempt has received, and plans the next attempt when that ends.
 final class ExternalCopier: Job, OriginCopier {
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let shard: ShardContext
     private let parts: OriginContext
     let target: CopyTarget
@@ -54,7 +55,7 @@ final class ExternalCopier: Job, OriginCopier {
     init(
         _ origin: TopicConfiguration.Origin,
         _ slot: GroupSlot,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ links: OriginLinks
     ) {
         (self.context, shard) = (context, context.shard)

@@ -2,6 +2,7 @@ import WiberBackup
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberJetStream
 import WiberPeerProtocol
 import WiberReplica
@@ -30,7 +31,7 @@ final class StandbyCopier: Job, OriginCopier {
         case asleep
     }
 
-    private let context: DeliveryContext
+    private let context: CopyContext
     private let shard: ShardContext
     private let groups: GroupTable
     private let links: OriginLinks
@@ -60,7 +61,7 @@ final class StandbyCopier: Job, OriginCopier {
     init(
         _ origin: TopicConfiguration.Origin,
         _ slot: GroupSlot,
-        _ context: DeliveryContext,
+        _ context: CopyContext,
         _ links: OriginLinks
     ) {
         (self.context, self.links) = (context, links)
@@ -254,7 +255,7 @@ final class StandbyCopier: Job, OriginCopier {
             outcome = writer.restore(&part.messages, before: limit, slot)
             let stored = before.dropLast(part.messages.value.count)
             context.scheduler.charge(bytes: stored.reduce(1_024) { $0 + 64 + $1.body.count })
-            context.counters.copies += UInt64(stored.count)
+            context.copiedCount += UInt64(stored.count)
         }
         if !hasStorable { outcome = writer.skip(to: min(part.end, limit), slot) }
         target.status.lag = part.remaining + UInt64(part.messages.value.count)

@@ -108,9 +108,7 @@ struct ConsumerMover {
         }
         let records = snapshot.portableRecords(runBytesMax: .max).records
         let isAdopted = moved.adoptProgress(from: records, memoryMax: .max) != nil
-        var alone = ConsumerState()
-        alone.insert(moved)
-        return (moved, isAdopted && (alone.needsSlices || !alone.page(from: "").losesTurns))
+        return (moved, isAdopted)
     }
 
     /// Returns the progress that the description proves, which misses no open message.

@@ -103,10 +103,9 @@ struct StandbyTopic {
     /// Replaces the consumers that the topic runs after its promotion.
     func replaceConsumers(with state: ConsumerState, before end: Sequence) async throws {
         var start: ByteString = ""
-        let needsSlices = state.needsSlices
         repeat {
             var page = OutlineBlock(sequences: Sequence(1)..<end)
-            let (records, next, _) = state.page(from: start, takesSlices: needsSlices)
+            let (records, next) = state.page(from: start)
             page.consumers = .init(start: start, end: next, records: records)
             try await send(page)
             start = next

@@ -20,8 +20,6 @@ public struct ExportRequest: Equatable, Sendable {
     public var removedFrom: UInt64 = 0
     /// The first name of a consumer in a later page; empty for none.
     public var consumersFrom: ByteString = ""
-    /// Whether the reader has feature level 3, so that a consumer may continue in the next page.
-    public var takesSlices = false
     /// Whether the settings in the outline say which log the topic continues.
     public var wantsFork = false
     /// The version of the account's role since which the topic takes no writes; 0 for any state.
@@ -48,7 +46,6 @@ public struct ExportRequest: Equatable, Sendable {
             Field("outline", \.isOutline, .flag), Field("known", \.known, .unsigned),
             Field("removed_from", \.removedFrom, .unsigned),
             Field("consumers_from", \.consumersFrom, .text),
-            Field("slices", \.takesSlices, .flag),
             Field("fork", \.wantsFork, .flag), Field("frozen_since", \.frozenSince, .unsigned),
             Field("backup", \.backup, .unsigned), Field("block", \.block, .signed),
         ]
@@ -67,7 +64,7 @@ public struct StreamNames: Equatable, Sendable {
     public var role: AccountRole?
     /// Whether the user may close the account, and the cluster is able to.
     public var mayClose = false
-    /// The version of each name's outline, or 0 if it is unknown; empty below feature level 3.
+    /// The version of each name's outline, or 0 if it is unknown.
     public var versions: [UInt64] = []
     /// The number with which the next request can ask for the changes; 0 if it cannot.
     public var cursor: UInt64 = 0

@@ -38,7 +38,6 @@ final class Promotion: RoleTask {
         var ends: [(GroupID, Sequence)] = []
         var query = ExportRequest()
         query.frozenSince = initial.version
-        query.takesSlices = context.lower.cluster.meta.level >= .third
         let repairs = Reconciliation(context, local, isPlanned: initial.isPlanned) {
             [unowned self] name, reason in failures[name] = reason
         }

@@ -45,7 +45,7 @@ extension ExportClient {
         var query = query
         query.isOutline = true
         ask(Endpoint.streamExport.path(name), ExportRequest.table.encode(query)) {
-            [unowned self, takesSlices = query.takesSlices] response in
+            [unowned self] response in
             do throws(PrimaryFailure) {
                 let payload = try response.get()
                 work.charge(bytes: 4 * payload.bytes.count)
@@ -60,7 +60,6 @@ extension ExportClient {
                     throw PrimaryFailure(.resources, "Its consumers and deletions are too many.")
                 }
                 var next = ExportRequest()
-                next.takesSlices = takesSlices
                 next.removedFrom = page.nextRemoved.rawValue
                 next.consumersFrom = page.consumers?.end ?? ""
                 guard next.isContinuation else { return completion(.success(outline)) }

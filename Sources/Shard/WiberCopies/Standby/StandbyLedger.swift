@@ -42,8 +42,6 @@ struct StandbyLedger {
         var refusal: String?
         /// The reason why the topic cannot be promoted, if there is one.
         var conflict: String?
-        /// A description of the state that the primary's last outline has left out.
-        var omission: String?
         /// The outline whose messages have yet to arrive.
         var pending: Outline?
         /// At most two outlines that wait for the other topics, oldest first.
@@ -91,7 +89,7 @@ struct StandbyLedger {
     func laggards(before time: Timestamp) -> [(name: ByteString, problem: String?)] {
         var found: [(name: ByteString, problem: String?)] = []
         for (name, topic) in topics {
-            var problem = topic.conflict ?? topic.refusal ?? topic.problem ?? topic.omission
+            var problem = topic.conflict ?? topic.refusal ?? topic.problem
             if topic.isAhead { problem = StandbyStatus.Topic.ahead }
             if problem != nil || topic.completeUntil < time { found.append((name, problem)) }
         }

@@ -27,12 +27,6 @@ final class StandbyTopics {
     private static let fullText =
         "The account is full in this cluster, and a standby deletes old messages only once it has the"
         + " new ones. Raise its max_disk or max_memory here."
-    private static let partialText =
-        "A consumer has too many finished messages among those that wait for their turns. After a"
-        + " promotion, the newer ones would be delivered again. Let the backlog shrink, or purge it."
-    private static let levelText =
-        "Below feature level 3, this cluster cannot copy a consumer's paused or limited keys, or all of"
-        + " its retries and turns. A promotion would lose them. Finish the upgrade of both clusters."
 
     private let context: CopyContext
     private let shard: ShardContext
@@ -98,11 +92,11 @@ final class StandbyTopics {
 
     /// The state that the next supervisor needs: ``completeUntil``, and whether topics have problems.
     ///
-    /// From feature level 3 on, its `origin` is the number of copied topics.
+    /// Its `origin` is the number of copied topics.
     var position: CopyPosition {
         let hasProblems = laggards.contains { $0.problem != nil }
         return CopyPosition(
-            origin: Timestamp(meta.level < .third ? 0 : loggedCount ?? UInt64(ledger.copiedCount)),
+            origin: Timestamp(loggedCount ?? UInt64(ledger.copiedCount)),
             next: Sequence(hasProblems ? 2 : 1),
             lastTime: completeUntil
         )
@@ -217,7 +211,6 @@ final class StandbyTopics {
     ) {
         var query = ExportRequest()
         query.wantsFork = true
-        query.takesSlices = meta.level >= .third
         query.frozenSince = frozenSince
         if hasSettled {
             query.known = ledger[name]?.version ?? 0
@@ -271,14 +264,10 @@ final class StandbyTopics {
             wakeCopier(group)
         }
         outline.pages = fetched.payloads
-        let isPartial = fetched.pages.contains { $0.consumers?.isPartial == true }
-        let omission = meta.level < .third ? Self.levelText : Self.partialText
-        ledger[name]?.omission = isPartial ? omission : nil
         noteActivity(fetched.pages, of: name, in: round)
         guard let command = command(for: settings, head.identity, of: name) else {
             ledger[name]?.pending = outline
-            // After an upgrade, the same version has a complete outline.
-            ledger[name]?.version = isPartial ? 0 : head.version
+            ledger[name]?.version = head.version
             return completion()
         }
         // The next round fetches the outline again, and finds out whether the topic fits now.

@@ -306,8 +306,7 @@ package final class RequestRouter {
                         or: .leadershipChange
                     )
                 }
-                let error = UpgradeMarker.error(forMissing: name, endpoint)
-                responder.refuse(message, endpoint, in: account, error, or: .noResponders)
+                responder.refuse(message, endpoint, in: account, .streamNotFound, or: .noResponders)
             }
         }
     }

@@ -109,16 +109,8 @@ final class StreamExporter {
             if page.removed.count == most { page.nextRemoved = page.removed[most - 1].upperBound }
         }
         if !query.isContinuation || !query.consumersFrom.isEmpty {
-            let (records, end, losesTurns) = consumers.page(
-                from: query.consumersFrom,
-                takesSlices: query.takesSlices
-            )
+            let (records, end) = consumers.page(from: query.consumersFrom)
             page.consumers = .init(start: query.consumersFrom, end: end, records: records)
-            // A work queue has deleted its finished messages, so they cannot be delivered again.
-            page.consumers?.isPartial = losesTurns && settings.stream.retentionPolicy != .workQueue
-            if !query.takesSlices, !query.isContinuation, consumers.needsSlices {
-                page.consumers?.isPartial = true
-            }
             shard.work.charge(steps: 4 * consumers.count + records.count / 16)
         }
         shard.work.charge(steps: page.removed.count)

@@ -54,9 +54,7 @@ final class StreamCatalog {
         for permissions: Permissions?
     ) throws(APIError) {
         guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
-        if query.wantsVersions, query.listsHidden, request.endpoint == .streamNames,
-            meta.level >= .third
-        {
+        if query.wantsVersions, query.listsHidden, request.endpoint == .streamNames {
             return listVersions(request, query, for: permissions)
         }
         respond(to: request) { [unowned self] json in
@@ -69,20 +67,10 @@ final class StreamCatalog {
             let isNames = request.endpoint == .streamNames
             let limit = isNames ? Self.namesPerPage : Self.streamsPerPage
             let page = slots[offset...].prefix(limit)
-            let isMarked =
-                isNames && UpgradeMarker.isRead(by: query)
-                && hasUsersOrQueues(request.account, slots)
-            let total = slots.count + (isMarked ? 1 : 0)
-            StreamResponse.writePage(total: total, offset: offset, limit: limit, into: &json)
+            StreamResponse.writePage(total: slots.count, offset: offset, limit: limit, into: &json)
             guard isNames else { return writeInfos(page, into: &json) }
-            let names: [ByteString] = page.map { groups[$0].configuration.name }
-            writeNames(isMarked ? [UpgradeMarker.name] + names : names, into: &json)
+            writeNames(page.map { groups[$0].configuration.name }, into: &json)
         }
-    }
-
-    private func hasUsersOrQueues(_ account: AccountName, _ slots: [GroupSlot]) -> Bool {
-        meta.state.users.usage(of: account).count > 0
-            || slots.contains { groups[$0].configuration.stream.queue != nil }
     }
 
     private func listVersions(
@@ -116,10 +104,10 @@ final class StreamCatalog {
             role.state == .primary || role.state == .closed ? role.identity : 0
         )
         json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
-        json.field("wiber_may_close", permissions?.mayClose != false && meta.level >= .third)
+        json.field("wiber_may_close", permissions?.mayClose != false)
         var users = UserSummary()
         users.count = UInt64(meta.state.users.usage(of: account).count)
-        if meta.level >= .third, permissions?.allowsExactly(.standbyUsers) == true {
+        if permissions?.allowsExactly(.standbyUsers) == true {
             users.isReadable = true
             users.version = meta.userJournal.version(of: account)
         }

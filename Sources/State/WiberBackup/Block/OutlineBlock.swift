@@ -12,7 +12,7 @@ import WiberMeta
 ///     16    sequences      the first one, and the one after the last
 ///     8     nextRemoved
 ///     4+n   configuration  version u8 and settings; empty for none
-///     1+…   consumers      0, or 1 (2 if partial), the two names as strings, and the records as a blob
+///     1+…   consumers      0, or 1, the two names as strings, and the records as a blob
 ///     …     removed        see `appendRanges(_:from:)`
 public struct OutlineBlock: Equatable, Sendable {
     /// The consumers whose names are in a range, and the positions of the topic's origins.
@@ -21,12 +21,10 @@ public struct OutlineBlock: Equatable, Sendable {
         public var start: ByteString
         /// The first name that it does not cover; empty for the end.
         ///
-        /// From feature level 3 on, both names can have a sequence (`OutlinePosition`).
+        /// Both names can have a sequence (`OutlinePosition`).
         public var end: ByteString
         /// The records of a checkpoint.
         public var records: [UInt8]
-        /// Whether the records lack acknowledgements for which there was no space.
-        public var isPartial = false
 
         /// Creates a page from its fields.
         public init(start: ByteString = "", end: ByteString = "", records: [UInt8]) {
@@ -64,7 +62,7 @@ public struct OutlineBlock: Equatable, Sendable {
             bytes.appendInteger(sequence.rawValue)
         }
         bytes.appendBlob(configuration.map(MetaCommand.encodeVersioned) ?? [])
-        bytes.append(consumers.map { $0.isPartial ? 2 : 1 } ?? 0)
+        bytes.append(consumers == nil ? 0 : 1)
         if let consumers {
             bytes.appendString(consumers.start)
             bytes.appendString(consumers.end)
@@ -96,13 +94,12 @@ public struct OutlineBlock: Equatable, Sendable {
         if settings.remaining > 0 {
             page.configuration = try MetaCommand.decodeVersioned(&settings)
         }
-        if case let kind = try reader.integer(UInt8.self), kind != 0 {
+        if try reader.integer(UInt8.self) != 0 {
             page.consumers = Consumers(
                 start: try reader.byteString(limit: 1_024),
                 end: try reader.byteString(limit: 1_024),
                 records: try reader.blob()
             )
-            page.consumers?.isPartial = kind == 2
         }
         let recordBytes = page.consumers?.records.count ?? 0
         guard recordBytes <= ConsumerBlock.recordsMax, reader.remaining <= 20 * removedMax else {

@@ -9,21 +9,6 @@ struct ConsumerSlice {
     var consumer: StoredConsumer
     /// The first run for which there was no space, where the range therefore ends.
     var excess: ProgressRun?
-
-    /// Makes the waiting retries open, and drops the errors and the key records, for feature level 2.
-    mutating func lowerToSecondLevel() {
-        for var run in consumer.progress.sortedRuns where run.needsThirdLevel {
-            run.error = .absent
-            if case .failed = run.cause { run.cause = .exhausted }
-            if run.kind == .retrying {
-                run.kind = run.wasLate ? .late : .open
-                run.wait = .delay
-            }
-            consumer.progress.apply(run, inEventTimeOrder: false)
-        }
-        consumer.progress.errors = ErrorTexts()
-        consumer.progress.keyRecords = KeyRecords()
-    }
 }
 
 extension StoredConsumer {

@@ -10,27 +10,12 @@ extension ConsumerState {
     /// The most bytes for the open and waiting messages of one consumer.
     private static let runBytesMax = 256 << 10
 
-    /// Whether a reader below feature level 3 would lose key records, retry delays or retries.
-    public var needsSlices: Bool {
-        all.contains { consumer in
-            !consumer.progress.keyRecords.isEmpty
-                || consumer.definition.configuration.retryDelays != nil
-                || consumer.losesRetries(runBytesMax: Self.runBytesMax)
-        }
-    }
-
     /// Returns the records of the consumers from the name `start` on, and the first name after them.
     ///
-    /// The first page also has the positions, and the last one ends with an empty name. A reader
-    /// that `takesSlices` has feature level 3, and may get an ``OutlinePosition`` instead of a name.
-    /// Otherwise a page `losesTurns` if it has no space for all that a consumer has finished behind
-    /// its waiting messages.
-    public func page(
-        from start: ByteString,
-        takesSlices: Bool = false
-    ) -> (records: [UInt8], end: ByteString, losesTurns: Bool) {
+    /// The first page also has the positions, and the last one ends with an empty name. Any
+    /// other page may end with an ``OutlinePosition`` inside a consumer.
+    public func page(from start: ByteString) -> (records: [UInt8], end: ByteString) {
         let first = OutlinePosition(start)
-        var losesTurns = false
         var (chosen, end): ([(id: UInt64, records: [UInt8])], ByteString) = ([], "")
         var size = start.isEmpty ? positions.restated.count : 0
         for name in names.filter({ !($0 < first.name) }).sorted() where end.isEmpty {
@@ -39,22 +24,16 @@ extension ConsumerState {
                 end = name
                 break
             }
-            var slice = consumer.slice(
+            let slice = consumer.slice(
                 from: first.sequence(in: name) ?? .zero,
                 bytesMax: Self.runBytesMax
             )
-            if !takesSlices {
-                slice.lowerToSecondLevel()
-                losesTurns =
-                    losesTurns || slice.excess?.kind == .waiting || slice.excess?.kind == .retrying
-            } else if let excess = slice.excess {
-                end = OutlinePosition.text(name, at: excess.first)
-            }
+            if let excess = slice.excess { end = OutlinePosition.text(name, at: excess.first) }
             chosen.append((consumer.definition.id, slice.consumer.records))
             size += chosen[chosen.count - 1].records.count
         }
         let records = chosen.sorted { $0.id < $1.id }.flatMap(\.records)
-        return (records + (start.isEmpty ? positions.restated : []), end, losesTurns)
+        return (records + (start.isEmpty ? positions.restated : []), end)
     }
 
     /// Returns the records that make the consumers from `start` to `end` those of a decoded page.

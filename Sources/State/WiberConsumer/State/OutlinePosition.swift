@@ -15,7 +15,7 @@ public struct OutlinePosition: Sendable {
         sequence = number.map { Sequence(min($0, UInt64.max / 2)) }
     }
 
-    /// Whether the boundary divides a consumer, which needs feature level 3.
+    /// Whether the boundary divides a consumer.
     public var isInsideConsumer: Bool { sequence != nil }
 
     /// Returns whether a page from here to `end` deletes the consumer of this name if it lacks it.

@@ -51,18 +51,6 @@ struct CommandCodeTests {
         #expect(response.contains("needs feature level 3") && !response.contains("placement"))
     }
 
-    @Test func `only a standby of the previous release is told that it lacks a queue`() {
-        let (harness, old) = (NodeHarness.stream(), #"{"wiber_hidden":true}"#)
-        #expect(!harness.streams("NAMES", old).contains("$UPGRADE"))
-        harness.addQueue()
-        #expect(harness.streams("NAMES", old).contains("$UPGRADE"))
-        #expect(harness.streams("EXPORT.$UPGRADE", "{}").contains("Upgrade the standby"))
-        for query in ["{}", #"{"wiber_hidden":true,"wiber_versions":true}"#] {
-            let names = harness.streams("NAMES", query)
-            #expect(names.contains("mail") && !names.contains("$UPGRADE"))
-        }
-    }
-
     @Test func `a leader sends no code while a node of an earlier release may receive it`() {
         var options = NodeHarness.Options()
         options.release = Release(name: "0.2", levels: LevelRange(.base, .second))

@@ -238,19 +238,19 @@ import WiberBase
         #expect(pull(100) == "a b c d")
     }
 
-    @Test func `a standby's page says if it has no space for all finished messages`() {
+    @Test func `a standby's page ends inside a consumer with too many waiting messages`() {
         var consumer = StoredConsumer(
             ConsumerDefinition(id: 1, configuration: .init(), created: .zero, start: Sequence(1))
         )
-        func losesTurns(words: Range<UInt64>) -> Bool {
+        func fitsOnePage(words: Range<UInt64>) -> Bool {
             for word in words { consumer.progress.waiting.insert(0b101, inWord: word) }
             consumer.progress.marks.cursor = Sequence(word: words.upperBound)
             var state = ConsumerState()
             state.insert(consumer)
-            return state.page(from: "").losesTurns
+            return state.page(from: "").end.isEmpty
         }
-        #expect(!losesTurns(words: 1..<13_000))
-        #expect(losesTurns(words: 13_000..<14_000))
+        #expect(fitsOnePage(words: 1..<13_000))
+        #expect(!fitsOnePage(words: 13_000..<14_000))
     }
 
     // MARK: Rates

@@ -37,7 +37,7 @@ struct RetryTableTests {
         var start: ByteString = ""
         var logged = 0
         repeat {
-            let (records, end, _) = primary.page(from: start, takesSlices: true)
+            let (records, end) = primary.page(from: start)
             #expect(records.count < 300 << 10)
             _ = try records.withUnsafeBytes {
                 try CheckpointPiece($0, nextSequence: consumer.progress.cursor)
@@ -100,17 +100,8 @@ struct RetryTableTests {
         #expect(try copy(consumer(retries: 1), to: &standby) < 2_000)
     }
 
-    @Test func `older readers get waiting retries as open messages`() throws {
+    @Test func `other servers get waiting retries as pending messages`() {
         let small = consumer(retries: 3)
-        var state = ConsumerState()
-        state.insert(small)
-        let records = state.page(from: "").records
-        let piece = try records.withUnsafeBytes {
-            try CheckpointPiece($0, nextSequence: Sequence(7))
-        }
-        #expect(!piece.needsThirdLevel)
-        try state.apply(records)
-        #expect(state["C"]?.progress.ackPendingCount == 3)
         let portable = small.portableProgress(from: Sequence(6), pendingMax: .max, exhaustedMax: 0)
         #expect(portable.pending.map(\.sequence) == [Sequence(6)])
         #expect(small.losesRetries(runBytesMax: 200))
@@ -148,19 +139,5 @@ struct RetryTableTests {
         #expect(counts == [6_553, 7_000])
         let isEqual = restored.checkpoint == state.checkpoint
         #expect(isEqual)
-    }
-
-    @Test func `a pause or too many retries make an outline for an older reader partial`() {
-        var small = consumer(retries: 3)
-        var state = ConsumerState()
-        state.insert(small)
-        #expect(!state.needsSlices)
-        var limits = KeyLimits()
-        limits.isPaused = true
-        small.progress.keyRecords.apply(KeyRecords.Entry(key: "a", limits: limits))
-        state.insert(small)
-        #expect(state.needsSlices)
-        state.insert(consumer(retries: 7_000))
-        #expect(state.needsSlices)
     }
 }

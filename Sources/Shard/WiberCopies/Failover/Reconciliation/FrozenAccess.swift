@@ -193,10 +193,7 @@ struct FrozenAccess {
         from start: ByteString = "",
         then next: @escaping Completion
     ) {
-        let (records, end, _) = state.page(
-            from: start,
-            takesSlices: context.lower.cluster.meta.level >= .third
-        )
+        let (records, end) = state.page(from: start)
         guard !records.isEmpty else { return next() }
         var page = OutlineBlock(sequences: topic.sequences)
         // An empty range of names deletes no consumer.

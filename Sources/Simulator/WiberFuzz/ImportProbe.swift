@@ -156,14 +156,18 @@ enum ImportProbe {
         route.account = intruder
         node.handle(.remote(.reloaded([route])))
         let identity = (try? OutlineBlock(Block.decode(blocks[0][...])))?.identity.low ?? 1
+        var list = StreamNames.table.blank
+        list.names = ["T"]
+        list.total = 1
+        list.protocolVersion = StreamNames.currentProtocol
+        list.role = AccountRole(site: identity)
+        let names = StreamNames.table.encode(list)
         node.remote = { [unowned node] channel, operation in
             guard case .publish(let request) = operation, let reply = request.reply,
                 let query = try? ExportRequest.table.decode(request.payload), query.from <= 1
             else { return }
             var payload = query.isOutline ? blocks[0] : Array(blocks.dropFirst().joined())
-            if request.subject.hasSuffix("NAMES") {
-                payload = Array(#"{"streams":["T"],"total":1,"wiber_identity":\#(identity)}"#.utf8)
-            }
+            if request.subject.hasSuffix("NAMES") { payload = names }
             var messages = RemoteMessages()
             messages.append(subject: reply, reply: "", headers: [], payload: payload)
             node.handle(.remote(.received(channel: channel, messages, areReplies: true)))

@@ -20,8 +20,6 @@ public struct ExportRequest: Equatable, Sendable {
     public var removedFrom: UInt64 = 0
     /// The first name of a consumer in a later page; empty for none.
     public var consumersFrom: ByteString = ""
-    /// Whether the settings in the outline say which log the topic continues.
-    public var wantsFork = false
     /// The version of the account's role since which the topic takes no writes; 0 for any state.
     ///
     /// The leader then answers only with an outline that is final.
@@ -46,7 +44,7 @@ public struct ExportRequest: Equatable, Sendable {
             Field("outline", \.isOutline, .flag), Field("known", \.known, .unsigned),
             Field("removed_from", \.removedFrom, .unsigned),
             Field("consumers_from", \.consumersFrom, .text),
-            Field("fork", \.wantsFork, .flag), Field("frozen_since", \.frozenSince, .unsigned),
+            Field("frozen_since", \.frozenSince, .unsigned),
             Field("backup", \.backup, .unsigned), Field("block", \.block, .signed),
         ]
     )
@@ -54,15 +52,21 @@ public struct ExportRequest: Equatable, Sendable {
 
 /// A page of `STREAM.NAMES` that includes the hidden topics.
 public struct StreamNames: Equatable, Sendable {
+    /// The version of the requests and responses between a standby and its primary.
+    ///
+    /// A primary ignores the fields of a request that it does not know. So a standby follows only a
+    /// primary with its own version, because another one could leave out state without saying so.
+    public static let currentProtocol: UInt64 = 1
+
     /// The names, sorted.
     public var names: [ByteString] = []
     /// The number of names from this page on.
     public var total: UInt64 = 0
-    /// The number that stands for the cluster and the account; 0 if the server gives none.
-    public var identity: UInt64 = 0
-    /// The account's role; `nil` from a server of release 0.2.
+    /// The server's ``currentProtocol``; 0 if it cannot be a primary.
+    public var protocolVersion: UInt64 = 0
+    /// The account's role; `nil` from nats-server.
     public var role: AccountRole?
-    /// Whether the user may close the account, and the cluster is able to.
+    /// Whether the user may close the account.
     public var mayClose = false
     /// The version of each name's outline, or 0 if it is unknown.
     public var versions: [UInt64] = []
@@ -78,7 +82,7 @@ public struct StreamNames: Equatable, Sendable {
         Self(),
         [
             Field("streams", \.names, .list(.text)), Field("total", \.total, .unsigned),
-            Field("wiber_identity", \.identity, .unsigned),
+            Field("wiber_protocol", \.protocolVersion, .unsigned),
             Field("wiber_role", \.role, .optional(.object(AccountRole.table))),
             Field("wiber_may_close", \.mayClose, .flag),
             Field("wiber_users", \.users, .optional(.object(UserSummary.table))),

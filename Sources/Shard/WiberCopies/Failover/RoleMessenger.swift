@@ -12,8 +12,8 @@ import WiberShardContext
 /// old primary instead looks for the remote through which it can follow.
 final class RoleMessenger: RoleTask {
     private static let noPermission =
-        "The other cluster cannot be closed. It needs feature level 3, and must allow the remote's user"
-        + " to publish to $JS.API.STANDBY.CLOSE."
+        "The other cluster cannot be closed. It must allow the remote's user to publish to"
+        + " $JS.API.STANDBY.CLOSE."
 
     private var clients: [ByteString: PrimaryClient] = [:]
 
@@ -130,12 +130,11 @@ final class RoleMessenger: RoleTask {
 }
 
 extension StreamNames {
-    /// The role of the account that has answered, or `nil` if its server is too old for a standby.
+    /// The role of the account that has answered, or `nil` if its server cannot be a primary.
     var primary: AccountRole? {
-        if let role { return role.identity != 0 && role.epoch < AccountRole.epochEnd ? role : nil }
-        guard identity != 0 else { return nil }
-        var role = AccountRole(site: identity)
-        if names.contains(TopicConfiguration.supervisorName) { role.state = .standby }
+        guard protocolVersion == Self.currentProtocol, let role, role.identity != 0,
+            role.epoch < AccountRole.epochEnd
+        else { return nil }
         return role
     }
 }

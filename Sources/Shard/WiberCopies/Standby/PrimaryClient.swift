@@ -18,6 +18,9 @@ struct PrimaryFailure: Error {
         .unreachable: "The primary does not answer. If it is lost, run `wiber standby promote`.",
         .denied: "The primary refuses the remote's credentials, permissions or TLS settings. The"
             + " log of the leader of $STANDBY has the reason.",
+        .outdated:
+            "The remote is not a Wiber cluster that this version can follow. Check its `urls`,"
+            + " and run the same version on both clusters.",
     ]
 
     init(_ problem: OriginStatus.Problem, _ text: String? = nil) {
@@ -174,7 +177,7 @@ final class PrimaryClient: ExportClient {
         }
         if link.takeProbe(forRequestOf: oldest, at: shard.now) {
             probes = probes.suffix(Self.probesMax - 1) + [(channel.nextRequest, shard.now)]
-            // Every release refuses this at once, and it needs no further permission.
+            // The primary refuses this at once, and it needs no further permission.
             _ = channel.request(
                 Endpoint.streamExport.path(TopicConfiguration.supervisorName),
                 Array("{}".utf8)

@@ -24,7 +24,7 @@ final class PrimaryLink {
 
     private var window = FlowWindow(isForCopy: true)
     private var adaptedAt = Instant.zero
-    /// The size of the larger recent parts, which a large log entry or an old primary can raise.
+    /// The size of the larger recent parts, which a large log entry can raise.
     private var recentSize = PrimaryLink.partSizeMin
 
     // MARK: Progress

@@ -210,7 +210,6 @@ final class StandbyTopics {
         completion: @escaping (PrimaryFailure?) -> Void
     ) {
         var query = ExportRequest()
-        query.wantsFork = true
         query.frozenSince = frozenSince
         if hasSettled {
             query.known = ledger[name]?.version ?? 0

@@ -96,9 +96,7 @@ final class StreamExporter {
         var page = OutlineBlock(sequences: contents.firstSequence..<contents.nextSequence)
         page.identity = meta.identity(of: group.id)
         var settings = group.configuration.portable
-        if query.wantsFork { settings.fork = group.configuration.fork }
-        // A standby of release 0.2 cannot read the flag.
-        if !query.wantsFork, settings.isParked { settings = settings.bare }
+        settings.fork = group.configuration.fork
         let digest = TopicVersions.digest(of: settings, page.identity, shard)
         page.version = TopicVersions.version(digest, at: group.applied)
         guard page.version != query.known else { return page.encoded }

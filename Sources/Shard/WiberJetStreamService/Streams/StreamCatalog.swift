@@ -98,11 +98,7 @@ final class StreamCatalog {
         into json: inout JSONWriter
     ) {
         let role = meta.state.role(of: account)
-        // A standby of release 0.2 knows no roles, and must not take another standby for its primary.
-        json.field(
-            "wiber_identity",
-            role.state == .primary || role.state == .closed ? role.identity : 0
-        )
+        json.field("wiber_protocol", StreamNames.currentProtocol)
         json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
         json.field("wiber_may_close", permissions?.mayClose != false)
         var users = UserSummary()

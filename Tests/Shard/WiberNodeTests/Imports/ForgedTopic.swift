@@ -129,7 +129,9 @@ extension NodeHarness {
 
     static func nameList(_ names: [String], hasMore: Bool = false) -> [UInt8] {
         let total = names.count + (hasMore ? 1 : 0)
-        return Array(#"{"streams":\#(names),"total":\#(total),"wiber_identity":7}"#.utf8)
+        let role = String(decoding: AccountRole.table.encode(AccountRole(site: 7)), as: UTF8.self)
+        let primary = #""wiber_protocol":\#(StreamNames.currentProtocol),"wiber_role":\#(role)"#
+        return Array(#"{"streams":\#(names),"total":\#(total),\#(primary)}"#.utf8)
     }
 
     func administer(_ command: AdminCommand, in account: String) -> AdminOutcome? {

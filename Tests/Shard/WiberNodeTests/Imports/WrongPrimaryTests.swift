@@ -70,6 +70,21 @@ final class WrongPrimaryTests {
         #expect(status.contains(#""primary":"answers""#))
     }
 
+    @Test(arguments: [0, StreamNames.currentProtocol + 1])
+    func `a primary with another protocol is not followed`(version: UInt64) throws {
+        var list = try StreamNames.table.decode(NodeHarness.nameList(names))
+        list.protocolVersion = version
+        let page = StreamNames.table.encode(list)
+        let outline = topic.outline.encoded
+        let status = harness.follow {
+            page
+        } export: { _ in
+            outline
+        }
+        #expect(status.contains("run the same version on both clusters"))
+        #expect(harness.messageCount("B/t") == nil)
+    }
+
     @Test func `a full standby names the limit to raise`() {
         harness.reloadTenants { $0["B"]?.jetStream?.all.diskBytes = 1_000 }
         setMessages(old: 200)

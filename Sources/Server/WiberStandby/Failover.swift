@@ -63,7 +63,7 @@ package struct Failover: Sendable {
 
     private mutating func check() async throws {
         guard !isDecided else { return }
-        if state.report.storesRoles, state.role.state == .primary, state.report.copyCount == 0 {
+        if state.role.state == .primary, state.report.copyCount == 0 {
             throw ClientError.failed(
                 .badState,
                 "Nothing was promoted, because account \(state.account) has never followed its remote. To"
@@ -135,12 +135,12 @@ package struct Failover: Sendable {
     /// Makes sure that the primary can be closed, and will not stay closed for long.
     private mutating func requireSwitchover(since start: Timestamp) async throws {
         try await catchUp(to: start)
-        guard !isDecided, !status.mayClose || !state.report.storesRoles else { return }
+        guard !isDecided, !status.mayClose else { return }
         guard mode == .plannedWithoutClients else {
             throw ClientError.failed(
                 .badState,
-                "Nothing was promoted, because the primary of account \(state.account) cannot be closed. Both"
-                    + " clusters need feature level 3, and the remote's user needs the permission to publish to"
+                "Nothing was promoted, because the primary of account \(state.account) cannot be closed. The"
+                    + " remote's user needs the permission to publish to"
                     + " $JS.API.STANDBY.CLOSE. Or stop the primary's clients and schedules, and add --clients-stopped."
             )
         }
@@ -242,7 +242,6 @@ package struct Failover: Sendable {
 
     private func begin() async throws {
         guard !state.isPrimary else { return }
-        guard state.report.storesRoles else { return try await standby.promoteWithoutRoles() }
         let closes = (mode == .planned || mode == .plannedWithoutClients) && !isLossless
         // An earlier switchover may end at any moment, after which a second request is refused.
         if closes, isDecided || state.role.state == .switching { return }
@@ -319,12 +318,6 @@ package struct Failover: Sendable {
             notes.append(
                 "\(CountText(last.role.skippedCount, "topic")) did not answer, and may repeat messages. The meta leader's log has the names."
             )
-        }
-        guard last.report.storesRoles else {
-            return notes + [
-                "Keep clients away from the old primary. Without feature level 3, this cluster cannot"
-                    + " close it, and may store copies and delayed messages twice."
-            ]
         }
         if let advice = last.advice { return notes + [standby.scoped(advice)] }
         guard !state.isPrimary else { return notes }

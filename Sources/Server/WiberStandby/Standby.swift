@@ -144,7 +144,7 @@ package struct Standby: Sendable {
 
     // MARK: Reading
 
-    /// Returns `nil` if the node runs release 0.2, or the account has no JetStream.
+    /// Returns `nil` if the account has no JetStream.
     private func storedReport() async throws -> RoleReport? {
         let client = try client
         do {
@@ -229,7 +229,7 @@ package struct Standby: Sendable {
             let state = try await state()
             guard let status = state.status else { return state }
             var problems = Set(status.topics.map(\.problem) + [status.problem]).subtracting([""])
-            if replaces, replacer == nil, state.report.storesRoles,
+            if replaces, replacer == nil,
                 status.primary == .unfit || status.primary == .replaced
                     || problems.contains(StandbyStatus.Topic.taken)
                     || problems.contains(StandbyStatus.Topic.ownUsers)
@@ -291,11 +291,6 @@ package struct Standby: Sendable {
         }.map { TopicName($0.name, in: account) }
     }
 
-    /// Promotes the account in a cluster that lacks feature level 3.
-    func promoteWithoutRoles() async throws {
-        try await client.call(API.standby.promote, body: EmptyRequest())
-    }
-
     func hasStoredUsers() async throws -> Bool {
         let counts = try await patiently { try await client.call(API.backups.countUsers).value }
         return !counts.accounts.isEmpty
@@ -308,7 +303,7 @@ package struct Standby: Sendable {
     ///
     /// The account also gives up on closing or finding the other cluster.
     func stop(_ state: StandbyState, deletesTopics: Bool) async throws -> Int {
-        if state.report.storesRoles { try await change(RoleChange(.stop)) }
+        try await change(RoleChange(.stop))
         if state.report.isStarted { try await client.call(API.standby.stop) }
         let names =
             deletesTopics ? try await topics().filter { $0.supervised == true }.map(\.name) : []
@@ -326,7 +321,7 @@ package struct Standby: Sendable {
 }
 
 extension RoleReport {
-    /// Describes an account on a node of release 0.2, which knows no roles.
+    /// Describes an account without JetStream, whose role cannot be read.
     fileprivate init(inferredFrom topics: [TopicReport]) {
         self.init(AccountRole(site: 0))
         isStarted = topics.contains(where: \.isSupervisor)

@@ -40,10 +40,8 @@ extension StandbyState {
         let text = "no longer follows its primary."
         if let count { return "\(text) Deleted \(Units.count(count, "topic"))." }
         guard report.copyCount > 0 else { return text }
-        let command =
-            report.storesRoles ? "standby promote --force" : "topic promote NAME"
         return "\(text) Its topics remain as mirrors, which get only new messages. To make them"
-            + " writable, run `wiber \(command)\(standby.option)`."
+            + " writable, run `wiber standby promote --force\(standby.option)`."
     }
 
     /// Refuses to delete a standby unless its primary answers now.

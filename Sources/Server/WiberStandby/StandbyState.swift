@@ -81,16 +81,9 @@ package struct StandbyState: Sendable {
         guard let status else { return [] }
         let rest = status.behindCount - min(status.behindCount, UInt64(status.topics.count))
         return status.topics.map { topic in
-            "\(TopicName(topic.name, in: account)): \(explain(topic.problem))"
+            let problem = topic.problem.isEmpty ? "It has not caught up." : topic.problem
+            return "\(TopicName(topic.name, in: account)): \(problem)"
         } + (rest > 0 ? ["\(CountText(rest, "more topic")) have not caught up."] : [])
-    }
-
-    private func explain(_ problem: String) -> String {
-        let taken = "This cluster has another topic of that name."
-        if !report.storesRoles, problem.hasPrefix(taken) {
-            return taken + " Back it up and delete it, because --replace needs feature level 3."
-        }
-        return problem.isEmpty ? "It has not caught up." : problem
     }
 
     /// A line for each topic with messages that the primary has never had.

@@ -179,7 +179,7 @@ enum ImportProbe {
         )
         // A source waits three seconds for an origin that this primary does not list.
         node.run(turns: 140, pause: .milliseconds(50))
-        tenant.request("$JS.API.STREAM.PROMOTE.$STANDBY")
+        tenant.request("$JS.API.STANDBY.CHANGE", #"{"action":"promote"}"#)
         node.run(turns: 60)  // The meta leader finishes the promotion.
     }
 

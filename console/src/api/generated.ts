@@ -1348,7 +1348,6 @@ export interface StandbyProgressTopic {
 export interface StandbyRole {
   type?: string;
   role: StandbyRoleState;
-  stores_roles?: boolean;
   started?: boolean;
   topics?: number;
   copies?: number;

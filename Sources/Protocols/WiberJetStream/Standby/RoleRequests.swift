@@ -74,8 +74,6 @@ public struct RoleReport: Equatable, Sendable {
 
     /// The account's role.
     public var role: AccountRole
-    /// Whether the cluster has feature level 3, without which it stores no roles.
-    public var storesRoles = false
     /// Whether `wiber standby start` is in effect.
     public var isStarted = false
     /// The number of topics, without the supervisor.
@@ -97,7 +95,6 @@ public struct RoleReport: Equatable, Sendable {
         Self(AccountRole(site: 0)),
         [
             Field("role", \.role, .object(AccountRole.table)),
-            Field("stores_roles", \.storesRoles, .flag),
             Field("started", \.isStarted, .flag), Field("copies", \.copyCount, .unsigned),
             Field("topics", \.topicCount, .unsigned),
             Field("unsettled", \.unsettledCount, .unsigned),

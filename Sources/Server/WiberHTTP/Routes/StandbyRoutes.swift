@@ -8,6 +8,11 @@ import WiberNIO
 
 /// The routes that make an account the standby of a primary cluster, and that promote it.
 struct StandbyRoutes: Sendable {
+    private static let noStandby = APIFailure(
+        .notFound,
+        "This account is no standby. Run `wiber standby start`."
+    )
+
     let host: ShardHost
     let api: JetStreamCalls
 
@@ -34,7 +39,8 @@ struct StandbyRoutes: Sendable {
             _ = try await call.bytes()
             try await requireCurrentUsers(call)
             return try await change {
-                try await supervisor(.streamPromote)
+                try await requireStandby()
+                _ = try await role(.standbyChange, RoleChange(.promote).json)
                 try await awaitPromotion()
             }
         }
@@ -46,14 +52,22 @@ struct StandbyRoutes: Sendable {
         }
     }
 
+    /// Refuses a promotion of an account that follows no primary.
+    ///
+    /// The change itself checks the permissions. Without it, a restricted user must still get 403.
+    private func requireStandby() async throws {
+        if try await report().isStarted { return }
+        guard Caller.current.user?.permissions.isUnrestricted == false else { throw Self.noStandby }
+        throw APIFailure(.forbidden, "A promotion needs a user without `permissions`.")
+    }
+
     /// Refuses a promotion that may undo the removal of a stored user, unless the call accepts that.
     private func requireCurrentUsers<Body>(_ call: APICall<Body>) async throws {
         guard call.query("keep_users") != "true" else { return }
         try await host.confirmUsers()
         let users = try await host.appliedUsers().policy.stored
         guard users.usage(of: Caller.current.account).count > 0 else { return }
-        let report = try RoleReport.table.decode(await role(.standbyInfo))
-        guard report.role.mayHaveOutdatedUsers else { return }
+        guard try await report().role.mayHaveOutdatedUsers else { return }
         throw APIFailure(
             .badState,
             "Nothing was promoted, because the stored users may be outdated. A user or a password"
@@ -66,9 +80,13 @@ struct StandbyRoutes: Sendable {
         try await api.call(endpoint.row.prefix, payload).bytes
     }
 
+    private func report() async throws -> RoleReport {
+        try RoleReport.table.decode(await role(.standbyInfo))
+    }
+
     private func awaitPromotion() async throws {
         for _ in 0..<100 {
-            let report = try RoleReport.table.decode(await role(.standbyInfo))
+            let report = try await self.report()
             guard report.role.state == .promoting else {
                 guard report.isStarted else { return }
                 throw APIFailure(
@@ -103,8 +121,7 @@ struct StandbyRoutes: Sendable {
         let subject = "\(endpoint.row.prefix).\(TopicConfiguration.supervisorName)"
         return try await api.call(subject, payload) { error in
             switch error.code {
-            case APIError.streamNotFound.code:
-                APIFailure(.notFound, "This account is no standby. Run `wiber standby start`.")
+            case APIError.streamNotFound.code: Self.noStandby
             case APIError.streamNameInUse.code:
                 APIFailure(.exists, "This account follows another remote. Stop that first.")
             default: APIFailure(error.errorCode, error.text)

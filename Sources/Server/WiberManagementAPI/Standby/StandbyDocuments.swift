@@ -60,7 +60,7 @@ package struct StandbyRole: Document {
     /// The type of the JetStream response.
     let type: String?
     let role: State
-    let storesRoles, started: Bool?
+    let started: Bool?
     let topics, copies, unsettled, savedMessages: UInt64?
     let saved: [SavedTopic]?
 }

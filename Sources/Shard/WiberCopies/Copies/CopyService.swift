@@ -201,8 +201,7 @@ package final class CopyService: TopicComponent {
 
     private func wakeCopier(of group: GroupID) {
         let transport = context.lower.transport
-        guard context.lower.cluster.meta.level >= .third, let slot = groups.slotOfGroup[group]
-        else { return }
+        guard let slot = groups.slotOfGroup[group] else { return }
         guard let peer = groups[slot].leader.flatMap(transport.peers.index(of:)) else {
             return originChanged(of: group)
         }

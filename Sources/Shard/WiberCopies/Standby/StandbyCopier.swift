@@ -125,10 +125,9 @@ final class StandbyCopier: Job, OriginCopier {
         }
     }
 
-    /// Whether the account has a supervisor, and that can wake this copier from any node.
+    /// Whether the account has a supervisor, which can wake this copier from any node.
     private var maySleep: Bool {
-        context.lower.cluster.meta.level >= .third
-            && groups.slotOfName[TopicName(TopicConfiguration.supervisorName, in: owner)] != nil
+        groups.slotOfName[TopicName(TopicConfiguration.supervisorName, in: owner)] != nil
     }
 
     private func request() {

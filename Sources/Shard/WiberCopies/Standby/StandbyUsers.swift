@@ -118,7 +118,6 @@ final class StandbyUsers {
             return start
                 + "The remote's user needs an `allow` rule for exactly $JS.API.STANDBY.USERS."
         }
-        guard meta.level >= .third else { return start + "This cluster needs feature level 3." }
         if let text = shard.filePolicy.storedUsersRefusal { return start + text }
         let role = role
         let mayReplace = role.users.areCopies || !hasUsers || role.replacer == role.followed

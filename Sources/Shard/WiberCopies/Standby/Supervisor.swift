@@ -175,10 +175,8 @@ final class Supervisor: Job, OriginCopier {
         }
         if isEmpty { try checkDirection(from: old, to: primary) }
         let isNew = old.isFollowing && old.followed != new.followed
-        // Below level 3, only the topics remember their primary.
-        if isNew, meta.level < .third { throw PrimaryFailure(.replaced) }
         topics.follow(primary.identity, isNew: isNew)
-        guard meta.level >= .third, new != old || old.version == 0 else { return true }
+        guard new != old || old.version == 0 else { return true }
         local.commit(.setRole(new), after: old) { [unowned self] failure in
             endRound(failure.map { PrimaryFailure(.resources, $0.text) })
         }
@@ -190,7 +188,7 @@ final class Supervisor: Job, OriginCopier {
         from role: AccountRole,
         to empty: AccountRole
     ) throws(PrimaryFailure) {
-        guard meta.level >= .third, role.state == .primary, role.family != empty.family,
+        guard role.state == .primary, role.family != empty.family,
             role.replacer != empty.identity,
             meta.state.topics(of: owner).contains(where: { !$0.configuration.isInert })
         else { return }

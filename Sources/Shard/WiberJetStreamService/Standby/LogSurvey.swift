@@ -38,7 +38,7 @@ package final class LogSurvey {
 
     /// Calls `completion` once, with the replies that other nodes have given after this call.
     ///
-    /// The cluster must have feature level 3. A node does not repeat its `earlier` reply.
+    /// A node does not repeat its `earlier` reply.
     func ask(
         about account: AccountName,
         after earlier: Replies,

@@ -30,12 +30,6 @@ struct RoleAPI {
         self.queue = queue
     }
 
-    /// Whether a request is the promotion of a whole account, in the form of release 0.2.
-    func takesPromotion(_ request: APIRequest) -> Bool {
-        request.stream == TopicConfiguration.supervisorName && meta.level >= .third
-            && meta.state.supervisor(of: request.account) != nil
-    }
-
     func describe(_ request: APIRequest) {
         whenCurrent(request) { respond(to: request, report(on: request.account)) }
     }
@@ -96,7 +90,6 @@ struct RoleAPI {
 
     private func report(on account: AccountName) -> RoleReport {
         var report = RoleReport(meta.state.role(of: account))
-        report.storesRoles = meta.level >= .third
         report.isStarted = meta.state.supervisor(of: account) != nil
         shard.work.charge(steps: 8 * meta.state.topicCount)
         for topic in meta.state.topics(of: account).lazy.map(\.configuration) {

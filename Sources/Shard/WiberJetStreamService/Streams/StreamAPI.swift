@@ -64,8 +64,6 @@ final class StreamAPI {
             case .standbyChange: try roles.change(request, RoleRequest.table.decode(payload))
             case .standbyClose: roles.learn(request, of: try AccountRole.table.decode(payload))
             case .standbyUsers: throw UserExporter.forbidden
-            case .streamPromote where roles.takesPromotion(request):
-                try roles.change(request, RoleRequest(.promote))
             case .streamRestore: try restores.begin(request, payload, with: permissions)
             case _: try editor.begin(request, payload)
             }

@@ -161,13 +161,14 @@ struct StreamPlanner {
                 throw .streamNotFound
             }
             let topic = groups[slot].configuration
-            guard topic.standby != nil || topic.primary != nil else { continue }
-            if let supervisor = topic.standby?.supervisor, meta.state.topic(supervisor) != nil {
+            let supervisor = topic.standby.flatMap { meta.state.topic($0.supervisor) }
+            guard topic.primary == nil, supervisor == nil else {
                 throw .invalidStream("its account follows a primary. Run `wiber standby promote`")
             }
+            guard topic.standby != nil else { continue }
             // Only the promotion of an account makes a topic agree with those that it copies.
             if topic.isFrozen || topic.intended.stream.queue != nil
-                || topic.isSupervised && topic.portable.copiesMessages && meta.level >= .third
+                || topic.isSupervised && topic.portable.copiesMessages
             {
                 throw .invalidStream("it depends on other topics. Run `wiber standby promote`")
             }

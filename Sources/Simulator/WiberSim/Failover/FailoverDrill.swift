@@ -57,10 +57,8 @@ final class FailoverDrill {
         every(3_000...12_000) { if $0.east.now < options.faultsUntil { $0.disturbLink() } }
     }
 
-    /// Whether the topics exist, and both clusters can store roles.
-    private var isReady: Bool {
-        clients[0].setup.isEmpty && min(east.checker.level, west.checker.level) >= .third
-    }
+    /// Whether the topics exist.
+    private var isReady: Bool { clients[0].setup.isEmpty }
 
     private func every(
         _ milliseconds: ClosedRange<UInt64>,
@@ -94,8 +92,7 @@ final class FailoverDrill {
         // Paused and stopped nodes return, and carry out the last careless commands.
         east.run(until: east.now + 3_000 * Self.millisecond)
         wait {
-            isReady
-                ? nil : "the topics are not created, or the level stays low: \(clients[0].refusal)"
+            isReady ? nil : "the topics are not created: \(clients[0].refusal)"
         }
         awaitStandby()
         let switchovers = east.statistics.regions.switchovers

@@ -168,7 +168,7 @@ final class EdgeSite {
             "a standby has a consumer"
         )
         drill.finish { subject, payload, session in
-            ask(subject, payload, session, hub) { !$0.isRefusal || $0.number("err_code") == 10_059 }
+            ask(subject, payload, session, hub)
         }
         checkAcknowledgement(hub)
     }

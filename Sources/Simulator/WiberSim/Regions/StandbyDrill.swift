@@ -123,8 +123,7 @@ final class StandbyDrill {
         let (session, promised) = (sessions.standby, checker.promised)
         guard !promised.isEmpty else { return }
         checker.willPromote()
-        // The response to a promotion may be lost, after which the supervisor is gone.
-        _ = ask("$JS.API.STREAM.PROMOTE.\(Self.supervisor)", "", session)
+        _ = ask("$JS.API.STANDBY.CHANGE", #"{"action":"promote"}"#, session)
         let isPromoted = hub.run(within: Simulation.recoveryTimeout) { role.state == .primary }
         hub.checker.require(isPromoted, StandbyChecker.check, "the promotion does not end: \(role)")
         var open = Set(promised).subtracting(checker.finished)

@@ -49,8 +49,7 @@ final class UserStandby {
             let outage: WideLink.Condition = primary.random.chance(perMille: 500) ? .cut : .silent
             link.interrupt(outage, for: primary.random.draw(1_000_000...1_500_000_000))
         }
-        guard min(primary.checker.level, cluster.checker.level) >= .third,
-            cluster.checker.metadata.current.supervisor(of: StandbyChecker.account) == nil
+        guard cluster.checker.metadata.current.supervisor(of: StandbyChecker.account) == nil
         else { return }
         if !session.isOpen { session.connect(cluster) }
         let subject = "$JS.API.STREAM.CREATE.\(TopicConfiguration.supervisorName)"

@@ -16,7 +16,8 @@ extension MetaState {
         var role = AccountRole(site: site(clusterID ?? .zero))
         // A standby that was promoted meanwhile must be able to close a recovered primary.
         if let first = formerClusters.first { role.family = site(first) }
-        // A standby of release 0.2 has stored no role. All its topics have the same primary.
+        // A recovery can lose the role of a standby. Its topics still name their primary, which keeps
+        // the standby from following a replacement and deleting them.
         guard let remote = supervisor(of: account).flatMap(topic)?.configuration.primary,
             let primary = lowestHistory(in: account)
         else { return role }

@@ -2,18 +2,6 @@ public import WiberBase
 
 /// The rules for standby topics (decision 94).
 extension MetaState {
-    /// Returns the groups in order, with the topics of each supervisor in its place.
-    func standbys(among groups: [GroupID]) -> [GroupID] {
-        let supervisors = groups.compactMap { topic($0) }.filter { $0.configuration.primary != nil }
-        guard !supervisors.isEmpty else { return Set(groups).sorted() }
-        // Some topics may still name an earlier supervisor.
-        let accounts = Set(supervisors.map(\.configuration.account))
-        let supervised = allTopics.filter {
-            $0.configuration.isSupervised && accounts.contains($0.configuration.account)
-        }
-        return Set(groups + supervised.map(\.group)).subtracting(supervisors.map(\.group)).sorted()
-    }
-
     /// Returns the name of a topic that captures a subject which a standby needs at its promotion.
     public func rival(ofStandby group: GroupID) -> ByteString? {
         guard let settings = topic(group)?.configuration.standby?.settings,
@@ -43,17 +31,15 @@ extension MetaState {
         guard groups.allSatisfy({ topic($0) != nil }) else {
             return .topicDeleted
         }
-        // A promotion at level 3 also makes the topics consistent, and starts a new epoch.
-        for topic in groups.compactMap({ self.topic($0)?.configuration }) {
-            guard let role = roles[topic.account], topic.primary != nil || role.refusesTopics else {
-                continue
-            }
+        // The promotion of an account also makes the topics consistent, and starts a new epoch.
+        for topic in groups.compactMap({ self.topic($0)?.configuration })
+        where topic.primary != nil || roles[topic.account]?.refusesTopics == true {
             return CommandRefusal(
                 .badState,
                 "Promote the whole account with `wiber standby promote`."
             )
         }
-        for group in standbys(among: groups) {
+        for group in Set(groups).sorted() {
             guard let old = topic(group)?.configuration else { continue }
             guard old.isProvisional, let new = old.promoted else {
                 return CommandRefusal(.badState, "Topic \(old.name) is not a standby.")

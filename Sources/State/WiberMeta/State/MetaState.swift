@@ -321,7 +321,7 @@ public struct MetaState: Equatable, Sendable {
 
     private mutating func promote(_ groups: [GroupID]) -> [MetaChange] {
         var promoted: [TopicRecord] = []
-        for group in standbys(among: groups) {
+        for group in Set(groups).sorted() {
             guard var record = topics[group], let new = record.configuration.promoted else {
                 continue
             }
@@ -330,8 +330,7 @@ public struct MetaState: Equatable, Sendable {
         }
         let updates = replace(promoted)
         for account in Set(promoted.map(\.configuration.account)) { endUnusedStandby(of: account) }
-        let supervisors = groups.filter { topics[$0]?.configuration.primary != nil }
-        return supervisors.flatMap { delete($0) } + updates
+        return updates
     }
 
     /// Gives topics new records at once, which may have other names and any other settings.

@@ -180,7 +180,7 @@ extension NodeHarness {
             } export: {
                 $0.isOutline ? topic.outline.encoded : $0.from < topic.next.rawValue ? part : nil
             }
-            tenantRequest(tenant("B"), "$JS.API.STREAM.PROMOTE.$STANDBY")
+            tenantRequest(tenant("B"), "$JS.API.STANDBY.CHANGE", #"{"action":"promote"}"#)
             #expect(run { self.machines[0].core?.meta.role(of: .tenant("B")).state != .promoting })
             return status
         }

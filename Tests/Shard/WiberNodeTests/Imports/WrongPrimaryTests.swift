@@ -85,6 +85,13 @@ final class WrongPrimaryTests {
         #expect(harness.messageCount("B/t") == nil)
     }
 
+    @Test(arguments: ["t", "$STANDBY"])
+    func `a single topic of a running standby cannot be promoted`(name: String) {
+        follow()
+        let reply = harness.tenantRequest(harness.tenant("B"), "$JS.API.STREAM.PROMOTE.\(name)")
+        #expect(reply.contains("its account follows a primary"))
+    }
+
     @Test func `a full standby names the limit to raise`() {
         harness.reloadTenants { $0["B"]?.jetStream?.all.diskBytes = 1_000 }
         setMessages(old: 200)

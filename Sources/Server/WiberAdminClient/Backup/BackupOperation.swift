@@ -160,7 +160,7 @@ package struct BackupOperation {
     private func open(_ topic: Topic, isOptional: Bool) async throws -> BackupStream? {
         var http = try client.http(timeout: ManagementClient.readWait)
         http.account = topic.account ?? client.servers.account
-        let path = API.backups.read.row.target([topic.name.text], query: ["no_users": "1"])
+        let path = API.backups.read.row.target([topic.name.text])
         let response = try await http.follow(path)
         guard response.status != 200 else { return try await BackupStream(topic, response) }
         let failure = try await response.failure()

@@ -30,9 +30,7 @@ struct BackupRoutes: Sendable {
                     status: .methodNotAllowed
                 )
             }
-            let consent = call.query("no_users")
-            if consent == nil { try await requireNoUsers() }
-            return try await backup(call.name, query: ["no_users": consent])
+            return try await backup(call.name)
         }
         router.respond(to: API.backups.beginRestore) { call in
             try await submit(call.request) {
@@ -50,20 +48,7 @@ struct BackupRoutes: Sendable {
 
     // MARK: Backup
 
-    /// Refuses the command of release 0.2, which would report a backup without users as complete.
-    private func requireNoUsers() async throws {
-        let users = try await host.appliedUsers().policy.stored
-        let caller = Caller.current
-        let usage = caller.overseesCluster ? users.total : users.usage(of: caller.account)
-        guard usage.count > 0 else { return }
-        throw APIFailure(
-            .badState,
-            "The backup would lack the stored users. Use the `wiber` command of release 0.3 or"
-                + " later. Over HTTP, add `no_users=1` to read only the topic."
-        )
-    }
-
-    private func backup(_ name: String, query: [String: String?]) async throws -> Response {
+    private func backup(_ name: String) async throws -> Response {
         switch try await host.administerForCaller(.beginBackup(topic: name)) {
         case .block(let session, let first, _):
             // The session's number never leaves this request, so no other user can continue it.
@@ -82,7 +67,7 @@ struct BackupRoutes: Sendable {
                 }
             )
         case .elsewhere(let host, let port):
-            let path = API.backups.read.row.target([name], query: query)
+            let path = API.backups.read.row.target([name])
             return self.host.redirect(to: host, port, path)
         case .failed(let code, let text) where code == .noTopic || code == .limit:
             return .failure(code, text, status: .badRequest)

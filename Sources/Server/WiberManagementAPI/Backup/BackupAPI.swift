@@ -4,10 +4,7 @@ package struct BackupAPI: Sendable {
         .get,
         "/api/topics/{name}/backup",
         "Streams the blocks of a topic's backup.",
-        access: .manage,
-        query: [
-            RouteParameter("no_users", .text, "Confirms that the stream has no stored users.")
-        ]
+        access: .manage
     )
     package let beginRestore = Route<RawBody, Done>(
         .post,

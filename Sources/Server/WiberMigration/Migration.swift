@@ -149,15 +149,6 @@ package struct Migration {
                     + " those tags. \(Omission.placement.advice)"
             )
         }
-        // Release 0.1 ignores the field, and would take publishes.
-        guard try await target.describe(stream: item.plan.name)?["wiber_origin"] == nil else {
-            return
-        }
-        try await target.ask(Endpoint.streamDelete.path(item.plan.name))
-        throw ClientError.failed(
-            .unsupported,
-            "This cluster is older than this command. Upgrade it first."
-        )
     }
 
     private func standby(of item: Item) -> StandbyTopic {

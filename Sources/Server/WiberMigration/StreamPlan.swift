@@ -193,13 +193,6 @@ package struct StreamPlan {
                 "It is a job queue, which `wiber standby` or `wiber backup` moves."
             )
         }
-        if name.hasPrefix(DelayQueue.namePrefix),
-            config?.text("description")?.hasPrefix(DelayQueue.descriptionPrefix) == true
-        {
-            obstacles.append(
-                "It holds delayed messages, which only `wiber backup` can move from 0.1."
-            )
-        }
         guard info.flag("wiber_delay_queue") == true else { return }
         guard !choices.omissions.contains(.delayedMessages) else {
             return notes.append("Its delayed messages are left behind.")

@@ -37,14 +37,14 @@ struct RemoteConfigurationTests {
         }
     }
 
-    @Test func `the hubs of a leaf node can have their old name`() throws {
+    @Test func `the hubs of a leaf node can have the name that nats-server uses`() throws {
         let leaves = try ["hubs", "remotes"].map {
             try parse("leafnodes: { \($0): [{ urls: [h] }] }" + Self.nodes).edge.leaves
         }
         #expect(leaves[0] == leaves[1] && leaves[0].remotes.count == 1)
         let both = "leafnodes: { hubs: [], remotes: [] }" + Self.nodes
         let error = #expect(throws: ConfigurationError.self) { try parse(both) }
-        #expect(error?.description.contains("old name") == true)
+        #expect(error?.description.contains("another name") == true)
     }
 
     @Test func `a nats-server file names a file with the remotes`() throws {

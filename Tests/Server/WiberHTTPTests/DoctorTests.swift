@@ -88,7 +88,8 @@ struct DoctorTests {
         try UsageReport(
             json: """
                 {"node":"n1","disk":{"total_bytes":null,"free_bytes":null,"data_bytes":1},
-                "hubs_disconnected":0,
+                "setup":\(String(decoding: UsageReport.Setup().json, as: UTF8.self)),
+                "hubs_disconnected":0,"loop_busy_percent":0,"topics_ahead":0,
                 "budgets":[{"name":"\(budget)","unit":"bytes","used":\(percent),"cached":\(cached),"limit":100,"exhausted":false}],
                 "corruption":{"found":0,"repairing":0,"impaired_replicas":\(impaired),"diverged_replicas":0}}
                 """
@@ -199,7 +200,7 @@ struct DoctorTests {
             CertificateExpiry(seconds: 9 * 86_400, kind: .own, ports: []), .expiring
         )
         let reports: [String: UsageReport?] = [
-            "n1": try usage("dedup_memory", percent: 99, impaired: 1),
+            "n1": try usage("dedup_memory", percent: 99, cached: 99, impaired: 1),
             "n2": try usage("disk_reserve", percent: 98),
             "n3": try usage("client_memory", percent: 90),
         ]

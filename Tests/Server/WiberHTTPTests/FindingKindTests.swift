@@ -59,12 +59,18 @@ struct FindingKindTests {
         mutating func report(
             disk: String = "",
             budgets: String = "",
-            _ more: String = #""hubs_disconnected":0"#
+            hubsDisconnected: Int = 0,
+            busyPercent: Int = 0,
+            topicsAhead: Int = 0,
+            _ more: String = ""
         ) throws {
             usage["n1"] = try UsageReport(
                 json: """
                     {"node":"n1","disk":{\(disk)"total_bytes":null,"free_bytes":null,
-                    "data_bytes":1},"budgets":[\(budgets)],\(more),
+                    "data_bytes":1},"budgets":[\(budgets)],\(more)
+                    "setup":\(String(decoding: UsageReport.Setup().json, as: UTF8.self)),
+                    "hubs_disconnected":\(hubsDisconnected),"loop_busy_percent":\(busyPercent),
+                    "topics_ahead":\(topicsAhead),
                     "corruption":{"found":0,"repairing":0,"impaired_replicas":0,"diverged_replicas":0}}
                     """
             )
@@ -131,7 +137,7 @@ struct FindingKindTests {
             )
             users = UserCensus(policy)
             guard kind == .usersBehind else { return }
-            try report(#""hubs_disconnected":0,"users_revision":2"#)
+            try report(#""users_revision":2,"#)
             usage["n2"] = try make.usage("ttl_memory", percent: 0)
         }
 
@@ -191,20 +197,20 @@ struct FindingKindTests {
             case .backupOld: backupAgeMax = second
             case .archiveBehind:
                 orders.lateArchive = ArchiveStatus(objects: 0, bytes: 0, end: .zero)
-            case .hubDisconnected: try report(#""hubs_disconnected":1"#)
-            case .leafOversized: try report(#""hubs_disconnected":0,"leaf_oversized":2"#)
+            case .hubDisconnected: try report(hubsDisconnected: 1)
+            case .leafOversized: try report(#""leaf_oversized":2,"#)
             case .providerUnreachable:
                 let provider = #"{"issuer":"https://a","reason":"it is down","has_keys":true}"#
-                try report(#""hubs_disconnected":0,"unreachable_providers":[\#(provider)]"#)
+                try report(#""unreachable_providers":[\#(provider)],"#)
             case .usersBehind, .usersDisabled, .usersOrphaned, .usersShadowed, .usersNearLimit:
                 try causeUserProblem(kind)
-            case .topicsAhead: try report(#""hubs_disconnected":0,"topics_ahead":1"#)
+            case .topicsAhead: try report(topicsAhead: 1)
             case .clockWrong: state.cluster.nodes[1].clock = .outlier
             case .diskSlow: try report(disk: #""sync_ms":700,"#)
-            case .loopBusy: try report(#""hubs_disconnected":0,"loop_busy_percent":70"#)
+            case .loopBusy: try report(busyPercent: 70)
             case .diskLow: usage["n1"] = try make.usage("disk_reserve", percent: 95)
             case .memoryLow:
-                try report(#""hubs_disconnected":0,"memory":{"total_bytes":1,"needed_bytes":2}"#)
+                try report(#""memory":{"total_bytes":1,"needed_bytes":2},"#)
             case .budgetLow: usage["n1"] = try make.usage("ttl_memory", percent: 95)
             case .consumersUnchecked: scan.add(nil, of: "orders")
             case .nodeUnchecked: usage.updateValue(nil, forKey: "n2")
@@ -295,11 +301,11 @@ struct FindingKindTests {
     @Test func `too little memory names the largest budget`() throws {
         var situation = Situation()
         let budgets = [("ttl_memory", 1), ("dedup_memory", 2), ("disk_quota", 3)].map {
-            #"{"name":"\#($0.0)","unit":"bytes","used":0,"limit":\#($0.1 << 20),"exhausted":false}"#
+            #"{"name":"\#($0.0)","unit":"bytes","used":0,"cached":0,"limit":\#($0.1 << 20),"exhausted":false}"#
         }
         try situation.report(
             budgets: budgets.joined(separator: ","),
-            #""hubs_disconnected":0,"memory":{"total_bytes":1,"needed_bytes":2}"#
+            #""memory":{"total_bytes":1,"needed_bytes":2},"#
         )
         let text = try #require(situation.diagnosis.findings.first).text()
         #expect(text.remedy.contains("The largest is dedup_memory, with 2 MiB."))
@@ -399,13 +405,11 @@ struct FindingKindTests {
         #expect(situation.kinds == ["warning \(kind)"])
     }
 
-    @Test(arguments: [FeatureLevel.base, .second])
-    func `the doctor asks for a backup only if it would be recorded`(level: FeatureLevel) {
+    @Test func `the doctor names the command that makes a backup`() {
         var situation = Situation()
-        (situation.state.cluster.level, situation.backupAgeMax) = (level, Self.second)
+        situation.backupAgeMax = Self.second
         let text = String(decoding: situation.diagnosis.report.json, as: UTF8.self)
-        #expect(text.contains("wiber backup --all") == (level == .second))
-        #expect(text.contains("only from feature level 2") == (level == .base))
+        #expect(text.contains("wiber backup --all"))
     }
 
     @Test func `a backup of the account or of all accounts ends the finding`() {

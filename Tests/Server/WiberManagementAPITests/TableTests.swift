@@ -80,7 +80,6 @@ struct TableTests {
 
     @Test(arguments: [
         (400, #"{"error":"x","code":"NO_TOPIC"}"#, ErrorCode.noTopic),
-        (404, #"{"error":"x (NO_KEY)"}"#, .noKey),
         (504, #"{"error":"x"}"#, .unknown),
         (429, #"{"error":"x","code":"OF_A_LATER_RELEASE"}"#, .overloaded),
     ])

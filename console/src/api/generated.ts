@@ -389,12 +389,12 @@ export interface ConsumerActivityDocument {
   drain_ms: number | null;
   oldest_unacked?: UnackedEntry;
   is_stuck: boolean;
-  done_rate?: number;
-  outcomes?: ConsumerActivityDocumentOutcomes;
-  given_up_kept?: number;
+  done_rate: number;
+  outcomes: ConsumerActivityDocumentOutcomes;
+  given_up_kept: number;
   first_given_up?: number;
-  last_given_up_ms?: number;
-  last_expired_ms?: number;
+  last_given_up_ms: number | null;
+  last_expired_ms: number | null;
   archive_problem?: string;
   held_by_pause?: number;
   held_by_rate?: number;
@@ -650,8 +650,8 @@ export interface DoctorReport {
   checking: boolean;
   findings: DoctorReportFinding[];
   omitted: number;
-  silenced?: DoctorReportFinding[];
-  silences?: DoctorReportSilence[];
+  silenced: DoctorReportFinding[];
+  silences: DoctorReportSilence[];
   counts: Record<string, number>;
   checklist?: DoctorReportCheck[];
 }
@@ -1547,7 +1547,7 @@ export interface TopicReplicaCount {
 
 export interface TopicReport {
   name: string;
-  kind?: string;
+  kind: string;
   account?: string;
   subjects: string[];
   leader: string | null;
@@ -1690,13 +1690,13 @@ export interface UploadReceipt {
 
 export interface UsageReport {
   node: string;
-  setup?: UsageReportSetup;
+  setup: UsageReportSetup;
   disk: UsageReportDisk;
   budgets: UsageReportBudget[];
   memory?: UsageReportMemory;
   corruption: UsageReportCorruption;
-  loop_busy_percent?: number;
-  topics_ahead?: number;
+  loop_busy_percent: number;
+  topics_ahead: number;
   hubs_disconnected: number;
   leaf_oversized?: number;
   unreachable_providers?: UsageReportProvider[];
@@ -1708,7 +1708,7 @@ export interface UsageReportBudget {
   unit: UsageReportUnit;
   used: number;
   limit: number;
-  cached?: number;
+  cached: number;
   exhausted: boolean;
 }
 

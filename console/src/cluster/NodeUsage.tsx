@@ -37,7 +37,7 @@ export function NodeUsage({ node, isUp }: { node: string; isUp: boolean }) {
           </summary>
           {budgets.map((budget) => {
             const format = budget.unit === "bytes" ? formatBytes : formatCount;
-            const cached = budget.cached ?? 0;
+            const { cached } = budget;
             return (
               <Meter
                 key={budget.name} label={budget.name} share={shareOf(budget)} isExhausted={budget.exhausted}
@@ -52,7 +52,7 @@ export function NodeUsage({ node, isUp }: { node: string; isUp: boolean }) {
 }
 
 /** A cache does not count, because a full one is normal. */
-function shareOf({ used, cached = 0, limit }: UsageReportBudget): number {
+function shareOf({ used, cached, limit }: UsageReportBudget): number {
   return limit > 0 ? Math.min(1, (used - cached) / limit) : 1;
 }
 

@@ -6,7 +6,7 @@ import { Choice, Select } from "./Inputs";
 export interface Kinds<Row> {
   noun: string;
   choices: Choice<string>[];
-  kindOf: (row: Row) => string | undefined;
+  kindOf: (row: Row) => string;
   /** Whether the list leaves the row out until the user asks for it. */
   isHidden: (row: Row) => boolean;
 }

@@ -33,15 +33,15 @@ export function backlogRank({ is_stuck, trend, drain_ms }: ConsumerActivityDocum
 
 export function activityFacts(activity: ConsumerActivityDocument, isPush: boolean): Fact[] {
   const { last_pull_ms: pull } = activity;
+  const { acknowledged, terminated, given_up, deleted } = activity.outcomes;
   const facts: Fact[] = [
     ["Backlog", <Backlog activity={activity} />],
     ["Arrival rate", formatRate(activity.arrival_rate)],
     ["Ack rate", formatRate(activity.ack_rate)],
+    ["Acknowledged", formatCount(acknowledged)],
+    ["Terminated", formatCount(terminated)],
+    ["Given up", formatCount(given_up)],
+    ["Deleted unprocessed", formatCount(deleted)],
   ];
-  if (activity.outcomes) {
-    const { acknowledged, terminated, given_up, deleted } = activity.outcomes;
-    facts.push(["Acknowledged", formatCount(acknowledged)], ["Terminated", formatCount(terminated)],
-      ["Given up", formatCount(given_up)], ["Deleted unprocessed", formatCount(deleted)]);
-  }
   return isPush ? facts : [...facts, ["Last pull request", pull === null ? missing : `${formatSpan(pull)} ago`]];
 }

@@ -152,9 +152,6 @@ struct BackupCommand: AsyncParsableCommand {
         do {
             try await api.call(API.backups.record, body: BackupRecord(all: ofAllAccounts))
         } catch {
-            // Below level 2 there are no records, which the doctor says if it is to watch backups.
-            let cluster = try? await api.call(API.cluster.status).value
-            guard cluster?.featureLevel != 1 else { return }
             Terminal.printError("The doctor does not count this backup. \(error)")
         }
     }

@@ -155,7 +155,7 @@ struct ApplyCommand: AsyncParsableCommand {
         }
         for (_, requests) in accounts.sorted(by: { $0.key < $1.key }) {
             let server = changes[requests[0].index].server
-            let verdict: PlanVerdict?
+            let verdict: PlanVerdict
             do {
                 verdict = try await server.check(requests.map(\.call))
             } catch let error as ClientError {
@@ -164,13 +164,6 @@ struct ApplyCommand: AsyncParsableCommand {
                     "Nothing was changed, because the plan cannot be checked. \(error.failure) To go"
                         + " on without the check, add --no-check."
                 )
-            }
-            guard let verdict else {
-                Terminal.printError(
-                    "wiber: The plan was not checked, because the node at \(server.address) is older"
-                        + " than this command. If it refuses a change, the earlier changes stay."
-                )
-                return false
             }
             guard let refusal = verdict.refusal else { continue }
             changes[requests[refusal.step].index].step.refusal = refusal.error

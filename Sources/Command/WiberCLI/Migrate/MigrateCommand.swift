@@ -84,13 +84,6 @@ struct MigrateCommand: ParsableCommand {
                   wiber migrate finish old --config cluster.yaml --without mqtt-sessions
                 """
         )
-        @Flag(
-            help: ArgumentHelp(
-                "Ignored. Release 0.1 needed it for a short pause.",
-                visibility: .hidden
-            )
-        )
-        var quick = false
         @OptionGroup var options: MigrationOptions
 
         func run() async throws {

@@ -67,12 +67,12 @@ struct DoctorCommand: AsyncParsableCommand {
 
     private func print(_ report: DoctorReport) {
         FindingTable.print(report.findings)
-        let silenced = report.silenced ?? []
+        let silenced = report.silenced
         if report.findings.isEmpty, silenced.isEmpty { Terminal.say("Nothing needs attention.") }
         if report.omitted > 0 {
             Terminal.say("\(Units.count(report.omitted, "more finding")) of the same kinds.\n")
         }
-        FindingTable.print(silenced, report.silences ?? [])
+        FindingTable.print(silenced, report.silences)
         FindingTable.printSummary(of: report)
         if let checklist = report.checklist { print(checklist) }
     }

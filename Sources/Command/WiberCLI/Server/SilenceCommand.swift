@@ -51,7 +51,7 @@ struct SilenceCommand: AsyncParsableCommand {
             let reply = try await api.call(API.cluster.silence, body: request)
             guard client.output == .text else { return Terminal.say(reply.text) }
             guard let duration else { return Terminal.say("Ended the silence.") }
-            let silenced = try await api.call(API.cluster.doctor).value.silenced ?? []
+            let silenced = try await api.call(API.cluster.doctor).value.silenced
             let count = Units.count(silenced.count { $0.kind == kind }, "finding")
             Terminal.say(
                 "Silenced \(kind) for \(duration). Silences now cover \(count) of this kind."

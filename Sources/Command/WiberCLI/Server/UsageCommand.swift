@@ -78,7 +78,7 @@ extension ClusterCommand {
                     let amounts = [budget.used, budget.limit].map {
                         budget.unit == "bytes" ? Units.bytes($0) : Units.count($0)
                     }
-                    let isCache = (budget.cached ?? 0) > budget.limit / 2
+                    let isCache = budget.cached > budget.limit / 2
                     let state = [
                         percent(budget.used, of: budget.limit),
                         budget.exhausted ? "EXHAUSTED" : isCache ? "ok (cache)" : "ok",

@@ -32,7 +32,7 @@ struct ClusterOverview {
         if let reason = report.featureLevelWaitsFor {
             heading.append(["The next feature level is not enabled yet: \(reason)"])
         }
-        if let hold = report.levelHold { heading.append([hold]) }
+        if let hold = report.levelHold() { heading.append([hold]) }
         Table(columns: [.text], rows: heading).print()
         Terminal.say("")
         NodeTable.print(report.nodes)

@@ -90,12 +90,7 @@ extension ClientOptions {
     }
 
     private static func topics(of kind: TopicKind, in json: String) throws -> String {
-        let matches = try [JSONObject](json: json).filter { topic in
-            // A node of 0.2 reports no kind.
-            let implied =
-                topic["part_of"] == nil ? TopicKind(name: topic.text("name") ?? "") : .delayQueue
-            return topic.text("kind") ?? implied.rawValue == kind.rawValue
-        }
+        let matches = try [JSONObject](json: json).filter { $0.text("kind") == kind.rawValue }
         return String(decoding: matches.json, as: UTF8.self)
     }
 

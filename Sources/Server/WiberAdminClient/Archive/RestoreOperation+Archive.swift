@@ -113,7 +113,7 @@ extension RestoreOperation {
             let topics = try await client.call(API.topics.list, query: query).value
                 .filter { $0.restoring == nil && $0.lost == nil }
             target = .init(cluster: cluster.clusterId, topics: Set(topics.map(\.qualifiedName)))
-            target.mayBorrow = cluster.account == nil && cluster.featureLevel >= 2
+            target.mayBorrow = cluster.account == nil
         }
         return target
     }

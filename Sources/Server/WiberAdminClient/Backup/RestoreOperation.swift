@@ -186,7 +186,7 @@ package struct RestoreOperation {
             try requireParts(of: settings)
             try await post(API.backups.beginRestore.row.target([name]) + query, bytes, name)
         } catch ClientError.failed(let code, let reason) {
-            let text = try await advice(code, reason, topic: name)
+            let text = Self.advice(code, reason)
             try await discardParts(of: name, settings)
             guard changes.selection.topic == nil else { throw ClientError.failed(code, text) }
             // Usually another topic has this name. Continue with the remaining topics.
@@ -201,19 +201,10 @@ package struct RestoreOperation {
     }
 
     /// Completes the reason why a topic was not created with the option that helps.
-    private func advice(_ code: ErrorCode, _ reason: String, topic: String) async throws -> String {
+    private static func advice(_ code: ErrorCode, _ reason: String) -> String {
         if code == .overlap { return reason + " Use --subject or --no-subjects." }
         if code == .placement { return reason + " Use --replicas." }
-        // Below level 3, the code of this refusal depends on the node and its release.
-        guard changes.parks, [.unsupported, .badState, .badArguments].contains(code) else {
-            return reason
-        }
-        let cluster = try await withRetries { try await $0.call(API.cluster.status).value }
-        guard cluster.featureLevel < 3 else { return reason }
-        return
-            "Cannot restore topic \(topic) as an inert copy, because the cluster lacks feature level 3."
-            + " Finish the upgrade. Or add --active, and the copy runs its schedules, republishing,"
-            + " sources and consumers."
+        return reason
     }
 
     /// Returns the name under which a topic is restored, or `nil` if it is not.

@@ -19,8 +19,6 @@ package struct UserBackup {
     ///
     /// - Throws: ``ClientError``
     package init(_ client: ManagementClient, ofAllAccounts: Bool) async throws {
-        // A node of release 0.2 lacks the route.
-        guard try await client.call(API.cluster.status).value.featureLevel >= 3 else { return }
         let query: [String: String?] = ["account": ofAllAccounts ? "*" : nil]
         accounts = try await client.call(API.backups.countUsers, query: query).value.accounts
     }

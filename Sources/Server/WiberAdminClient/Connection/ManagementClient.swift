@@ -183,13 +183,8 @@ package struct ManagementClient {
         guard let failure = APIFailure(status: response.status, body: body) else {
             throw ClientError.unexpected("HTTP \(response.status)")
         }
-        // A node of 0.2 sends this text without a code.
-        guard failure.code == .noRoute || failure.error.hasPrefix("Not found. Try GET") else {
-            throw ClientError.failed(failure.code, failure.error)
-        }
-        guard let version = info.wiberVersion, version != Version.current else {
-            throw ClientError.failed(.noRoute, failure.error)
-        }
+        guard failure.code == .noRoute, let version = info.wiberVersion, version != Version.current
+        else { throw ClientError.failed(failure.code, failure.error) }
         throw ClientError.failed(
             .noRoute,
             "The node at \(address) runs Wiber \(version), which lacks this request. Use a node"

@@ -81,15 +81,7 @@ package struct AccountState {
     }
 
     private static func account(at client: ManagementClient) async throws -> JSONObject {
-        // Its reports lack many settings, which would silently look like their defaults.
-        if let version = client.info.wiberVersion, version.hasPrefix("0.1.") {
-            throw ClientError.failed(
-                .unsupported,
-                "The node at \(client.address) runs Wiber \(version), and this command needs 0.2."
-                    + " Upgrade the node, or name an upgraded one with --server."
-            )
-        }
-        return try object(await client.call(API.cluster.account).text)
+        try object(await client.call(API.cluster.account).text)
     }
 
     private static func object(_ json: String) throws -> JSONObject {

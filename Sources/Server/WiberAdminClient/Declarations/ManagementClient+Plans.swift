@@ -4,8 +4,8 @@ package import WiberManagementAPI
 import WiberNodeClient
 
 extension ManagementClient {
-    /// Asks the node whether these steps would succeed; `nil` if it runs release 0.2 and cannot tell.
-    package func check(_ steps: [PlanStep]) async throws -> PlanVerdict? {
+    /// Asks the node whether these steps would succeed.
+    package func check(_ steps: [PlanStep]) async throws -> PlanVerdict {
         let deadline = ContinuousClock.now + .seconds(Self.readWait)
         while true {
             do {
@@ -15,8 +15,6 @@ extension ManagementClient {
                     throw ClientError.unexpected(reply.text)
                 }
                 return verdict
-            } catch ClientError.failed(.noRoute, _) {
-                return nil
             } catch ClientError.failed(.overloaded, _) where .now < deadline {
                 try await Task.sleep(for: .milliseconds(300))
             }

@@ -103,7 +103,7 @@ package struct UpgradeCheck: Sendable {
             )
         }
         let others = report.nodes.compactMap(\.featureLevelMax)
-        if let hold = report.levelHold {
+        if let hold = report.levelHold() {
             notes.append(hold)
         } else if range.upperBound > level {
             notes.append(

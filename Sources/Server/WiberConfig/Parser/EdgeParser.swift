@@ -137,9 +137,9 @@ struct EdgeParser {
             let text = "With users, a leaf node joins the account of its user. Remove `account`."
             reader.error(fields["account"], text)
         }
-        // Release 0.1 and nats-server call the hubs `remotes`.
-        if let old = fields["remotes"], fields["hubs"] != nil {
-            reader.error(old, "`leafnodes.remotes` is the old name of `hubs`. Keep only one.")
+        // nats-server calls the hubs `remotes`.
+        if let alias = fields["remotes"], fields["hubs"] != nil {
+            reader.error(alias, "`leafnodes.remotes` is another name for `hubs`. Keep only one.")
         }
         if !configuration.edge.hasLeafPort, fields["hubs"] ?? fields["remotes"] == nil {
             let text =

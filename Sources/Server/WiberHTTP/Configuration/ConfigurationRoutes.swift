@@ -204,9 +204,8 @@ struct ConfigurationRoutes: Sendable {
     private static func problem(_ status: Int?) -> String {
         guard let status else { return "Its HTTP port does not answer." }
         return switch status {
-        case 401: "It runs an older release, or could not verify this node's request."
-        case 403: "It runs an older release, or its HTTP port serves only monitoring."
-        case 404: "It runs an older release."
+        case 401: "It could not verify this node's request."
+        case 403: "Its HTTP port serves only monitoring."
         case _: "It has sent an unexpected reply, with HTTP status \(status)."
         }
     }

@@ -202,8 +202,8 @@ enum ConsumerFindings {
             cause:
                 "Its newest \(Wording.count(count, "message gets", "messages get")) no turns until"
                 + " others are done. A consumer has at most 262,144 keys, fewer if consumer_memory is"
-                + " short, and 16,384 waiting messages during an upgrade from 0.1.",
-            remedy: "Add workers, raise consumer_memory, or finish the upgrade."
+                + " short.",
+            remedy: "Add workers, or raise consumer_memory."
         )
         return (.keysFull, text)
     }

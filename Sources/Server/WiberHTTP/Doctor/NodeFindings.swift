@@ -190,22 +190,23 @@ struct NodeFindings {
                 remedy: "Check the disk, its I/O limits, and the other programs that use it."
             )
         }
-        if let percent = report.loopBusyPercent, percent >= Self.busyPercent {
+        if report.loopBusyPercent >= Self.busyPercent {
             add(
                 .warning,
                 .loopBusy,
-                "The event loop of \(node.id) is \(percent)% busy",
+                "The event loop of \(node.id) is \(report.loopBusyPercent)% busy",
                 cause:
                     "One thread handles all messages of a node, and it was busy for most of the last minute. Latency rises as it nears 100%.",
                 remedy:
                     "With many connections or TLS, raise `io_threads`. Otherwise, spread the topics over more nodes, or partition a busy one. See docs/how-to/monitor.md#see-how-busy-a-node-is."
             )
         }
-        if let count = report.topicsAhead, count > 0 {
+        if report.topicsAhead > 0 {
+            let topics = Wording.count(report.topicsAhead, "topic")
             add(
                 .warning,
                 .topicsAhead,
-                "Node \(node.id) has \(Wording.count(count, "topic")) with timestamps in the future",
+                "Node \(node.id) has \(topics) with timestamps in the future",
                 cause: "A wrong clock has assigned them.",
                 remedy: "Run `wiber time`, which names the topics and says what to do."
             )
@@ -247,12 +248,11 @@ struct NodeFindings {
     }
 
     private mutating func check(_ use: UsageReport.Budget) {
-        // A full cache is normal. Release 0.2 does not say that dedup_memory is one.
         guard let budget = Budget.allCases.first(where: { $0.name == use.name }),
-            budget != .dedupMemory,
             !use.exhausted, !node.exhaustedBudgets.contains(BudgetSet(budget)), use.limit > 0
         else { return }
-        let used = use.used - min(use.used, use.cached ?? 0)
+        // A full cache is normal.
+        let used = use.used - min(use.used, use.cached)
         let percent = Int(min(100, Double(used) * 100 / Double(use.limit)))
         guard percent >= Self.noticePercent else { return }
         let isDisk = budget == .diskReserve

@@ -177,7 +177,7 @@ struct ProductionCheck {
 
     private var silentNodes: String? {
         Self.naming(
-            "Nodes that did not answer, or run an older release",
+            "Nodes that did not answer",
             snapshot.cluster.nodes.map(\.id).filter { setups[$0] == nil }
         )
     }

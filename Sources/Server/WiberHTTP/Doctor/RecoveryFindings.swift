@@ -97,13 +97,6 @@ enum RecoveryFindings {
         let age = now.rawValue - min(now, max(created, last ?? created)).rawValue
         guard age > ageMax else { return [] }
         let finding = Finding(severity: .warning, kind: .backupOld, account: account, weight: age) {
-            guard snapshot.cluster.level >= .second else {
-                return .init(
-                    title: "The backups of the topics\(suffix(account)) cannot be checked",
-                    cause: "The cluster records backups only from feature level 2.",
-                    remedy: "Finish the upgrade, or remove backup_max_age until then."
-                )
-            }
             let history = last.map {
                 let milliseconds = (now.rawValue - min(now, $0).rawValue) / 1_000_000
                 return "The last one ended \(Wording.duration(milliseconds: milliseconds)) ago"

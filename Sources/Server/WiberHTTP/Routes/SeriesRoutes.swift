@@ -50,7 +50,7 @@ struct SeriesRoutes: Sendable {
                 let (range, count) = Self.extent(call),
                 let window = SeriesWindow(range, count: count, end: end)
             else { throw APIFailure(.badArguments, "This route is for nodes. Use /api/series.") }
-            // A part is no `Document`, because nodes of 0.2 expect its keys in camel case.
+            // Only nodes read a part, so it is no `Document` of the management API.
             return .json(Array(try JSONEncoder().encode(recorder.part(key, window))))
         }
     }

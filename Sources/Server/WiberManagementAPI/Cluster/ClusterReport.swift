@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberConfig
 
 /// The document at `/api/cluster`.
@@ -65,8 +65,8 @@ package struct ClusterReport: Document {
     /// A sentence that names the nodes whose `feature_level_max` holds the level, if there are any.
     ///
     /// A node reports only the levels that it accepts, so this covers the nodes of this release.
-    package var levelHold: String? {
-        guard featureLevel < LevelRange.supported.max.rawValue else { return nil }
+    package func levelHold(below highest: FeatureLevel = LevelRange.supported.max) -> String? {
+        guard featureLevel < highest.rawValue else { return nil }
         let names = nodes.filter {
             $0.version == Version.current && $0.featureLevelMax == featureLevel
         }

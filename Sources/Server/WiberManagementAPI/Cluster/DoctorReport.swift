@@ -65,13 +65,13 @@ package struct DoctorReport: Document {
     package var findings: [Finding] = []
     /// The number of further findings.
     package var omitted = 0
-    /// The findings that a silence covers; `nil` from release 0.1.
-    package var silenced: [Finding]?
-    /// The silences that have not ended; `nil` from release 0.1.
-    package var silences: [Silence]?
+    /// The findings that a silence covers.
+    package var silenced: [Finding] = []
+    /// The silences that have not ended.
+    package var silences: [Silence] = []
     /// The number of findings of each kind that occurs.
     package var counts: [String: Int] = [:]
-    /// Every item of the production checklist; `nil` unless requested, and from release 0.2.
+    /// Every item of the production checklist; `nil` unless requested.
     package var checklist: [Check]?
 
     package init() {}

@@ -62,10 +62,12 @@ struct ConsumerActivityDocument: Document {
     @Nullable var drainMs: UInt64?
     let oldestUnacked: UnackedEntry?
     let isStuck: Bool
-    // A leader that runs an earlier release may lack the following fields.
-    let doneRate: Double?
-    let outcomes: Outcomes?
-    let givenUpKept, firstGivenUp, lastGivenUpMs, lastExpiredMs: UInt64?
+    let doneRate: Double
+    let outcomes: Outcomes
+    let givenUpKept: UInt64
+    let firstGivenUp: UInt64?
+    @Nullable var lastGivenUpMs: UInt64?
+    @Nullable var lastExpiredMs: UInt64?
     let archiveProblem: String?
     let heldByPause, heldByRate, heldByRetry: UInt64?
 }

@@ -55,7 +55,7 @@ package enum OpenAPIDocument {
         }
     }
 
-    /// The core writes some fields as `null` that are optional because an older node lacks them.
+    /// The core writes some optional fields as `null`, instead of leaving them out.
     private static func allowingNulls(_ schema: Schema) -> Schema {
         guard case .object(let fields) = schema else { return schema }
         return .object(

@@ -18,8 +18,8 @@ package struct UsageReport: Document {
         package let name: String
         @OneOf<Unit> package var unit: String
         package let used, limit: UInt64
-        /// The part of the use that is a cache; `nil` from release 0.2.
-        package let cached: UInt64?
+        /// The part of the use that is a cache.
+        package let cached: UInt64
         package let exhausted: Bool
     }
 
@@ -67,17 +67,16 @@ package struct UsageReport: Document {
     }
 
     package let node: String
-    /// `nil` from release 0.2.
-    package let setup: Setup?
+    package let setup: Setup
     package let disk: Disk
     package let budgets: [Budget]
-    /// `nil` from release 0.2.
+    /// `nil` if the node does not know how much memory it may use.
     package let memory: Memory?
     package let corruption: Corruption
-    /// The share of the last minute for which the event loop was busy; `nil` from release 0.1.
-    package let loopBusyPercent: UInt64?
-    /// The local replicas with timestamps in the future; `nil` from release 0.1.
-    package let topicsAhead: UInt64?
+    /// The share of the last minute for which the event loop was busy.
+    package let loopBusyPercent: UInt64
+    /// The local replicas with timestamps in the future.
+    package let topicsAhead: UInt64
     /// The configured hubs to which the node has no connection.
     package let hubsDisconnected: UInt64
     /// The messages that were too large for a leaf node or a hub; `nil` after a day without one.

@@ -15,16 +15,11 @@ package struct APIFailure: Error, Document, Equatable, CustomStringConvertible {
 
     /// Reads the body of an error response; `nil` if it has another form.
     ///
-    /// A node of 0.2 sends no code, and a later release may send one that is unknown here. The code
-    /// then follows from the status.
+    /// If the code is missing, or is one that a later release has added, it follows from the status.
     package init?(status: Int, body: [UInt8]) {
         guard let object = JSONObject(body), let text = object.text("error") else { return nil }
         let stated = object.text("code").flatMap { ErrorCode(rawValue: $0) }
-        let appended = ErrorCode.allCases.first { text.hasSuffix("(\($0.rawValue))") }
-        self.init(
-            stated ?? appended ?? Self.codes[status] ?? .badArguments,
-            String(text.dropLast(appended.map { " (\($0.rawValue))".count } ?? 0))
-        )
+        self.init(stated ?? Self.codes[status] ?? .badArguments, text)
     }
 
     /// The failure for a topic that does not exist.

@@ -50,8 +50,8 @@ package struct TopicReport: Document {
     }
 
     package let name: String
-    /// The use of the topic, such as a bucket; `nil` from a node of 0.2.
-    package let kind: String?
+    /// The use of the topic, such as a bucket.
+    package let kind: String
     /// `nil` for the global account.
     package let account: String?
 

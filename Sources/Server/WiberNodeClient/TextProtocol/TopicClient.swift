@@ -38,8 +38,8 @@ package final class TopicClient {
             return try TopicReport(json: line.request("STATS \(nameOrSubject) MAPPED"))
         } catch ClientError.failed(.noTopic, _) {
             return nil
-        } catch ClientError.failed(.badName, _), ClientError.failed(.badArguments, _) {
-            // Release 0.1 does not know the keyword.
+        } catch ClientError.failed(.badName, _) {
+            // The text protocol cannot name every subject.
             return try findTopic(nameOrSubject)
         }
     }

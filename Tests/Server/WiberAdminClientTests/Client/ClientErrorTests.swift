@@ -24,7 +24,7 @@ struct ClientErrorTests {
     }
 
     @Test func `a code appears once, and a denied inbox names the option`() throws {
-        let body = Array(#"{"error":"No. (FORBIDDEN)"}"#.utf8)
+        let body = Array(#"{"error":"No.","code":"FORBIDDEN"}"#.utf8)
         let failure = try #require(APIFailure(status: 403, body: body))
         #expect(ClientError(reporting: failure)?.description == "No. (FORBIDDEN)")
         let denial = #"Permissions Violation for Subscription to "_INBOX.a.*"."#

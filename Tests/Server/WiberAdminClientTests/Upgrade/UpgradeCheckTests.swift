@@ -14,11 +14,12 @@ struct UpgradeCheckTests {
         _ state: String = "alive",
         leaving: Bool = false,
         levels: String = #""feature_level_min":1,"feature_level_max":\#(LevelRange.testing.max)"#,
-        wire: String = #""wire_version_min":13,"wire_version_max":13"#
+        wire: String = #""wire_version_min":\#(WireVersions.supported.lowest),"#
+            + #""wire_version_max":\#(WireVersions.supported.highest)"#
     ) -> String {
         """
         {"id":"\(id)","host":"h","port":1,"http_port":2,"state":"\(state)","drained":false,
-        "leaving":\(leaving),"meta":"voter","tags":[],"replicas":0,"leaders":0,"version":"0.1.0",
+        "leaving":\(leaving),"meta":"voter","tags":[],"replicas":0,"leaders":0,"version":"0.0.1",
         "clock":"ok","clock_offset_ms":null,\(levels),\(wire)}
         """
     }
@@ -40,7 +41,7 @@ struct UpgradeCheckTests {
         more: String = ""
     ) -> String {
         """
-        [{"name":"news","subjects":[],"leader":\(leader),"first_sequence":1,"last_sequence":0,
+        [{"name":"news","kind":"plain","subjects":[],"leader":\(leader),"first_sequence":1,"last_sequence":0,
         "messages":0,"bytes":0,"publish_rate":0,"term":1,"removed":0,"subscribers":0,
         "consumers":0,"commit_index":null,"first_time":null,"last_time":null,
         "replicas":[{"node":"n2","role":"follower","match_index":1,"current":\(isCurrent)}]\(more)}]
@@ -48,25 +49,17 @@ struct UpgradeCheckTests {
     }
 
     private func check(_ cluster: String, _ topics: String = "[]") throws -> UpgradeCheck {
-        try UpgradeCheck(cluster: cluster, topics: topics, levels: .testing, software: "0.2.0")
+        try UpgradeCheck(cluster: cluster, topics: topics, levels: .testing, software: "0.0.2")
     }
 
     @Test func `a node of this release that accepts only level 1 holds the level`() throws {
         let old = node("n2", levels: #""feature_level_min":1,"feature_level_max":1"#)
-        let held = old.replacing("0.1.0", with: Version.current)
-        let notes = try [old, held].map { try check(cluster([node("n1"), $0, node("n3")])).notes }
-        #expect(notes[0].count == 1 && notes[0][0].contains("level rises from 1"))
-        #expect(notes[1].count == 1 && notes[1][0].contains("holds level 1 on n2"))
-    }
-
-    @Test func `apply and export refuse a node of release 0.1`() async throws {
-        let info = #"INFO {"server_name":"n1","wiber_version":"0.1.0","http_port":1}"#
-        let server = try FakeServer(handshake: info) { _, _ in .lines([]) }
-        let client = try ManagementClient(servers: Servers(server.address))
-        let error = await #expect(throws: ClientError.self) {
-            try await AccountState(from: client) { _ in true }
+        let held = old.replacing("0.0.1", with: Version.current)
+        let holds = try [old, held].map {
+            try ClusterReport(json: cluster([node("n1"), $0, node("n3")])).levelHold(below: .test)
         }
-        #expect(error?.description.contains("needs 0.2") == true)
+        #expect(holds[0] == nil)
+        #expect(holds[1]?.contains("holds level 1 on n2") == true)
     }
 
     @Test func `the node that restarts first may be down and behind`() throws {
@@ -217,14 +210,14 @@ struct UpgradeCheckTests {
     }
 
     @Test func `a node without a common protocol version blocks the upgrade`() throws {
-        let wire = #""wire_version_min":14,"wire_version_max":15"#
+        let wire = #""wire_version_min":40,"wire_version_max":41"#
         let check = try check(cluster([node("n1"), node("n2", wire: wire), node("n3")]))
         #expect(check.problems.count == 1, "\(check.problems)")
         #expect(
-            check.problems[0].contains("Node n2 supports peer protocol version 14 to 15"),
+            check.problems[0].contains("Node n2 supports peer protocol version 40 to 41"),
             "\(check.problems)"
         )
-        let odd = #""wire_version_min":14,"wire_version_max":300"#
+        let odd = #""wire_version_min":40,"wire_version_max":300"#
         #expect(try self.check(cluster([node("n1", wire: odd)])).problems == [])
     }
 

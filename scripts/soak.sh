@@ -1,9 +1,7 @@
 # The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
 
-soak_parts=(costs systemd kubernetes recipes upgrade failures models seeds mutants)
+soak_parts=(costs systemd kubernetes recipes failures models seeds mutants)
 soak_parts_for_root='systemd|kubernetes|failures'
-# The commit of the release from which the part `upgrade` starts.
-previous_release=472ae664bb6a5f03ff633cdea0f76c9a8e71844c
 
 soak_costs() {
     packages
@@ -29,22 +27,6 @@ soak_recipes() {
     recipe_programs
     choose_binary
     run_script apps.recipes
-}
-
-soak_upgrade() {
-    local folder=.build/previous/$previous_release
-    prepare_scripts
-    choose_binary
-    if [[ -z ${WIBER_OLD_BINARY:-} && ! -x $folder/$wiber ]]; then
-        if ! git cat-file -e "$previous_release"; then
-            echo "The previous release is not in this clone. Fetch the whole history, or set WIBER_OLD_BINARY." >&2
-            return 1
-        fi
-        mkdir -p "$folder"
-        git archive "$previous_release" | tar -x -C "$folder"
-        "$folder/dev" build
-    fi
-    run_script upgrades.roll "${WIBER_OLD_BINARY:-$folder/$wiber}" "${WIBER_KEYS:-$(full_or_short 500000 30000)}"
 }
 
 soak_failures() {

@@ -22,8 +22,6 @@ class CopyingSite(Site):
 
 
 async def back_up_and_restore(site):
-    # This is the request of the command of release 0.2.
-    HTTPClient(site.cluster.first.http, ("shop", "pw")).refused("GET /api/topics/orders/backup", 400, "BAD_STATE")
     assert "lacks 3 stored users" in await site.run("backup", "--all", "--to", "topics", user="shop")
     checklist = await site.run("doctor", "--production", status=None)
     assert "without a complete backup on record: shop" in " ".join(checklist.split()), checklist
@@ -32,7 +30,6 @@ async def back_up_and_restore(site):
     only_users = ["restore", "all", "--all-accounts", "--users", "--no-topics"]
     assert "Left 3 existing users" in await site.run(*only_users)
     other = CopyingSite("other")
-    await has_roles(other)
     restore = ["restore", "all", "--all-accounts"]
     assert "Left out 3 stored users" in await other.run(*restore)
     await other.run("restore", "all", "--users", user="shop", status=1)
@@ -61,7 +58,6 @@ async def interrupt_a_restore(site):
     await until("an MQTT session", connects)
     await site.run("backup", "--all", "--to", "parts")
     other = CopyingSite("interrupted")
-    await has_roles(other)
 
     async def is_closed():
         return json.loads(await other.run("topic", "info", "$MQTT_sessions", "--json", *SHOP)).get("restoring")
@@ -73,17 +69,6 @@ async def interrupt_a_restore(site):
     await other.run("restore", "parts", "--all-accounts", "--users", "--admins")
     assert not await is_closed()
     other.cluster.kill()
-
-
-async def has_roles(site):
-    """Waits for feature level 3."""
-    client = await site.connect("shop")
-
-    async def probe():
-        return (await api(client, "STANDBY.INFO")).get("stores_roles")
-
-    await until("feature level 3", probe)
-    await client.close()
 
 
 async def refuse_a_copied_operator(site, remote):
@@ -128,7 +113,6 @@ async def fail_over_without_an_admin(east, west):
 
 async def main():
     east = CopyingSite("east")
-    await has_roles(east)
     await api(await east.connect("shop"), "STREAM.CREATE.orders", {"name": "orders"})
     pathlib.Path("password").write_text(PASSWORD)
     for name, role in ("anna", "reader"), ("boss", "admin"), ("evelyn", "operator"):
@@ -137,7 +121,6 @@ async def main():
     await interrupt_a_restore(east)
 
     west = CopyingSite("west", follows=(east, "switch-"))
-    await has_roles(west)
     east.follow(west, "switch-")
     await refuse_a_copied_operator(west, "east-shop")
     await switch_to(west, "east-shop")

@@ -70,9 +70,8 @@ class Node:
         if error:
             print(self.log_tail(), file=sys.stderr)
 
-    def start(self, *options, binary=None, **popen):
-        """Starts the process without waiting for it. A new `binary` also applies to later starts."""
-        self.binary = binary or self.binary
+    def start(self, *options, **popen):
+        """Starts the process without waiting for it."""
         command = [*self.wrapper, self.binary, *self.arguments, *options]
         with self.log.open("ab") as log:
             self.process = _spawn(command, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, **popen)

@@ -35,6 +35,8 @@ extension EndToEnd {
                 #expect(packaged.contains("/\(name)\n"), "the package lacks \(name)")
                 #expect(archived.contains("/\(name)\n"), "the tarball lacks \(name)")
             }
+            let version = try Tool.run(["dpkg-deb", "--field", package, "Version"])
+            #expect(!version.contains("-"), "\(version) would sort after its release")
             let depends = try Tool.run(["dpkg-deb", "--field", package, "Depends"])
             #expect(!depends.contains("zlib") && !depends.contains("zstd"), "\(depends)")
         }

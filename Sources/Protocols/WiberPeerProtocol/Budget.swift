@@ -69,9 +69,7 @@ public enum Budget: UInt8, Sendable, CaseIterable {
     public var remedy: String {
         switch self {
         case .dedupMemory: "Check the disk's latency, or raise dedup_memory."
-        case .subjectMemory:
-            "Check the node's disk and log. Below feature level 3, finish the upgrade, purge"
-                + " subjects, or raise subject_memory."
+        case .subjectMemory: "Check the node's disk and log, or raise subject_memory."
         case .ttlMemory: "Delete schedules or messages with the TTL `never`, or raise ttl_memory."
         case .consumerMemory: "Delete unused consumers, or raise consumer_memory."
         case .clientMemory: "Look for slow clients in the node's log, or raise client_memory."

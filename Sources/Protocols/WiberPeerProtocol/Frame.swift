@@ -202,8 +202,6 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case tooLarge = 3
     /// Not stored: the last sequence is not the one that the publisher expects.
     case conflict = 4
-    /// Not stored: the subject index is full.
-    case subjectsFull = 5
     /// Not stored: the subject index is still being loaded.
     case subjectsUnknown = 6
     /// Not stored: the topic does not allow rollups.

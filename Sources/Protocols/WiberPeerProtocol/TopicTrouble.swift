@@ -79,7 +79,7 @@ extension PublishOutcome {
     /// Whether a limit of the topic, its account or its node has refused a correct publish.
     public var isForLimit: Bool {
         switch self {
-        case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject, .accountFull, .subjectsFull,
+        case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject, .accountFull,
             .timesToLiveFull, .clockUntrusted:
             true
         case _: false

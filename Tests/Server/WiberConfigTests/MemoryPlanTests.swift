@@ -5,19 +5,10 @@ import WiberShardContext
 
 @Suite("The default budgets follow the node's memory (decision 122)")
 struct MemoryPlanTests {
-    private func plan(
-        _ yaml: String = "",
-        on mebibytes: Int,
-        isUpgraded: Bool = false
-    ) throws -> MemoryPlan {
+    private func plan(_ yaml: String = "", on mebibytes: Int) throws -> MemoryPlan {
         let cluster = try parse(yaml + "\nnodes: [{id: a, host: h, port: 1}]")
         let available = AvailableMemory(bytes: mebibytes << 20, source: .cgroup)
-        return MemoryPlan(
-            cluster.memory,
-            clients: cluster.limits,
-            available: available,
-            isUpgraded: isUpgraded
-        )
+        return MemoryPlan(cluster.memory, clients: cluster.limits, available: available)
     }
 
     private func sizes(_ plan: MemoryPlan) -> [Int] { plan.sizes.map { $0.bytes >> 20 } }
@@ -28,33 +19,16 @@ struct MemoryPlanTests {
     }
 
     @Test(arguments: [256, 300, 512, 1_000, 2_048, 4_096])
-    func `the defaults fit, and leave subject_memory alone below level 3`(mebibytes: Int) throws {
+    func `the defaults fit`(mebibytes: Int) throws {
         let plan = try plan("archive: { directory: /a }", on: mebibytes)
         #expect(plan.warning == nil)
         #expect(plan.archiveBytes == min(64, mebibytes / 32) << 20)
-        #expect(plan.limits.subjects == 1 << 30)
-    }
-
-    @Test func `the size shown for subject_memory follows the feature level`() throws {
-        let small = try plan(on: 512)
-        #expect(small.effectiveSizes(hasIndexFiles: false)[2].bytes == 1 << 30)
-        #expect(small.levelNote?.contains("1GiB below feature level 3") == true)
-        #expect(try plan("subject_memory: 8MiB", on: 512).levelNote == nil)
     }
 
     @Test func `settings win`() throws {
         let plan = try plan("memory: 512MiB\nsubject_memory: 8MiB\nclient_memory: 9MiB", on: 8_192)
         #expect(sizes(plan) == [512, 32, 8, 32, 64, 9])
         #expect(plan.limits.subjects == 8 << 20)
-    }
-
-    @Test func `an upgrade shrinks no budget that refuses, until memory is set`() throws {
-        let kept = try plan(on: 512, isUpgraded: true)
-        #expect(sizes(kept) == [512, 32, 64, 256, 256, 256])
-        #expect(kept.warning?.contains("Set `memory`") == true)
-        #expect(
-            try sizes(plan("memory: 512MiB", on: 512, isUpgraded: true)) == sizes(plan(on: 512))
-        )
     }
 
     @Test(arguments: [

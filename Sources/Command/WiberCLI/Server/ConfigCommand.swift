@@ -65,9 +65,7 @@ struct ConfigCommand: ParsableCommand {
                 let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment)
                 let exposure = refusal.map { [$0] } ?? cluster.exposureWarnings
                 let plan = MemoryPlan(cluster.memory, clients: cluster.limits, available: available)
-                let budgets = plan.effectiveSizes(
-                    hasIndexFiles: (cluster.levelMax ?? .third) >= .third
-                )
+                let budgets = plan.sizes
                 let problems = exposure + (plan.warning.map { [$0] } ?? [])
                 let warnings = cluster.warnings + problems.map { "\(path): warning: \($0)" }
                 switch output {
@@ -81,7 +79,6 @@ struct ConfigCommand: ParsableCommand {
                     let sizes = budgets.map { "\($0.key) \(MemoryPlan.text($0.bytes))" }
                     let source = plan.total.source.rawValue
                     Terminal.say("Budgets, from the \(source): \(sizes.joined(separator: ", ")).")
-                    if let note = plan.levelNote { Terminal.say(note) }
                 case .json:
                     Terminal.printJSON(
                         Valid(

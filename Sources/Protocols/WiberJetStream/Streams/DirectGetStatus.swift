@@ -10,8 +10,6 @@ public enum DirectGetStatus: Error, Equatable, Sendable {
     case apiLevelRequired, tooManyResults, tooManyRequests
     /// The node cannot confirm that its replica is current, or cannot read it.
     case unavailable
-    /// The stream has more subjects than the node can index.
-    case indexTooLarge
 
     /// The position of a reply in its batch.
     public struct BatchPosition: Equatable, Sendable {
@@ -54,7 +52,6 @@ public enum DirectGetStatus: Error, Equatable, Sendable {
         case .tooManyResults: "413 Too Many Results"
         case .tooManyRequests: "429 Too Many Requests"
         case .unavailable: "503 Stream Temporarily Unavailable"
-        case .indexTooLarge: "500 Subject Index Exceeds subject_memory"
         }
     }
 }

@@ -15,60 +15,38 @@ package struct MemoryPlan: Equatable, Sendable {
     package let archiveBytes: Int
     /// The same, unless the setting `memory` exceeds what the machine or the cgroup allows.
     private let actual: AvailableMemory
-    /// Whether the budgets that can refuse work keep the defaults of release 0.2.
-    private let keepsDefaults: Bool
 
-    /// Divides the memory; `isUpgraded` says that the node has run with the defaults of release 0.2.
-    package init(
-        _ settings: MemorySettings,
-        clients: ClientLimits,
-        available: AvailableMemory,
-        isUpgraded: Bool = false
-    ) {
+    /// Divides the memory.
+    package init(_ settings: MemorySettings, clients: ClientLimits, available: AvailableMemory) {
         let total = settings.total.map { AvailableMemory(bytes: $0, source: .setting) } ?? available
-        let keepsDefaults = isUpgraded && [.machine, .cgroup].contains(total.source)
-        func share(_ divisor: Int, upTo standard: Int, refuses: Bool = false) -> Int {
+        func share(_ divisor: Int, upTo standard: Int) -> Int {
             let mebibytes = (max(total.bytes, AvailableMemory.bytesMin) / divisor) >> 20
-            return refuses && keepsDefaults ? standard : min(standard, mebibytes << 20)
+            return min(standard, mebibytes << 20)
         }
         self.total = total
         self.clients = clients
         actual =
             available.source != .environment && available.bytes < total.bytes ? available : total
-        self.keepsDefaults = keepsDefaults
         archiveBytes = settings.archive ?? share(32, upTo: ArchiveSettings().cacheBytes)
         let large = MemoryLimits()
         limits.total = actual.bytes
         limits.ids = settings.ids ?? share(16, upTo: large.ids)
-        limits.subjects = settings.subjects ?? large.subjects
-        limits.subjectCache = settings.subjects ?? share(8, upTo: large.subjectCache)
-        limits.timesToLive =
-            settings.timesToLive ?? share(16, upTo: large.timesToLive, refuses: true)
-        limits.consumers = settings.consumers ?? share(8, upTo: large.consumers, refuses: true)
+        limits.subjects = settings.subjects ?? share(8, upTo: large.subjects)
+        limits.timesToLive = settings.timesToLive ?? share(16, upTo: large.timesToLive)
+        limits.consumers = settings.consumers ?? share(8, upTo: large.consumers)
         limits.buffers = share(16, upTo: large.buffers)
-        let clientShare = share(8, upTo: ClientLimits().memoryBytes, refuses: true)
+        let clientShare = share(8, upTo: ClientLimits().memoryBytes)
         self.clients.memoryBytes = settings.clients ?? max(clientShare, 4 * clients.payloadBytes)
     }
 
-    /// The total and each budget from feature level 3 on.
-    package var sizes: [(key: String, bytes: Int)] { effectiveSizes(hasIndexFiles: true) }
-
     /// The total and each budget, by their keys in the configuration file.
-    package func effectiveSizes(hasIndexFiles: Bool) -> [(key: String, bytes: Int)] {
-        let subjects = hasIndexFiles ? limits.subjectCache : limits.subjects
+    package var sizes: [(key: String, bytes: Int)] {
         let archive = archiveBytes > 0 ? [("archive.cache", archiveBytes)] : []
         return [
             ("memory", total.bytes), ("dedup_memory", limits.ids),
-            ("subject_memory", subjects), ("ttl_memory", limits.timesToLive),
+            ("subject_memory", limits.subjects), ("ttl_memory", limits.timesToLive),
             ("consumer_memory", limits.consumers), ("client_memory", clients.memoryBytes),
         ] + archive
-    }
-
-    /// Says how `subject_memory` depends on the feature level; `nil` if it does not.
-    package var levelNote: String? {
-        guard limits.subjects != limits.subjectCache else { return nil }
-        return "subject_memory is \(Self.text(limits.subjects)) below feature level 3, as during an"
-            + " upgrade from 0.2, and \(Self.text(limits.subjectCache)) from then on."
     }
 
     /// Says why the node can run out of memory, and what to do; `nil` if the budgets fit.
@@ -80,8 +58,6 @@ package struct MemoryPlan: Equatable, Sendable {
                 "Give the node at least 256MiB."
             } else if actual != total {
                 "Lower `memory`, or give the node more."
-            } else if keepsDefaults {
-                "Some budgets keep their defaults from before the upgrade. Set `memory` to fit them to the node."
             } else {
                 "Lower the budgets that the file sets or `max_payload`, or give the node more."
             }

@@ -76,7 +76,6 @@ enum TopicFindings {
                 "Delete messages, or raise the account's limit. If deleting does not help, shorten"
                     + " the deduplication window, which keeps deleted messages."
             )
-        case .subjectsFull: ("subject_memory is used up.", Budget.subjectMemory.remedy)
         case .timesToLiveFull: ("ttl_memory is used up.", Budget.ttlMemory.remedy)
         case .clockUntrusted:
             ("The clocks disagree, and the clock policy is strict.", "Run `wiber time`.")

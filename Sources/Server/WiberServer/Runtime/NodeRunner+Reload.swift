@@ -20,7 +20,7 @@ extension NodeRunner {
         _ logger: Logger
     ) throws -> ClusterConfiguration {
         var file = try state.load(path)
-        file.limits = memory.reload(file, in: directory, logger)
+        file.limits = memory.reload(file, logger)
         return file
     }
 }

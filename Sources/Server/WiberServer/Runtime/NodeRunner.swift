@@ -182,7 +182,7 @@ package struct NodeRunner: Sendable {
             node.reload = { await reloader.reload() }
             // A reload makes the shard run, which must not happen before its threads have started.
             let started = AsyncStream<Void>.makeStream()
-            let limits = memory.plan(limits, isUpgraded: NodeMemory.isMarked(directory)).clients
+            let limits = memory.plan(limits).clients
             let reloading = Task {
                 for await _ in started.stream {
                     await reloader.serve(
@@ -444,15 +444,7 @@ package struct NodeRunner: Sendable {
         var random = SystemRandomNumberGenerator()
         var limits = NodeLimits()
         limits.checksConsistency = Version.checksConsistency
-        let superblock = store.writer.superblock
-        let hasOldData = superblock.clusterID != .zero && superblock.level < .third
-        let plan = memory.start(
-            self.limits,
-            in: directory,
-            hasOldData: hasOldData,
-            allowsIndexFiles: configuration.formats.levels.max >= .third,
-            logger
-        )
+        let plan = memory.start(self.limits, logger)
         configuration.memory = plan.limits
         configuration.archive?.cacheBytes = plan.archiveBytes
         limits.clients = plan.clients

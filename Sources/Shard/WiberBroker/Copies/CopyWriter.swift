@@ -241,7 +241,7 @@ extension AdmissionRefusal {
     fileprivate var problem: OriginStatus.Problem? {
         switch self {
         case .subjectsUnknown, .lastIDUnknown, .idsUnavailable: nil
-        case .subjectMemoryFull, .deadlineMemoryFull, .wildcardTooCostly: .resources
+        case .deadlineMemoryFull, .wildcardTooCostly: .resources
         case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject, .accountFull: .full
         case .tooLarge, .fieldTooLong: .tooLarge
         case .kept: .kept

@@ -305,14 +305,6 @@ package final class MessageReader {
             return .ended(.failed(.restoring, text))
         }
         if groups[slot].topic.isIndexComplete { return nil }
-        guard !groups[slot].topic.isIndexTooLarge else {
-            shard.budgets.noteRefusal(by: .subjectMemory)
-            let text =
-                "The topic's subject index exceeds the node's limit of"
-                + " \(groups.subjectBudget.limit) bytes (subject_memory). Look up the message by"
-                + " sequence instead."
-            return .ended(.failed(.badState, text))
-        }
         groups.askForIndex(slot)
         return .pending
     }

@@ -6,7 +6,6 @@ extension AdmissionRefusal {
     var outcome: PublishOutcome {
         switch self {
         case .idsUnavailable: .idsUnavailable
-        case .subjectMemoryFull: .subjectsFull
         case .subjectsUnknown: .subjectsUnknown
         case .deadlineMemoryFull: .timesToLiveFull
         case .lastIDUnknown: .lastIDUnknown

@@ -71,11 +71,6 @@ extension CommitQueue {
             return .failed(.conflict, text, count: count)
         case .idConflict:
             return .failed(.idConflict, "wrong last msg ID: \(result.detail)", count: count)
-        case .subjectsFull:
-            let text =
-                "The subject index (subject_memory) is full. The message was not stored."
-                + " Publish to an existing subject, or purge some subjects."
-            return .failed(.limit, text, count: count)
         case .subjectsUnknown, .lastIDUnknown, .messageLoading:
             return .failed(.overloaded, loadingText(result.outcome, name), count: count)
         case .subjectInvalid: return .failed(.badArguments, Self.badSubjectText, count: count)

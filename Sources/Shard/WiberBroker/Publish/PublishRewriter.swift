@@ -145,9 +145,8 @@ final class PublishRewriter {
             body.subject = subject
             return groups.withTopic(slot) { try? $0.newestSequence(of: body) }
         }
-        if let newest { return newest }
-        let wantsIndex = groups.withTopic(slot) { $0.wantsIndex }
-        throw PublishRefusal(wantsIndex ? .subjectsUnknown : .subjectsFull)
+        guard let newest else { throw PublishRefusal(.subjectsUnknown) }
+        return newest
     }
 
     private func isLive(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {

@@ -42,9 +42,4 @@ struct PurgeTask {
     var round: UInt64?
     /// The read of the index files that its last step has started.
     var read: IndexRead?
-
-    var isBySubject: Bool {
-        if case .subject = work { return true }
-        return false
-    }
 }

@@ -221,7 +221,6 @@ package final class Purger: TopicComponent {
 
     private func advance(_ slot: GroupSlot, isSweep: Bool) {
         guard groups[slot].isLeader, !states[slot].purges.isEmpty else { return }
-        if groups[slot].topic.isIndexTooLarge { refuseSubjectPurges(slot) }
         refuseHeldPurges(slot)
         for index in states[slot].purges.indices {
             switch states[slot].purges[index].work {
@@ -342,18 +341,6 @@ package final class Purger: TopicComponent {
                 states[slot].purges[index].work = .erasure(sequence, .decided)
             case .head, .message, .erasure, .subject, .refused: continue
             }
-        }
-    }
-
-    /// Refuses the purges by subject, because the subject index exceeds its memory limit.
-    private func refuseSubjectPurges(_ slot: GroupSlot) {
-        let tasks = states[slot].purges
-        states[slot].purges = tasks.filter { !$0.isBySubject }
-        let text =
-            "The topic's subject index exceeds the node's limit of \(groups.subjectBudget.limit)"
-            + " bytes (subject_memory). Purge by sequence instead, with --before or --keep."
-        for task in tasks where task.isBySubject {
-            commands.refuse(task.origin, .badState, text)
         }
     }
 

@@ -20,10 +20,8 @@ package final class SubjectCacheSweeper {
         topics = lower.topics
     }
 
-    /// Continues large rollups and limits, drops abandoned loads, and frees a full budget.
+    /// Continues large rollups and limits, and drops abandoned loads.
     package func sweep() {
-        if groups.subjectBudget.needsDrop { dropLargestOptionalIndex() }
-        guard groups.subjectBudget.usesFiles else { return }
         let slots = groups.dueSlots.filter { groups.withTopic($0) { $0.hasSubjectWork } }
         for step in slots.indices {
             let slot = slots[(sweepCount + step) % slots.count]
@@ -37,15 +35,5 @@ package final class SubjectCacheSweeper {
             }
         }
         sweepCount += 1
-    }
-
-    /// Makes space in a budget without files, at the cost of the topic that has used the most.
-    private func dropLargestOptionalIndex() {
-        func size(_ slot: GroupSlot) -> Int { groups.withTopic(slot) { $0.optionalIndexBytes } }
-        guard let slot = groups.indices.max(by: { size($0) < size($1) }), size(slot) > 0 else {
-            return
-        }
-        topics[slot].dropIndexForMemory()
-        groups.markDirty(slot)
     }
 }

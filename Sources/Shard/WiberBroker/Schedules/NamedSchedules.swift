@@ -132,8 +132,7 @@ package final class NamedSchedules: TopicComponent {
 
     /// Starts to delete the replaced schedules if necessary, and returns whether schedules may run.
     private func prune(_ slot: GroupSlot) -> Bool {
-        // Waiting for an index that cannot be built would also stop the delayed jobs.
-        guard needsPruning(slot), !groups[slot].topic.isIndexTooLarge else { return true }
+        guard needsPruning(slot) else { return true }
         // The first request of a session is never refused, and the next sweep repeats a failed one.
         if sessions[slot] == nil { try? submit(.prune, slot) { _ in } }
         groups.retryLater(slot)
@@ -248,7 +247,7 @@ package final class NamedSchedules: TopicComponent {
         _ slot: GroupSlot
     ) throws(APIError) -> Bool {
         if call.end == nil {
-            guard try findNames(session, slot) else { return false }
+            guard findNames(session, slot) else { return false }
             switch call.request {
             case .list(let after):
                 guard list(after: after, call, session, slot) else { return false }
@@ -275,9 +274,8 @@ package final class NamedSchedules: TopicComponent {
     }
 
     /// Continues to look up the schedules in the subject index, and returns whether all are known.
-    private func findNames(_ session: Session, _ slot: GroupSlot) throws(APIError) -> Bool {
+    private func findNames(_ session: Session, _ slot: GroupSlot) -> Bool {
         if session.scan.isDone { return true }
-        guard !groups[slot].topic.isIndexTooLarge else { throw .insufficientResources }
         groups.askForIndex(slot)
         guard !admission.awaitsIndex(slot), session.scan.pendingRead?.hasEnded != false,
             groups.withTopic(slot, { $0.appliedNextSequence }) >= session.start,

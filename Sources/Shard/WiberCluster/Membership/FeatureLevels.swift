@@ -1,7 +1,6 @@
 package import WiberBase
 import WiberLog
 import WiberMeta
-import WiberReplica
 package import WiberShardContext
 import WiberStorage
 import WiberTransport
@@ -20,7 +19,6 @@ package final class FeatureLevels {
     private let links: PeerTransport
     private let detector: FailureDetector
     private let meta: MetaStore
-    private let subjects: SubjectStore
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
@@ -29,7 +27,6 @@ package final class FeatureLevels {
         peers = lower.transport.peers
         links = lower.transport.links
         detector = lower.transport.detector
-        subjects = lower.replicas.subjects
         self.meta = meta
     }
 
@@ -41,7 +38,6 @@ package final class FeatureLevels {
         guard level > log.superblock.level else { return }
         if let conflict = ownConflict(with: level) { return shard.emit(.fatal("\(conflict)")) }
         writer.raise(to: level)
-        subjects.followLevel()
         detector.sendHeartbeats()
         // Disconnect the peers that do not support the level.
         for peerIndex in peers.indices

@@ -257,10 +257,6 @@ final class DirectGet: Job {
     }
 
     private func awaitIndex(_ slot: GroupSlot) {
-        guard !groups[slot].topic.isIndexTooLarge else {
-            context.shard.budgets.noteRefusal(by: .subjectMemory)
-            return finish(.indexTooLarge)
-        }
         groups.askForIndex(slot)
         context.shard.requestSweep()
         context.scheduler.wake(self, by: context.shard.now + .milliseconds(20))

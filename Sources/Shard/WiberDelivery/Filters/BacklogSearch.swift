@@ -119,7 +119,7 @@ final class BacklogSearch: Job {
             return 0
         }
         let isLong = exceedsSegment(start..<max(start, next))
-        let needsFiles = isLong && groups.subjectBudget.usesFiles && justifiesIndex
+        let needsFiles = isLong && justifiesIndex
         if needsFiles { groups.askForIndex(slot) }
         guard start < recentFrom || isLong, !(wantsLatest && hasReadLatest) else {
             return beginRangeSearch()

@@ -193,10 +193,6 @@ final class SubjectScans {
                 ? .success(slot) : nil
         }
         guard !group.configuration.isRestoring else { return .failure(.streamOffline) }
-        guard !group.topic.isIndexTooLarge else {
-            shard.budgets.noteRefusal(by: .subjectMemory)
-            return .failure(.insufficientResources)
-        }
         groups.askForIndex(slot)
         var hasMoved = false
         if most > 0 {

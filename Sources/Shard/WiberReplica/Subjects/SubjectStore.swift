@@ -43,7 +43,6 @@ package final class SubjectStore: TopicComponent {
         reads = IndexReads(shard, groups, jobs)
         trash = IndexTrash(shard, disk, jobs)
         reads.onDamage = { [unowned self] in didFindDamage(in: $0, of: $1) }
-        followLevel()
     }
 
     /// A topic and its files refer to each other.
@@ -59,14 +58,6 @@ package final class SubjectStore: TopicComponent {
     }
 
     // MARK: Attaching
-
-    /// Enables the files and their smaller budget, once the data directory has their feature level.
-    package func followLevel() {
-        guard log.superblock.level >= .third else { return }
-        groups.subjectBudget.usesFiles = true
-        groups.subjectBudget.limit = shard.configuration.memory.subjectCache
-        groups.requestSweepOfAll()
-    }
 
     /// Takes the files that the last process has left, before any replica is activated.
     package func load(_ directory: IndexDirectory) {
@@ -84,8 +75,7 @@ package final class SubjectStore: TopicComponent {
     ///   the entries that its files reflect.
     @discardableResult
     package func prepare(_ slot: GroupSlot) -> Bool {
-        let isWanted =
-            groups.subjectBudget.usesFiles && groups.withTopic(slot) { $0.wantsLastingIndex }
+        let isWanted = groups.withTopic(slot) { $0.wantsLastingIndex }
         guard isWanted || isInUse else { return true }
         if let topic = topics[slot] {
             if isWanted, topic.isAttached { return true }

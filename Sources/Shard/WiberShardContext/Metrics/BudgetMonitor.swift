@@ -11,7 +11,7 @@ package final class BudgetMonitor {
     static let recoveryDelay = Instant.Span.seconds(10)
     /// How long publishes must have waited for `dedup_memory`, because short waits are normal.
     static let dedupDelay = Instant.Span.seconds(1)
-    /// The same for `subject_memory` with index files, which take longer to write.
+    /// The same for `subject_memory`, whose files take longer to write.
     static let indexDelay = Instant.Span.seconds(10)
 
     /// A period in which a budget has been exhausted again and again.
@@ -42,7 +42,7 @@ package final class BudgetMonitor {
         let since = shortages[budget]?.since ?? now
         shortages[budget] = Shortage(since: since, lastSeen: now)
         guard budget != .dedupMemory || since + Self.dedupDelay <= now,
-            budget != .subjectMemory || use.cached == 0 || since + Self.indexDelay <= now,
+            budget != .subjectMemory || since + Self.indexDelay <= now,
             exhausted.insert(BudgetSet(budget)).inserted
         else { return nil }
         var metadata = [("budget", budget.name)]

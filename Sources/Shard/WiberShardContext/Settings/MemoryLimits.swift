@@ -11,12 +11,8 @@ public struct MemoryLimits: Equatable, Sendable {
     public var total: Int?
     /// Bytes for message IDs within their deduplication windows (`dedup_memory`).
     public var ids = DedupBudget.limitDefault
-    /// Bytes for the subject index below feature level 3 (`subject_memory`).
-    ///
-    /// Setting it also sets ``subjectCache``.
-    public var subjects = SubjectBudget.limitDefault { didSet { subjectCache = subjects } }
-    /// Bytes for the subject index from feature level 3 on, where the rest is in files.
-    public var subjectCache = 384 << 20
+    /// Bytes for the part of the subject indexes that is in memory (`subject_memory`).
+    public var subjects = SubjectBudget.limitDefault
     /// Bytes for the expiry times of messages with a TTL (`ttl_memory`).
     public var timesToLive = DeadlineBudget.limitDefault
     /// Bytes for the consumers of the topics that the node leads (`consumer_memory`).
@@ -30,11 +26,11 @@ public struct MemoryLimits: Equatable, Sendable {
     /// The size on this node of a buffer that has `standard` bytes on a large machine.
     package func buffer(_ standard: Int) -> Int { standard * buffers / Self.standardBuffers }
 
-    /// An estimate of the resident bytes when all budgets are full, at feature level 3.
+    /// An estimate of the resident bytes when all budgets are full.
     package func needed(clients: Int, archive: Int) -> Int {
         // The indexes for filters take half of consumer_memory again.
         let parts = [
-            ids, subjectCache, timesToLive, consumers, consumers / 2, buffers, clients, archive,
+            ids, subjects, timesToLive, consumers, consumers / 2, buffers, clients, archive,
         ]
         // The cap keeps absurd settings from overflowing.
         let sum = parts.reduce(0) { $0 + min($1, 1 << 48) }

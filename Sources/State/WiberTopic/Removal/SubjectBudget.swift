@@ -2,10 +2,8 @@ package import WiberBase
 
 /// The memory for subject indexes, shared by all topics of a shard.
 ///
-/// With index files, half of it is for rows and half for the files' filters, and it refuses nothing.
-///
-/// Without them, leaders refuse new subjects when the budget is used up. Followers may exceed it,
-/// because they must index everything in the log. Small indexes may exceed it by a quarter.
+/// Half of it is for rows, and half for the filters of the index files. It refuses nothing, because
+/// the rows that do not fit move to files (decision 119).
 public final class SubjectBudget {
     /// The memory of one topic's index, in bytes.
     struct Charge: Equatable {
@@ -14,52 +12,33 @@ public final class SubjectBudget {
         var unwritten = 0
         /// The total if the index is small, and otherwise zero.
         var small = 0
-        /// The total if the index is not small and no setting depends on it, and otherwise zero.
-        var optional = 0
     }
 
     /// The sums of all charges, in one value so that a change needs one exclusivity check.
     private struct Totals {
-        var shares: SharedBudget
-        /// The small indexes, which are also part of `shares`.
+        var total = 0
+        /// The small indexes, which are also part of `total`.
         var reserve: SharedBudget
-        var usesFiles = false
         var unwritten = 0
-        var optional = 0
-        /// The lowest `unwritten` since the files were enabled.
-        var inherited = 0
         /// The number of topics that have any rows in memory, and that have unwritten ones.
         var topicCounts = (caching: 0, writing: 0)
 
         mutating func change(from before: Charge, to after: Charge, in account: AccountName) {
-            shares.charge(after.total - before.total, to: account)
+            total += after.total - before.total
             reserve.charge(after.small - before.small, to: account)
             unwritten += after.unwritten - before.unwritten
-            inherited = usesFiles ? min(inherited, unwritten) : unwritten
-            optional += after.optional - before.optional
             topicCounts.caching += after.total.signum() - before.total.signum()
             topicCounts.writing += after.unwritten.signum() - before.unwritten.signum()
         }
     }
 
     /// The default limit, in bytes.
-    public static let limitDefault = 1 << 30
+    public static let limitDefault = 384 << 20
 
     /// The limit, in bytes.
-    public var limit: Int {
-        get { totals.shares.limit }
-        set {
-            totals.shares.limit = newValue
-            totals.reserve.limit = newValue / 4
-        }
-    }
+    public var limit: Int { didSet { totals.reserve.limit = limit / 4 } }
     /// The bytes that all topics use together.
-    public var used: Int { totals.shares.used + filterBytes }
-    /// Whether indexes may move to files, which needs feature level 3.
-    public var usesFiles: Bool {
-        get { totals.usesFiles }
-        set { totals.usesFiles = newValue }
-    }
+    public var used: Int { cacheBytes + filterBytes }
     /// Whether no file can be written, so that unwritten rows may take the whole budget or 64 MiB.
     ///
     /// A purge by subject, which may be needed to free the disk, waits for a complete index.
@@ -73,8 +52,6 @@ public final class SubjectBudget {
 
     /// The work in the indexes since ``takeSteps()``.
     var steps = 0
-    /// The bytes of the indexes that are neither small nor needed by a setting.
-    var optionalBytes: Int { totals.optional }
     private var totals: Totals
 
     /// Creates an unused budget of `limit` bytes.
@@ -84,10 +61,8 @@ public final class SubjectBudget {
 
     /// Creates a budget that accounts share.
     package init(limit: Int, seed: UInt64, _ tenancy: Tenancy) {
-        totals = Totals(
-            shares: SharedBudget(limit: limit, tenancy),
-            reserve: SharedBudget(limit: limit / 4, tenancy)
-        )
+        totals = Totals(reserve: SharedBudget(limit: limit / 4, tenancy))
+        self.limit = limit
         self.seed = seed
     }
 
@@ -101,27 +76,25 @@ public final class SubjectBudget {
         totals.change(from: before, to: after, in: account)
     }
 
-    // MARK: With files
+    // MARK: Shares
 
     /// The bytes of all topics' subjects and rows in memory.
-    public var cacheBytes: Int { totals.shares.used }
+    public var cacheBytes: Int { totals.total }
     /// The limit on ``cacheBytes``, beyond which subjects are evicted.
     public var cacheShare: Int { limit / 2 }
     /// The limit on ``filterBytes``.
     public var filterShare: Int { limit / 2 }
     /// The usual limit on ``unwrittenBytes``, beyond which the topics with the most of them wait.
     public var unwrittenShare: Int { limit / 4 }
-    /// The present limit, which lets publishes continue while a whole index first moves to files.
-    var unwrittenLimit: Int { max(unwrittenShare, totals.inherited + unwrittenShare / 2) }
     /// Whether the topic with the most unwritten rows should write a file.
-    public var needsWrite: Bool { usesFiles && unwrittenBytes > unwrittenShare / 2 }
+    public var needsWrite: Bool { unwrittenBytes > unwrittenShare / 2 }
     /// Whether subjects should be evicted.
-    public var needsEviction: Bool { usesFiles && cacheBytes > cacheShare }
+    public var needsEviction: Bool { cacheBytes > cacheShare }
 
     /// Whether too many rows are unwritten, and a topic has more than an equal share of them.
     func hasTooManyUnwritten(_ charge: Charge) -> Bool {
         guard unwrittenBytes > unwrittenShare else { return false }
-        let share = isDiskFull ? max(limit, 64 << 20, unwrittenLimit) : unwrittenLimit
+        let share = isDiskFull ? max(limit, 64 << 20) : unwrittenShare
         return unwrittenBytes > share && charge.unwritten * totals.topicCounts.writing > share
     }
 
@@ -130,20 +103,13 @@ public final class SubjectBudget {
         needsEviction && charge.total * totals.topicCounts.caching > cacheShare
     }
 
-    // MARK: Without files
+    // MARK: Temporary indexes
 
-    /// Whether the largest optional index should be dropped.
-    public var needsDrop: Bool { !usesFiles && used >= limit && optionalBytes > 0 }
     /// The size up to which an index is small, in bytes.
     var smallBytes: Int { limit / 256 }
 
-    /// Whether an index may stay and grow although the budget is used up.
+    /// Whether a temporary index, which has no files, may stay although the budget is used up.
     func spares(_ charge: Charge, in account: AccountName) -> Bool {
         charge.total <= smallBytes && totals.reserve.hasSpace(for: 1, in: account)
-    }
-
-    /// Whether an index may get another subject.
-    func hasSpace(beside charge: Charge, in account: AccountName) -> Bool {
-        usesFiles || totals.shares.hasSpace(for: 1, in: account) || spares(charge, in: account)
     }
 }

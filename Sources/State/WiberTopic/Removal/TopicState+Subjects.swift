@@ -19,8 +19,6 @@ extension TopicState {
     var index: MessageIndex? { subjects.index }
     /// Whether the topic needs a subject index.
     public var wantsIndex: Bool { subjects.isWanted }
-    /// Whether the index is needed, but did not fit the ``SubjectBudget``.
-    public var isIndexTooLarge: Bool { !wantsIndex && subjects.wasOverBudget }
     /// Whether the index covers every message, including those in the open chunk.
     public var isIndexComplete: Bool { subjects.index?.next == openChunk.next }
     /// The number of indexed subjects, or `nil` unless the index is complete and in memory.
@@ -30,7 +28,7 @@ extension TopicState {
         isIndexComplete && isIndexInMemory && subjects.jobs == nil ? index?.subjectCount : nil
     }
 
-    /// Requests the index, unless it has already proved too large.
+    /// Requests the index, which then stays however large the topic grows.
     public mutating func askForIndex() { subjects.ask() }
 
     /// Whether the log has yet to tell the other replicas that requests need the index.
@@ -198,21 +196,6 @@ extension TopicState {
     /// - Throws: ``AdmissionRefusal/subjectsUnknown`` if the index or the subject is not loaded.
     public func newestSequence(of body: MessageBody) throws(AdmissionRefusal) -> Sequence {
         try CachedSubject(of: body, in: self).newest(in: self)
-    }
-
-    /// The memory that ``dropIndexForMemory()`` frees, or zero if the index is small or required.
-    public var optionalIndexBytes: Int { subjects.charged.optional }
-
-    /// Drops an index that no setting depends on, until there is space for it again.
-    public mutating func dropIndexForMemory() {
-        subjects.dropForMemory(liveMessages: tail.liveMessages)
-    }
-
-    /// Whether the message's subject is already indexed or fits the ``SubjectBudget``.
-    @inline(__always)
-    func hasSpace(for body: MessageBody) -> Bool {
-        !configuration.needsSubjectIndex || !isIndexComplete
-            || subjects.hasSpace(for: body)
     }
 
     mutating func noteIndexMemory() { subjects.noteMemory(liveMessages: tail.liveMessages) }

@@ -28,12 +28,8 @@ struct TopicSubjects {
     var deferred = DeferredRemovals()
     /// The number of a subject's newest rows that a publish needs for a limit or a rollup.
     private(set) var depth = TopicSubjects.loadedRowsMax
-    /// The sizes of the index and of the topic when the index was dropped for lack of memory.
-    private var dropped: (bytes: Int, messages: UInt64)?
     private var request = Request.none
-    /// Whether a per-subject limit or counters need the index, which then stays even over budget.
-    private var isRequired = false
-    /// Whether the settings let clients send requests that need the index.
+    /// Whether a setting needs the index, or lets clients send requests that need it.
     private var isExpected = false
     private var isRestoring = false
     /// `nil` unless the topic is a part of a job queue.
@@ -58,35 +54,22 @@ struct TopicSubjects {
     // MARK: Keeping the index
 
     /// Whether a setting or a request needs the index.
-    var isWanted: Bool {
-        !isRestoring && (isRequired || request != .none || isExpected && !wasOverBudget)
-    }
-
-    /// Whether the index was dropped for lack of memory, and would still not fit.
-    var wasOverBudget: Bool {
-        guard let bytes = dropped?.bytes, !budget.usesFiles else { return false }
-        return budget.limit - budget.used < bytes + min(bytes, budget.limit / 8)
-    }
+    var isWanted: Bool { !isRestoring && (isExpected || request != .none) }
 
     /// Whether the index stays when the topic grows.
-    var isLasting: Bool { isRequired || isExpected || request == .lasting }
+    var isLasting: Bool { isExpected || request == .lasting }
 
     /// Whether requests need a lasting index, which the settings alone would not keep.
-    var isOnlyRequested: Bool { request == .lasting && !isRequired && !isExpected }
+    var isOnlyRequested: Bool { request == .lasting && !isExpected }
 
-    /// Gives an index that was too large another chance, once half of the messages are gone.
-    mutating func didShrink(to liveMessages: UInt64) {
-        if let messages = dropped?.messages, liveMessages <= messages / 2 { dropped = nil }
-    }
-
-    /// Applies new settings, and gives an index that was too large another chance.
+    /// Applies new settings, and drops an index that is no longer needed.
     mutating func configure(_ configuration: TopicConfiguration) {
-        isRequired = configuration.needsSubjectIndex
         jobs = JobReader(configuration)
         // A standby keeps the index too, so that its promotion need not read the topic.
         let intended = configuration.intended
         isExpected =
-            intended.needsSubjectIndex || intended.allowsRollup || intended.stream.allowsDirectGet
+            configuration.needsSubjectIndex || intended.needsSubjectIndex || intended.allowsRollup
+            || intended.stream.allowsDirectGet
             || intended.stream.deleteMarkerTimeToLive > 0
         isRestoring = configuration.isRestoring
         let limit = Int(min(configuration.retention.maxPerSubject ?? 0, 1 << 40))
@@ -95,16 +78,15 @@ struct TopicSubjects {
             limit <= Self.loadedRowsMax || configuration.stream.discardsNewPerSubject
             || !configuration.quota.isUnlimited
         depth = Self.loadedRowsMax + (isCounted ? limit : 0)
-        dropped = nil
         if !isWanted { drop() }
     }
 
-    /// Requests the index, unless it has already proved too large.
-    mutating func ask() { request = wasOverBudget ? .none : .lasting }
+    /// Requests a lasting index.
+    mutating func ask() { request = .lasting }
 
     /// Requests the index of a small topic, which is dropped again once the topic has grown.
     mutating func askIfSmall(_ topic: Tail) {
-        guard request == .none, !wasOverBudget, topic.liveMessages <= Self.small.messages,
+        guard request == .none, topic.liveMessages <= Self.small.messages,
             topic.liveBytes <= Self.small.bytes
         else { return }
         request = .whileSmall
@@ -112,39 +94,16 @@ struct TopicSubjects {
 
     /// Creates the index if it is needed, and advances it to `first`.
     mutating func begin(from first: Sequence) {
-        if isWanted, index == nil {
-            index = MessageIndex(from: first, seed: budget.seed)
-            dropped = nil
-        }
+        if isWanted, index == nil { index = MessageIndex(from: first, seed: budget.seed) }
         index?.skip(to: first)
     }
 
-    /// Whether the message's subject is already indexed or fits the budget.
-    func hasSpace(for body: MessageBody) -> Bool {
-        budget.hasSpace(beside: charged, in: account) || number(of: body) != nil
-    }
-
-    /// Updates the budget, and drops the index if it is over budget and no limit depends on it.
+    /// Updates the budget, and drops a temporary index if the topic has grown or the memory is full.
     mutating func noteMemory(liveMessages: UInt64) {
         charge()
-        guard index != nil, !isRequired else { return }
-        if !isLasting, liveMessages > 2 * Self.small.messages { return drop() }
-        guard budget.used > budget.limit, !(budget.usesFiles && isLasting),
-            !budget.spares(charged, in: account)
-        else { return }
-        // If another index may be larger, the next sweep drops the largest one.
-        if !isLasting || 2 * charged.optional >= budget.optionalBytes
-            || budget.used - budget.limit > budget.limit / 4
-        {
-            dropForMemory(liveMessages: liveMessages)
-        }
-    }
-
-    /// Drops an optional index until there is more space for it.
-    mutating func dropForMemory(liveMessages: UInt64) {
-        guard !isRequired else { return charge() }
-        if isLasting { dropped = (charged.total, liveMessages) }
-        drop()
+        guard index != nil, !isLasting else { return }
+        let lacksSpace = budget.used > budget.limit && !budget.spares(charged, in: account)
+        if lacksSpace || liveMessages > 2 * Self.small.messages { drop() }
     }
 
     private mutating func drop() {
@@ -164,7 +123,6 @@ struct TopicSubjects {
         new.total = (loader == nil ? index?.byteCount : index?.allocatedBytes) ?? 0
         new.unwritten = isLasting ? index?.unwrittenBytes ?? 0 : 0
         new.small = new.total <= budget.smallBytes ? new.total : 0
-        new.optional = isRequired ? 0 : new.total - new.small
         guard new != charged else { return }
         budget.change(from: charged, to: new, in: account)
         charged = new

@@ -25,8 +25,6 @@ public enum Admission: Equatable, Sendable {
 public enum AdmissionRefusal: Error, Equatable, Sendable {
     /// The IDs on disk have yet to be checked, or those in memory have yet to move there.
     case idsUnavailable
-    /// The node's ``SubjectBudget`` has no space for another subject, or for the subject index.
-    case subjectMemoryFull
     /// The publish needs the subject index, which is still being built, read or written.
     case subjectsUnknown
     /// The node's ``DeadlineBudget`` has no space for another message with a TTL.

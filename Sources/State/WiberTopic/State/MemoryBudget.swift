@@ -16,8 +16,8 @@ extension DedupBudget: MemoryBudget {
 }
 
 extension SubjectBudget: MemoryBudget {
-    package var cachedBytes: Int { usesFiles ? used : 0 }
-    package var isExhausted: Bool { usesFiles ? unwrittenBytes > unwrittenLimit : used >= limit }
+    package var cachedBytes: Int { used }
+    package var isExhausted: Bool { unwrittenBytes > unwrittenShare }
 }
 
 extension DeadlineBudget: MemoryBudget {

@@ -100,8 +100,7 @@ extension TopicState {
     ) throws(AdmissionRefusal) -> Admission? {
         if conditions.replaced != nil, !mayReplace { return .refused(.subjectsUnknown) }
         if conditions.needsIndex || configuration.stream.discardsNewPerSubject {
-            if awaitsIndex() { return .refused(.subjectsUnknown) }
-            guard isIndexComplete else { return .refused(.subjectMemoryFull) }
+            if awaitsIndex() || !isIndexComplete { return .refused(.subjectsUnknown) }
         }
         if case .some = configuration.stream.copying.republish, subjectLoader != nil {
             _ = try newestSequence(of: body)  // The republished message names it.
@@ -130,10 +129,9 @@ extension TopicState {
         return try reachesFloor(rollup, body) ? .refused(.kept) : nil
     }
 
-    /// The refusal for a message that a memory budget has no space for.
+    /// The refusal for a message that the ``DeadlineBudget`` has no space for.
     @inline(__always)
     func refusalForMemory(_ body: MessageBody) -> AdmissionRefusal? {
-        guard hasSpace(for: body) else { return .subjectMemoryFull }
         // An expiry time can be forgotten, unlike a schedule or a message that never expires.
         let isPinned = body.timeToLive ?? 0 >= MessageBody.timeToLiveMax
         return isPinned && !deadlines.hasSpace ? .deadlineMemoryFull : nil

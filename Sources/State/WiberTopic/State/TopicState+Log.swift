@@ -101,7 +101,6 @@ extension TopicState {
         if hasGone || committed.firstSequence > first {
             sweepSubjectsAgain()
             pruneDeadlines()
-            subjects.didShrink(to: committed.liveMessages)
         }
         // While the configuration may be stale, the real window may be longer than the known one.
         if !limitsWait { ids.expire(at: committed.lastTime) }

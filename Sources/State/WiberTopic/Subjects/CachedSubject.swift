@@ -173,7 +173,7 @@ struct CachedSubject {
     /// Queues the removal of messages before `end`, and returns whether none of them is left.
     private func removeAll(before end: Sequence, in topic: inout TopicState) -> Bool {
         let space = TopicState.removalQueueMax - topic.removals.queueCount
-        // Only the feature level of index files lets a chunk say that a rollup continues.
+        // Without files, all rows are in memory, and the rollup takes them at once.
         let most = topic.storedRows == nil ? .max : max(space, TopicSubjects.loadedRowsMax)
         let rows = oldest(most, before: end, in: &topic)
         for row in rows { topic.removals.addRolledUp(row) }

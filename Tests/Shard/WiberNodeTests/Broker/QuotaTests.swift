@@ -200,23 +200,4 @@ struct QuotaTests {
             "\(reply)"
         )
     }
-
-    @Test func `the subject index respects its memory limit below level 3`() {
-        var options = NodeHarness.Options()
-        options.nodes = 1
-        options.memory.subjects = 20_000
-        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
-        var topic = TopicConfiguration(name: "keys", replicas: 1)
-        topic.retention.maxPerSubject = 1
-        options.topics = [topic]
-        let harness = NodeHarness(options)
-        #expect(harness.run { harness.leader("keys") != nil })
-        let replies = (0..<400).lazy.map { harness.ask(node: 0, "PUB keys.\($0) x").first ?? "" }
-        let refusal = replies.first { $0.hasPrefix("ERR") } ?? ""
-        #expect(refusal.contains("The subject index (subject_memory) is full"), "\(refusal)")
-        #expect(
-            harness.run { harness.machines[0].core?.budget("subject_memory", "exhausted") == 1 }
-        )
-        #expect(harness.ask(node: 0, "PUB keys.0 again").first?.hasPrefix("OK") == true)
-    }
 }

@@ -9,11 +9,8 @@ import WiberTopic
 @Suite("Backlogs and consumer_memory (decision 121)")
 struct BacklogCacheTests {
     /// Returns a node on which the consumers `C0` to `C3` each have every fourth of 3,200 messages.
-    private func shrunk(_ settings: String = "", level: FeatureLevel = .third) -> NodeHarness {
-        let harness = NodeHarness.single(settings) { options in
-            options.memory.consumers = 26 << 10
-            options.release = Release(name: "test", levels: LevelRange(.base, level))
-        }
+    private func shrunk(_ settings: String = "") -> NodeHarness {
+        let harness = NodeHarness.single(settings) { $0.memory.consumers = 26 << 10 }
         harness.addConsumers((0..<4).map { ("C\($0)", #""filter_subject":"s.\#($0).*""#) })
         for _ in 0..<8 {
             harness.store(subjects: (0..<400).map { "s.\($0 % 4).\($0 % 5)" }, size: 20)
@@ -50,9 +47,8 @@ struct BacklogCacheTests {
         return harness.streams("INFO.S").number(of: "messages") == count
     }
 
-    @Test(arguments: [FeatureLevel.second, .third])
-    func `a shrunk backlog is counted exactly, and delivered in full`(level: FeatureLevel) {
-        let harness = shrunk(level: level)
+    @Test func `a shrunk backlog is counted exactly, and delivered in full`() {
+        let harness = shrunk()
         #expect(pending("C0", harness) == 800)
         #expect(metric("backlog_searches_total", harness) == 0)
         _ = harness.streams("PURGE.S", #"{"filter":"s.0.3"}"#)

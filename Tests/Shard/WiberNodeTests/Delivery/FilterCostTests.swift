@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberLog
 import WiberShardContext
 import WiberSubject
 
@@ -12,8 +13,8 @@ struct FilterCostTests {
         ["s.a.*", "s.*.3", "s.c.0"], ["s.b.1", "s.c.*"],
     ]
 
-    /// A release whose long searches use range indexes, and do not ask for the subject index.
-    private static let secondLevel = Release(name: "0.2", levels: LevelRange(.base, .second))
+    /// A segment size that holds all messages of a test, so that no search asks for the subject index.
+    private static let largeSegment = 1 << 20
 
     private static func settings(_ filters: [String]) -> String {
         #""filter_subjects":[\#(filters.map { "\"\($0)\"" }.joined(separator: ","))]"#
@@ -32,7 +33,7 @@ struct FilterCostTests {
     }
 
     @Test func `only the first filtered consumer of a plain stream reads the log`() {
-        let harness = NodeHarness.single { $0.release = Self.secondLevel }
+        let harness = NodeHarness.single { _ in }
         harness.store(letters: "abacb")
         harness.fill("s.other.x", rounds: 40)
         harness.upload(["s.a", "s.other.large"], size: 70_000)
@@ -44,7 +45,6 @@ struct FilterCostTests {
         let cases: [(settings: String, pending: UInt64)] = [
             (#""filter_subject":"s.a""#, 3), (#""filter_subject":"*.other.*""#, 401),
             (#""filter_subjects":["s.b","s.c"]"#, 2), (#""filter_subject":"s.*.none""#, 0),
-            (#""filter_subject":"s.*","deliver_policy":"last_per_subject""#, 3),
             (#""filter_subject":"s.a","deliver_policy":"by_start_sequence","opt_start_seq":2"#, 2),
         ]
         for (number, (settings, pending)) in cases.enumerated() {
@@ -59,13 +59,22 @@ struct FilterCostTests {
         memory: Int,
         usesIndex: Bool
     ) {
-        let harness = NodeHarness.single { if !usesIndex { $0.release = Self.secondLevel } }
+        let harness = NodeHarness.single {
+            if !usesIndex { $0.log.segmentSize = Self.largeSegment }
+        }
         var random = RandomSource(seed: 7)
         let subjects = Self.subjects(4_000, &random)
         for start in stride(from: 0, to: subjects.count, by: 500) {
             harness.store(subjects: Array(subjects[start..<start + 500]), size: 40)
         }
-        _ = harness.streams("PURGE.S", #"{"filter":"s.*.4"}"#)
+        if usesIndex {
+            _ = harness.streams("PURGE.S", #"{"filter":"s.*.4"}"#)
+        } else {
+            // A purge by subject would give the topic an index.
+            for index in subjects.indices where subjects[index].hasSuffix("4") {
+                _ = harness.streams("MSG.DELETE.S", #"{"seq":\#(index + 1),"no_erase":true}"#)
+            }
+        }
         let live = subjects.indices.filter { !subjects[$0].hasSuffix("4") }
         var cases: [(settings: String, sequences: [Int])] = []
         for filters in Self.filters {
@@ -149,7 +158,7 @@ struct FilterCostTests {
     @Test func `a new consumer whose backlog exceeds the memory for consumers is refused`() {
         let harness = NodeHarness.single {
             $0.memory.consumers = 80 << 10
-            $0.release = Self.secondLevel
+            $0.log.segmentSize = Self.largeSegment
         }
         harness.store(subjects: (0..<3_000).map { "s.k.\($0)" })
         let latest = #""filter_subject":"s.>","deliver_policy":"last_per_subject""#

@@ -11,7 +11,6 @@ struct BudgetTests {
     /// Measures a budget every 100 ms, and returns the log lines with their times in tenths of a second.
     private func lines(
         of budget: Budget,
-        cached: Int = 0,
         until end: UInt64,
         isExhausted: (UInt64) -> Bool
     ) -> [String] {
@@ -20,7 +19,6 @@ struct BudgetTests {
             let use = BudgetUse(
                 budget,
                 used: 1,
-                cached: cached,
                 limit: 1,
                 isExhausted: isExhausted(tenth)
             )
@@ -66,8 +64,8 @@ struct BudgetTests {
     }
 
     @Test func `an index that cannot be written is reported, but a short wait is not`() {
-        #expect(lines(of: .subjectMemory, cached: 1, until: 300) { $0 % 50 != 0 }.isEmpty)
-        let lines = lines(of: .subjectMemory, cached: 1, until: 300) { $0 <= 150 }
+        #expect(lines(of: .subjectMemory, until: 300) { $0 % 50 != 0 }.isEmpty)
+        let lines = lines(of: .subjectMemory, until: 300) { $0 <= 150 }
         #expect(lines == ["100 budget exhausted", "250 budget recovered"])
     }
 

@@ -81,18 +81,6 @@ struct IndexLifeCycleTests {
         #expect(!files(harness).isEmpty)
     }
 
-    @Test func `files begin when the level rises`() {
-        let harness = harness {
-            $0.memory.subjects = 1 << 20
-            $0.release = Release(name: "0.2", levels: LevelRange(.base, .second))
-        }
-        #expect(files(harness).isEmpty)
-        harness.machines[0].release = .current
-        harness.restartNode()
-        #expect(harness.run { !files(harness).isEmpty })
-        expectAnswers(harness)
-    }
-
     @Test(arguments: [false, true])
     func `a start adopts the files`(losesPower: Bool) {
         let harness = harness()

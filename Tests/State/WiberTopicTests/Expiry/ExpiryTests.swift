@@ -102,7 +102,6 @@ struct ExpiryTests {
     private func restarted(subjectMemory: Int) -> (topic: TopicState, log: [Chunk]) {
         var leader = TopicState(configuration: configuration)
         let budget = SubjectBudget(limit: subjectMemory)
-        budget.usesFiles = true
         var topic = TopicState(configuration: configuration, subjects: budget)
         var log: [Chunk] = []
         for index in 1...6 as ClosedRange<UInt64> {

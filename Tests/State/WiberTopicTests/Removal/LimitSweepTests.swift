@@ -45,7 +45,6 @@ final class LimitSweepTests {
     /// Replaces the leader with a replica that has just started.
     private func elect() {
         let budget = SubjectBudget()
-        budget.usesFiles = true
         topic = TopicState(configuration: settings, subjects: budget)
         for chunk in log { topic.recovered(chunk, digester: digester) }
         topic.useStoredRows(files, before: Sequence(9))

@@ -68,42 +68,31 @@ struct SubjectLimitTests {
         #expect(topic.finished(at: 3, term: 2).removals == [Removal(first: Sequence(1), count: 1)])
     }
 
-    @Test func `a new subject is refused once the memory budget is used up`() {
+    @Test func `a full memory budget refuses no subject`() {
         let subjects = SubjectBudget(limit: 1_000)
         var topic = TopicState(
             configuration: configuration(.init(maxPerSubject: 1)),
             subjects: subjects
         )
-        var stored = 0
-        var refused: Admission?
-        for number in 0..<20 {
-            let admission = topic.publish("x", subject: "t.\(number)", wall: 1)
-            if case .accepted = admission { stored += 1 } else { refused = admission }
-        }
-        #expect((2...6).contains(stored) && subjects.used >= subjects.limit)
-        #expect(refused == .refused(.subjectMemoryFull))
-        guard case .accepted = topic.publish("y", subject: "t.0", wall: 2) else {
-            Issue.record("a subject that there is was refused")
-            return
-        }
+        for number in 0..<20 { _ = topic.publish("x", subject: "t.\(number)", wall: 1) }
+        #expect(topic.admittedNextSequence == Sequence(21))
+        #expect(subjects.used > subjects.limit)
         topic.truncated(from: LogIndex(1), last: nil)
         #expect(subjects.used == 0)
     }
 
-    @Test func `a requested index that exceeds the budget is not rebuilt`() {
+    @Test(arguments: [false, true])
+    func `only a temporary index is dropped if it exceeds the budget`(isLasting: Bool) {
         let subjects = SubjectBudget(limit: 1_000)
         var topic = TopicState(configuration: configuration(), subjects: subjects)
         for number in 0..<20 { _ = topic.publish("x", subject: "t.\(number)", wall: 1) }
         let chunk = topic.finished(at: 1)
         topic.applied(chunk)
-        var conditions = PublishConditions()
-        conditions.lastSubjectSequence = 0
-        func publish() -> Admission { topic.publish("x", subject: "u", conditions, wall: 2) }
-        #expect(publish() == .refused(.subjectsUnknown))
+        if isLasting { topic.askForIndex() } else { topic.askForIndexIfSmall() }
         #expect(topic.indexNeeds() == Sequence(1))
         topic.feedIndex(chunk)
-        #expect(topic.isIndexTooLarge && topic.indexNeeds() == nil && subjects.used == 0)
-        #expect(publish() == .refused(.subjectMemoryFull))
+        #expect(topic.isIndexComplete == isLasting)
+        #expect((subjects.used > 0) == isLasting)
         #expect(topic.indexNeeds() == nil)
     }
 

@@ -16,7 +16,6 @@ final class CachingLeader {
         var settings = configuration(.init(maxPerSubject: limit))
         settings.allowsRollup = true
         budget = other ?? SubjectBudget(limit: 0)
-        budget.usesFiles = true
         files = MemoryStoredRows(rowsMax: rowsMax)
         topic = TopicState(configuration: settings, subjects: budget)
         _ = topic.awaitsIndex()

@@ -223,44 +223,4 @@ struct SubjectCacheTests {
         }
         #expect(follower.topic.isIndexComplete)
     }
-
-    @Test func `publishes do not wait for the rows from before the level rose`() {
-        let leader = CachingLeader(sharing: SubjectBudget(limit: 16_000))
-        func store(_ numbers: Range<Int>) {
-            for number in numbers { leader.publish("t.\(number)") }
-            leader.commit()
-        }
-        leader.budget.usesFiles = false
-        store(0..<40)
-        leader.budget.usesFiles = true
-        store(40..<45)
-        #expect(leader.budget.needsWrite)
-        #expect(!leader.budget.isExhausted)
-        #expect(!leader.topic.awaitsIndexWrite)
-        store(45..<60)
-        #expect(leader.topic.awaitsIndexWrite)
-        leader.spill()
-        store(60..<90)
-        #expect(leader.topic.awaitsIndexWrite)
-    }
-
-    @Test func `without files, a full budget spares small indexes and later restores others`() {
-        let budget = SubjectBudget(limit: 256_000)
-        func topic(subjects count: Int, limit: UInt64? = nil) -> TopicState {
-            let settings = configuration(.init(maxPerSubject: limit))
-            var topic = TopicState(configuration: settings, subjects: budget)
-            for key in 0..<count {
-                _ = topic.publish("x", subject: "t.\(key)", expecting(0), wall: 1)
-            }
-            return topic
-        }
-        var bucket = topic(subjects: 1_500, limit: 1)
-        #expect(budget.isExhausted)
-        #expect(topic(subjects: 2).admittedNextSequence == Sequence(3))
-        #expect(topic(subjects: 2, limit: 1).admittedNextSequence == Sequence(3))
-        let larger = topic(subjects: 20)
-        #expect(larger.isIndexTooLarge)
-        bucket.truncated(from: LogIndex(1), last: nil)
-        #expect(!larger.isIndexTooLarge)
-    }
 }

@@ -101,7 +101,6 @@ final class SessionLease {
         guard failure == nil else { return }
         (waiters, isDirty) = ((waiters.writing + waiters.next, []), false)
         willSave?()
-        record.history = space.store.upgraded(record.history)
         let payload = isDeleted ? [] : record.encode()
         space.context.shard.work.charge(formatted: payload.count)
         let epochs = space.store.epochs

@@ -4,8 +4,8 @@ import WiberMQTT
 /// The state of a session, as the topic for sessions stores it.
 ///
 /// The encoding has a version byte, and then the fields in the order of ``encode()``. Integers are
-/// little-endian, and lists and bytes follow their 32-bit count. Release 0.1 ignores the fields after
-/// the subscriptions, and does not write them.
+/// little-endian, and lists and bytes follow their 32-bit count. Eight bytes before
+/// ``sentThrough`` are reserved.
 struct SessionRecord {
     /// The only lease that may change the record.
     struct Holder: Equatable {
@@ -20,15 +20,12 @@ struct SessionRecord {
         var delay: UInt32
         /// Makes the message ID, so that two nodes that publish the will store it once.
         var number: UInt64
-        /// `nil` in a record of release 0.1.
-        var author: WillAuthor?
+        var author: WillAuthor
     }
 
     /// One life of the topic for messages, within which a sequence means one message.
     struct History: Equatable {
-        /// Zero from feature level 3 on, because a standby has other groups.
-        var topic = GroupID.zero
-        /// Differs after a recovery or a restore; 0 in a record of release 0.1.
+        /// Differs after a recovery or a restore, but is the same on a standby; 0 if unknown.
         var stamp: UInt64 = 0
     }
 
@@ -67,7 +64,7 @@ struct SessionRecord {
     var clientID: [UInt8] = []
     /// The name of the client's user, which is empty without authentication.
     var user: [UInt8] = []
-    /// The ID of that user if the cluster stores it, which needs feature level 3.
+    /// The ID of that user if the cluster stores it.
     var storedUserID: UInt64?
     /// The name of the node that has the connection, or had the last one.
     var nodeName: [UInt8] = []
@@ -125,7 +122,7 @@ struct SessionRecord {
         if let will { Self.encode(will, into: &bytes) }
         for name in [clientID, user, nodeName] { bytes.appendBlob(name) }
         bytes.append(hasConsumer ? 1 : 0)
-        bytes.appendInteger(history.topic.rawValue)
+        bytes.appendInteger(UInt64.zero)
         bytes.appendInteger(sentThrough)
         bytes.appendInteger(UInt32(outgoing.count))
         for delivery in outgoing {
@@ -144,7 +141,7 @@ struct SessionRecord {
         bytes.appendInteger(UInt32(kept.count))
         for subscription in kept { Self.encode(subscription, into: &bytes) }
         bytes.appendInteger(history.stamp)
-        will?.author?.encode(into: &bytes)
+        will?.author.encode(into: &bytes)
         if let storedUserID { bytes.appendInteger(storedUserID) }
         return bytes
     }
@@ -184,6 +181,7 @@ struct SessionRecord {
                 try record.readTimes(&reader)
                 guard !onlyTimes else { return record }
                 try record.readRest(&reader)
+                // In backups of commit c7260db3, a record can end before the stamp and the author.
                 if reader.remaining > 0 { record.history.stamp = try reader.integer() }
                 if reader.remaining > 0, record.will != nil {
                     record.will?.author = try WillAuthor(&reader)
@@ -226,7 +224,9 @@ struct SessionRecord {
         publish.isRetained = headers.retainedSequence != nil
         publish.properties.expiry = headers.expiresAt.map { UInt32(clamping: $0) }
         publish.payload = try reader.blob()
-        will = Will(publish: publish, delay: try reader.integer(), number: try reader.integer())
+        let delay: UInt32 = try reader.integer()
+        let number: UInt64 = try reader.integer()
+        will = Will(publish: publish, delay: delay, number: number, author: WillAuthor())
     }
 
     private mutating func readRest(_ reader: inout ByteReader) throws(CodecError) {
@@ -234,7 +234,7 @@ struct SessionRecord {
         user = try Self.blob(&reader, most: Int(UInt16.max))
         nodeName = try Self.blob(&reader, most: Int(UInt16.max))
         hasConsumer = try reader.integer(UInt8.self) == 1
-        history.topic = try reader.identifier()
+        _ = try reader.integer(UInt64.self)
         sentThrough = try reader.integer()
         for _ in 0..<(try Self.count(&reader, most: Int(UInt16.max))) {
             let (packetID, sequence, flags): (UInt16, UInt64, UInt8) = (

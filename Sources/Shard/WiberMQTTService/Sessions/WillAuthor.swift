@@ -9,6 +9,9 @@ struct WillAuthor {
     /// The part of the user's JWT that decides about publishes; `nil` for any other user.
     private var token: UserToken?
 
+    /// Creates an author without a JWT, whose rights follow from the user name in the record.
+    init() {}
+
     init(_ user: User?, on port: ClientPort, _ access: AccessPolicy) {
         isWebSocket = port.isWebSocket
         // Others can read the record, so it gets no claim that the rights do not depend on.
@@ -35,8 +38,6 @@ struct WillAuthor {
             user = stored?.id == id && !policy.isCatchingUp ? stored?.user : nil
         } else {
             user = policy[ByteString(bytes: record.user)]
-            // The record of release 0.1 has no JWT, which its node has checked at CONNECT.
-            if author == nil, user == nil, policy.tokens.hasIssuers { return true }
         }
         guard let user, user.account == account else { return false }
         let permissions = user.permissions.filled(user: user.name.utf8, clientID: record.clientID)

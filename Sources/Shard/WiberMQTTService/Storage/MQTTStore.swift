@@ -104,35 +104,15 @@ final class MQTTStore {
     /// A recovery or a restore starts another history, in which the same sequences mean other messages.
     /// So does a failover, but a planned switchover continues it in the other cluster.
     var history: SessionRecord.History? {
-        histories.map { context.meta.level >= .third ? $0.portable : $0.local }
-    }
-
-    /// The history in the form of feature level 3, and in the earlier one that names this cluster.
-    private var histories: (portable: SessionRecord.History, local: SessionRecord.History)? {
-        let state = context.meta.state
-        guard let group = group(of: .messages), let created = state.topic(group)?.created,
-            let cluster = state.clusterID
-        else { return nil }
-        return (
-            SessionRecord.History(topic: .zero, stamp: created.rawValue | 1),
-            SessionRecord.History(topic: group, stamp: created.rawValue ^ cluster.low | 1)
-        )
+        guard let group = group(of: .messages), let record = context.meta.state.topic(group) else {
+            return nil
+        }
+        return SessionRecord.History(stamp: record.created.rawValue | 1)
     }
 
     /// Whether a record's sequences belong to another ``history``.
     func isOutdated(_ recorded: SessionRecord.History) -> Bool {
-        guard let (portable, local) = histories else { return false }
-        // Release 0.1 has recorded only the group, which a recovery can use again.
-        guard recorded.stamp == 0 else { return recorded != portable && recorded != local }
-        return recorded.topic != local.topic || !context.meta.state.formerClusters.isEmpty
-    }
-
-    /// Returns the same history in the newest form that all nodes understand.
-    func upgraded(_ recorded: SessionRecord.History) -> SessionRecord.History {
-        guard recorded.topic != .zero, context.meta.level >= .third, !isOutdated(recorded) else {
-            return recorded
-        }
-        return history ?? recorded
+        history.map { $0 != recorded } ?? false
     }
 
     func learn(_ epoch: UInt64, of topic: GroupID) {

@@ -24,12 +24,18 @@ struct SessionRecordTests {
         )
     }
 
-    @Test func `a record of release 0.1 has neither a stamp nor the author of its will`() throws {
+    @Test func `a record in backups of commit c7260db3 may lack the stamp and the author`() throws {
         var record = SessionRecord()
-        record.history = SessionRecord.History(topic: GroupID(7), stamp: 9)
-        record.will = SessionRecord.Will(publish: Publish(topic: [97]), delay: 0, number: 1)
-        let old = try #require(SessionRecord.decode(Array(record.encode().dropLast(8))))
-        #expect(old.history == SessionRecord.History(topic: GroupID(7)) && old.will?.author == nil)
+        record.history = SessionRecord.History(stamp: 9)
+        record.will = .init(
+            publish: Publish(topic: [97]),
+            delay: 0,
+            number: 1,
+            author: WillAuthor()
+        )
+        let old = try #require(SessionRecord.decode(Array(record.encode().dropLast(9))))
+        #expect(old.history == SessionRecord.History())
+        #expect(old.will?.number == 1)
         #expect(SessionRecord.decode(record.encode())?.history == record.history)
     }
 

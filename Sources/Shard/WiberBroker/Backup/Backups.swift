@@ -285,8 +285,7 @@ package final class Backups {
         sessions[session]?.awaitsConsumers = consumers == nil
         guard let consumers else { return }
         let contents = groups[slot].topic.contents
-        // Release 0.1 cannot read remnants.
-        let hasIDs = part?.hasDeleted ?? (meta.level >= .second)
+        let hasIDs = part?.hasDeleted ?? true
         let window = groups.withTopic(slot) { IDWindow($0, isWanted: hasIDs, shard.digester) }
         let now = shard.clock.estimate
         let finished = part?.hasDeleted == true ? finishedJobs.window(slot) : .init()
@@ -297,7 +296,7 @@ package final class Backups {
             part: part,
             finished: finished
         )
-        var topic = TopicBlock(
+        let topic = TopicBlock(
             backup: part == nil
                 ? UniqueID(high: shard.random.next(), low: shard.random.next() | 1)
                 : meta.identity(of: groups[slot].id),
@@ -307,8 +306,6 @@ package final class Backups {
             totals: BackupTotals(messages: contents.liveMessages, bytes: contents.liveBytes),
             configuration: groups[slot].configuration
         )
-        // A standby takes the settings from outlines, and release 0.2 cannot read the flag.
-        if part != nil { topic.configuration.isParked = false }
         let block = cursor.topicBlock(topic)
         sessions[session]?.cursor = cursor
         sessions[session]?.pendingToken = nil

@@ -1,6 +1,5 @@
 import WiberBackup
 import WiberBase
-import WiberCluster
 import WiberConsumer
 import WiberLog
 import WiberReplica
@@ -63,7 +62,7 @@ final class OutlineFinisher {
             advance(&walk, slot)
         }
         guard page.nextRemoved == .zero, page.consumers?.end.isEmpty != false,
-            var head = heads.removeValue(forKey: slot), lower.cluster.meta.level >= .third
+            var head = heads.removeValue(forKey: slot)
         else { return true }
         let own = ErasureList(consumerLog.appendedPositions(slot))
         var walk = head.walk ?? ErasureWalk(own.missing(from: head.erasures))

@@ -2,8 +2,8 @@ import WiberBase
 
 /// The claim of a write that its sender still holds a lease, which the topic's leader checks.
 ///
-/// The four numbers travel as 64 bits each, in the internal ID of a batch or a request. Release 0.1
-/// ignores that field, and no client can set it (decision 92).
+/// The four numbers travel as 64 bits each, in the internal ID of a batch or a request. No client
+/// can set that field (decision 92).
 package struct Fence: Equatable {
     /// The position of a write among all writes under the leases of one resource.
     package struct Token: Comparable {

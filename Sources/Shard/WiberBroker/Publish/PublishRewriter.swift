@@ -14,7 +14,6 @@ final class PublishRewriter {
     private let shard: ShardContext
     private let groups: GroupTable
     private let reports: TopicReports
-    private let meta: MetaStore
     private let consumerLog: ConsumerLog
     let mapper: SubjectMapper
     let recent: RecentMessages
@@ -27,7 +26,6 @@ final class PublishRewriter {
         shard = lower.shard
         groups = lower.replicas.groups
         reports = lower.cluster.reports
-        meta = lower.cluster.meta
         mapper = SubjectMapper(groups)
         recent = RecentMessages(lower)
     }
@@ -272,11 +270,7 @@ final class PublishRewriter {
         if let old, old.withBody({ self.subject(of: $0, slot) }) == rewrite.subject {
             rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
             try old.withBody { old throws(PublishRefusal) in
-                try DelayRules.keepID(
-                    of: old,
-                    at: meta.level >= .third ? sequence : nil,
-                    in: &rewrite
-                )
+                try DelayRules.keepID(of: old, at: sequence, in: &rewrite)
             }
         } else {
             rewrite.isStale = true

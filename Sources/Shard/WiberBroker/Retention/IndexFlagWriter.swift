@@ -1,5 +1,4 @@
 import WiberBase
-import WiberCluster
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -9,7 +8,6 @@ final class IndexFlagWriter: TopicComponent {
     private let groups: GroupTable
     private let topics: TopicWriter
     private let consensus: RaftDriver
-    private let meta: MetaStore
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
 
@@ -17,7 +15,6 @@ final class IndexFlagWriter: TopicComponent {
         groups = lower.replicas.groups
         topics = lower.topics
         consensus = lower.replicas.consensus
-        meta = lower.cluster.meta
         self.commits = commits
         self.consumerLog = consumerLog
     }
@@ -32,7 +29,7 @@ final class IndexFlagWriter: TopicComponent {
             !groups[slot].configuration.isRestoring
         else { return }
         groups.requestSweep(of: slot)
-        guard meta.level >= .third, consumerLog.mayAppend(slot) else { return }
+        guard consumerLog.mayAppend(slot) else { return }
         groups.markActive(slot)
         let id = groups[slot].id
         if lacksFlag {

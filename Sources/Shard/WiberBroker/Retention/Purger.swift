@@ -25,7 +25,6 @@ package final class Purger: TopicComponent {
     private let commands: CommandRouter
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
-    private let meta: MetaStore
 
     /// The maximum number of commands in progress for one topic.
     private static let purgesMax = 64
@@ -55,7 +54,6 @@ package final class Purger: TopicComponent {
         commands = lower.cluster.commands
         self.commits = commits
         self.consumerLog = consumerLog
-        meta = lower.cluster.meta
     }
 
     // MARK: - Accepting commands
@@ -118,14 +116,10 @@ package final class Purger: TopicComponent {
             return .badState(topic.inertText)
         }
         if groups[slot].configuration.isSupervised {
-            // Below feature level 3, the primary's erasures arrive as plain deletions.
-            guard case .erase(let sequence) = command, !groups[slot].topic.isLive(sequence) else {
-                return CommandRefusal(
-                    .badState,
-                    "Topic \(groups[slot].configuration.name) is a standby. Delete its messages"
-                        + " on the primary."
-                )
-            }
+            return .badState(
+                "Topic \(groups[slot].configuration.name) is a standby. Delete its messages on the"
+                    + " primary."
+            )
         }
         let isHeld = groups[slot].topic.reachesFloor(command)
         let hold = isHeld ? CommandRefusal(.kept, retentionHoldText(slot)) : nil
@@ -400,7 +394,7 @@ package final class Purger: TopicComponent {
 
     /// Returns the message of an erasure that is committed, and has yet to be listed.
     private func unlisted(_ task: PurgeTask, _ slot: GroupSlot) -> Sequence? {
-        guard case .erasure(let sequence, .decided) = task.work, meta.level >= .third,
+        guard case .erasure(let sequence, .decided) = task.work,
             !groups[slot].configuration.isSupervised, !groups[slot].topic.isErasureOpen(sequence)
         else { return nil }
         return sequence

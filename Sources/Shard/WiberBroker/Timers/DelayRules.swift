@@ -56,12 +56,12 @@ struct DelayRules {
     /// The old `sequence` stays in a header until the release, for a standby (decision 112).
     static func keepID(
         of old: MessageBody,
-        at sequence: Sequence?,
+        at sequence: Sequence,
         in rewrite: inout Rewrite
     ) throws(PublishRefusal) {
         let id = NATSHeaders.bytes(of: "Nats-Msg-Id", in: old.headers)
         var fields = id.map { [("Nats-Msg-Id", $0)] } ?? []
-        if let sequence { fields.append(("Wiber-Replaces", Array("\(sequence)".utf8))) }
+        fields.append(("Wiber-Replaces", Array("\(sequence)".utf8)))
         let headers = (rewrite.headers ?? []).withUnsafeBytes { headers in
             NATSHeaders.rewritten(
                 headers,

@@ -123,8 +123,7 @@ final class SnapshotSender {
         if topic.standby != nil {
             return "The topic is a standby, closed or inert. Use `wiber backup`."
         }
-        guard topic.stream.hasDelayQueue, lower.cluster.meta.level < .second else { return nil }
-        return "The topic has delayed messages. Finish the upgrade to 0.2, or use `wiber backup`."
+        return nil
     }
 
     private func capture(

@@ -110,7 +110,7 @@ package final class TopicCheckpoints: TopicComponent {
             groups[slot].memberID != nil
         else { return }
         groups.requestSweep(of: slot)
-        guard log.superblock.level >= .third, !shard.isStopping, !disk.lacksSpace else { return }
+        guard !shard.isStopping, !disk.lacksSpace else { return }
         if state.taken == nil { takeIfDue(slot) }
         guard let (checkpoint, entry, wasSynced) = state.taken else { return }
         guard log.groups.syncedIndex(id) >= entry.index else { return log.segments.flush(id) }

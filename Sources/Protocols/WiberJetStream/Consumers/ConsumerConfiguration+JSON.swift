@@ -40,17 +40,6 @@ extension ConsumerConfiguration {
         )
     }
 
-    /// The reason why a cluster at feature level 1 cannot have a consumer with these settings.
-    public var refusalAtFirstLevel: APIError? {
-        secondLevelKey.map {
-            APIError(
-                400,
-                10_003,
-                "\($0) needs feature level 2. Run `wiber cluster status` to see what it waits for."
-            )
-        }
-    }
-
     /// The reason why no topic could have a consumer with these settings, such as from a backup.
     public var refusalAsStored: APIError? {
         var fields = ConsumerFields(self)

@@ -67,8 +67,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     /// Parses and checks a request.
     ///
     /// `stream`, `consumer` and `filter` come from the subject, and the last two may be empty.
-    /// `existing` returns the settings of the consumer with a given name, whose `wiber.` keys stay
-    /// if `keepsOmittedKeys`. `ackPendingMax` is the account's limit, which also lowers the default.
+    /// `existing` returns the settings of the consumer with a given name, whose omitted `wiber.` keys
+    /// stay. `ackPendingMax` is the account's limit, which also lowers the default.
     public init(
         payload: [UInt8],
         endpoint: Endpoint,
@@ -77,7 +77,6 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         filter: ByteString,
         topic: TopicConfiguration,
         ackPendingMax: Int? = nil,
-        keepsOmittedKeys: Bool = true,
         existing: (ByteString) -> ConsumerConfiguration? = { _ in nil }
     ) throws(APIError) {
         let envelope = try Envelope.table.decode(ConsumerRequests.bounded(payload))
@@ -88,7 +87,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         if !consumer.isEmpty { fields.plain.name = consumer }
         // A direct request with a known name may still get a new consumer.
         let old = fields.isDirect ? nil : existing(fields.plain.name)
-        let kept = keepsOmittedKeys && !envelope.isComplete ? old?.metadata : nil
+        let kept = envelope.isComplete ? nil : old?.metadata
         // An edit starts from the consumer's settings, and so names the dead-letter topic.
         if topic.isJobQueue, let old, kept != nil, !envelope.isDeliberate,
             fields.plain.metadata[ConsumerConfiguration.deadLetterKey] == nil

@@ -74,12 +74,6 @@ extension KeyStatus {
 }
 
 extension APIError {
-    /// The error for a change of a key while older nodes may be in the cluster.
-    public static let keyRecordsNeedUpgrade = APIError(
-        400,
-        10_003,
-        "Pausing or limiting a key needs feature level 3. Finish the upgrade of all nodes first."
-    )
     /// The error for a change of a key for which its consumer has no space.
     public static let keyRecordsFull = APIError(
         400,

@@ -30,7 +30,7 @@ extension APIError {
     public static let peerRemapFailed = APIError(503, 10_075, "peer remap failed")
     /// The stream is sealed.
     public static let streamSealed = APIError(400, 10_109, "invalid operation on sealed stream")
-    /// Too many subjects match `subjects_filter`, for a list in the console or a node of 0.2.
+    /// Too many subjects match `subjects_filter` for a list in the console.
     public static let tooManySubjects = APIError(
         500,
         10_117,

@@ -42,8 +42,8 @@ extension StreamConfiguration {
 
     /// Resets the settings that can come to contradict others after a topic's creation.
     ///
-    /// Sealing, a new number of replicas and the edits of release 0.1 have made such topics, which
-    /// work and must stay restorable.
+    /// Sealing and a new number of replicas make such topics, which work and must stay restorable.
+    /// Backups of commit c7260db3 may also have topics whose edits were not checked.
     private static func withoutLaterChanges(_ given: TopicConfiguration) -> TopicConfiguration {
         var topic = given
         topic.description = ""

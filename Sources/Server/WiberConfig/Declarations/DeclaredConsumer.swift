@@ -124,12 +124,15 @@ package struct DeclaredConsumer: Sendable {
         // A restore would lower the consumer's replicas to those of the topic.
         var wide = topic
         wide.replicas = Int(UInt8.max)
-        let existing = current.flatMap {
+        var existing = current.flatMap {
             try? ConsumerConfiguration.restored(from: $0.json, name: ByteString(name), topic: wide)
         }
+        // A declaration is complete, so it inherits no `wiber.` key.
+        existing?.metadata = [:]
         var request = JSONWriter()
         request.object { request in
             request.field("stream_name", topic.name)
+            request.field(ConsumerCreateRequest.deliberateField, true)
             request.key("config")
             request.rawValue(json)
         }
@@ -141,7 +144,6 @@ package struct DeclaredConsumer: Sendable {
             filter: "",
             topic: topic,
             ackPendingMax: ackPendingMax,
-            keepsOmittedKeys: false,
             existing: { _ in existing }
         ).configuration
     }

@@ -24,14 +24,12 @@ struct ImportQuotas {
 
     private let shard: ShardContext
     private let groups: GroupTable
-    private let meta: MetaStore
     private let quotas: AccountQuotas
     private let consumerLog: ConsumerLog
 
     init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
         shard = lower.shard
         groups = lower.replicas.groups
-        meta = lower.cluster.meta
         quotas = lower.cluster.quotas
         self.consumerLog = consumerLog
     }
@@ -105,15 +103,6 @@ struct ImportQuotas {
         range: (start: OutlinePosition, end: OutlinePosition)?
     ) throws(ImportRefusal) {
         let start = "The \(source)'s consumers"
-        guard !piece.needsSecondLevel || meta.level >= .second else {
-            throw ImportRefusal("\(start) need feature level 2. Finish the upgrade to 0.2.")
-        }
-        let isSlice = range?.start.isInsideConsumer == true || range?.end.isInsideConsumer == true
-        guard !piece.needsThirdLevel && !isSlice || meta.level >= .third else {
-            throw ImportRefusal(
-                "\(start) need feature level 3. Finish the upgrade of this cluster."
-            )
-        }
         let present = consumerLog.consumers(slot)?.all ?? []
         let defined = Set(piece.configurations.map(\.name))
         let kept = present.filter {

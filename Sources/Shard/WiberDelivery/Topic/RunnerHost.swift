@@ -70,7 +70,6 @@ final class RunnerHost: DispatchHost {
     func beginRun() {
         watchesLeaves =
             announcement == nil && takesAcks && context.output.outlet?.hasLeaves == true
-            && hasSecondLevel
     }
 
     /// Releases the last chunk, and accounts for what the run has sent.
@@ -114,8 +113,6 @@ final class RunnerHost: DispatchHost {
     var hasMemory: Bool { topic.hasMemory }
     var memoryLimit: Int { context.memory.limit }
     var hasSpareMemory: Bool { topic.memory.hasSpare }
-    var hasSecondLevel: Bool { topic.hasSecondLevel }
-    var hasThirdLevel: Bool { context.lower.cluster.meta.level >= .third }
     var deletions: DeletionHistory { topic.flow.deletions }
     var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
 

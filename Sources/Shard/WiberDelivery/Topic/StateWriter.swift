@@ -1,6 +1,5 @@
 import WiberBase
 import WiberBroker
-import WiberCluster
 import WiberConsumer
 import WiberLog
 import WiberReplica
@@ -173,9 +172,7 @@ final class StateWriter: Job {
 
     /// Entries are small compared to a segment, so that tests with tiny segments also split them.
     private var recordWriter: RecordWriter {
-        var writer = RecordWriter(pieceBytes: min(256 << 10, segmentSize / 64))
-        writer.hasSecondLevel = context.lower.cluster.meta.level >= .second
-        return writer
+        RecordWriter(pieceBytes: min(256 << 10, segmentSize / 64))
     }
 
     private func makePieces(isHandover: Bool, evenIfEmpty: Bool) {

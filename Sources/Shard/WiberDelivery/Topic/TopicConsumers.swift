@@ -123,8 +123,6 @@ package final class TopicConsumers {
 
     /// Whether the topic may take memory for another consumer.
     package var hasMemory: Bool { memory.hasSpace }
-    /// Whether the cluster has feature level 2.
-    package var hasSecondLevel: Bool { context.lower.cluster.meta.level >= .second }
 
     /// The topic's next sequence, including the messages that are not committed yet.
     var horizon: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }

@@ -18,7 +18,6 @@ final class ConsumerAPI {
     private let groups: GroupTable
     private let service: ConsumerService
     private let messages: MessageReader
-    private let meta: MetaStore
     private let quotas: AccountQuotas
     private let responder: Responder
     private let describer: StreamDescriber
@@ -38,7 +37,6 @@ final class ConsumerAPI {
         groups = lower.replicas.groups
         service = lower.consumers
         messages = lower.broker.messages
-        meta = lower.cluster.meta
         quotas = lower.cluster.quotas
         self.responder = responder
         describer = StreamDescriber(lower)
@@ -130,8 +128,7 @@ final class ConsumerAPI {
     ) throws(APIError) {
         var wanted = try admission(topic, slot).parse(
             request,
-            ackPendingMax: quotas.limits(slot)?.ackPending,
-            level: meta.level
+            ackPendingMax: quotas.limits(slot)?.ackPending
         ) { topic[$0]?.definition.configuration }
         try identities.check(wanted, horizon: request.horizon, slot)
         let request = wanted.sourcing == nil ? request : identities.identifying(request, slot)

@@ -14,7 +14,6 @@ struct ConsumerAdmission {
     func parse(
         _ request: APIRequest,
         ackPendingMax: Int?,
-        level: FeatureLevel,
         existing: (ByteString) -> ConsumerConfiguration?
     ) throws(APIError) -> ConsumerCreateRequest {
         let wanted = try ConsumerCreateRequest(
@@ -25,12 +24,8 @@ struct ConsumerAdmission {
             filter: request.filter,
             topic: topic,
             ackPendingMax: ackPendingMax,
-            // The HTTP API of a node of 0.2 removes a key by leaving it out.
-            keepsOmittedKeys: level >= .third,
             existing: existing
         )
-        if level < .second, let error = wanted.configuration.refusalAtFirstLevel { throw error }
-        if level < .third, let error = wanted.configuration.refusalAtSecondLevel { throw error }
         // Validation has compared the filters with each other.
         meter.charge(steps: wanted.configuration.filters.reduce(0) { $0 + $1.utf8.count })
         return wanted

@@ -1,5 +1,4 @@
 import WiberBase
-import WiberCluster
 import WiberConsumer
 import WiberDelivery
 import WiberJSON
@@ -15,13 +14,11 @@ struct KeyAPI {
     private static let recordsMin = 64
 
     private let groups: GroupTable
-    private let meta: MetaStore
     private let responder: Responder
     private let jobs: JobAPI
 
     init(_ lower: JetStreamDependencies, _ responder: Responder, _ jobs: JobAPI) {
         groups = lower.replicas.groups
-        meta = lower.cluster.meta
         self.responder = responder
         self.jobs = jobs
     }
@@ -39,7 +36,6 @@ struct KeyAPI {
         let old = consumer.progress.keyRecords[key]
         let new = try wanted.applied(to: old, by: request.endpoint, in: settings)
         if new != old {
-            guard meta.level >= .third else { throw .keyRecordsNeedUpgrade }
             guard consumer.progress.keyRecords.hasSpace(for: new, of: key) else {
                 throw .keyRecordsFull
             }

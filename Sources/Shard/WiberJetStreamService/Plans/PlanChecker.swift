@@ -98,8 +98,7 @@ package struct PlanChecker {
         }
         let wanted = try admission.parse(
             request,
-            ackPendingMax: limits?.ackPending,
-            level: cluster.meta.level
+            ackPendingMax: limits?.ackPending
         ) { all[$0]?.settings }
         let new = wanted.configuration
         guard let old = all[new.name] else {

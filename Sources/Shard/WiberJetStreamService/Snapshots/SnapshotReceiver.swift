@@ -149,7 +149,7 @@ final class SnapshotReceiver: TopicComponent {
         guard topic.stream.queue == nil else {
             throw .restoreFailed("A snapshot cannot carry a job queue. Use `wiber backup`.")
         }
-        // Release 0.1 made such snapshots, whose messages would never become due.
+        // Without their timers, the messages would never become due.
         guard
             !topic.name.starts(with: DelayQueue.namePrefix)
                 || !topic.description.starts(with: DelayQueue.descriptionPrefix)

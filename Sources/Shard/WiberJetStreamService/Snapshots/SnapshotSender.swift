@@ -1,7 +1,6 @@
 import WiberBackup
 import WiberBase
 import WiberBroker
-import WiberCluster
 import WiberConsumer
 import WiberDelivery
 import WiberJSON

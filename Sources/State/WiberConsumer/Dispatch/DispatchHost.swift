@@ -14,10 +14,6 @@ public protocol DispatchHost: AnyObject {
     var memoryLimit: Int { get }
     /// Whether a consumer may take more memory for keys, and still leave some for all deliveries.
     var hasSpareMemory: Bool { get }
-    /// Whether the cluster has feature level 2, whose records can state any number of waiting messages.
-    var hasSecondLevel: Bool { get }
-    /// Whether the cluster has feature level 3, whose records can state waiting retries and errors.
-    var hasThirdLevel: Bool { get }
     /// Draws a number from the shard's seeded generator.
     func random() -> UInt64
 

@@ -355,7 +355,7 @@ public struct Dispatcher {
             }
         }
         // A consumer that stays idle needs counts in the log, from which to find its losses.
-        if !isDefinitionLogged, writer.hasSecondLevel { tracker.raise(to: .whenever) }
+        if !isDefinitionLogged { tracker.raise(to: .whenever) }
         isDefinitionLogged = true
         guard tracker.urgency > .none else { return }
         refreshMarks(host)

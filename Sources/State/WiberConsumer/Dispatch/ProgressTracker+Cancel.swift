@@ -31,7 +31,7 @@ extension Redelivery {
 }
 
 extension Dispatcher {
-    /// Makes the running attempt of a message its last one, which needs feature level 3.
+    /// Makes the running attempt of a message its last one.
     public mutating func cancel(running sequence: Sequence, at now: Instant) {
         redelivery.cancel(sequence, at: now, &tracker)
     }

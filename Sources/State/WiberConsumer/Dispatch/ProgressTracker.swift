@@ -397,8 +397,8 @@ struct ProgressTracker {
         if !changedKeys.isEmpty { progress.keyRecords.write(changedKeys, id: id, to: &writer) }
         changedKeys = []
         // An old run and a new one must stay apart, for the cursor of a partial record.
-        var runs = takeChangedRuns(allowsMasks: writer.hasSecondLevel)
-        runs += takeNewRuns(allowsMasks: writer.hasSecondLevel)
+        var runs = takeChangedRuns()
+        runs += takeNewRuns()
         writer.append(id: id, progress.marks, runs) { [logged, marks = progress.marks] last in
             // The cursor must not pass an open message that only a later record lists.
             var partial = logged
@@ -411,11 +411,8 @@ struct ProgressTracker {
             partial.scanFrom = .zero
             return partial
         }
-        // A leader that has just started may not know the feature level yet.
-        if writer.hasSecondLevel || progress.outcomeCounts != nil {
-            progress.outcomeCounts = counter.counts
-            writer.appendToSamePiece(.outcomes(id: id, counter.counts))
-        }
+        progress.outcomeCounts = counter.counts
+        writer.appendToSamePiece(.outcomes(id: id, counter.counts))
         if loggedCounts != progress.deadLetterCounts {
             loggedCounts = progress.deadLetterCounts
             writer.append(.deadLetterCounts(id: id, loggedCounts))
@@ -430,7 +427,7 @@ struct ProgressTracker {
     }
 
     /// Describes the messages from the logged cursor on that are not done, in order.
-    private mutating func takeNewRuns(allowsMasks: Bool) -> [ProgressRun] {
+    private mutating func takeNewRuns() -> [ProgressRun] {
         var runs: [ProgressRun] = []
         progress.open.visitAll(from: logged.cursor) {
             runs.appendMerging(ProgressRun($0, in: progress.open))
@@ -444,21 +441,18 @@ struct ProgressTracker {
             runs.sort { $0.first < $1.first }
             newlyExhausted = []
         }
-        return progress.addingWaiting(to: runs, from: logged.cursor, allowsMasks: allowsMasks)
+        return progress.addingWaiting(to: runs, from: logged.cursor)
     }
 
     /// Describes the changed messages before the logged cursor.
     ///
     /// Those that are no longer open come first, so that the log never has a key's next message without the
     /// end of the one before.
-    private mutating func takeChangedRuns(allowsMasks: Bool) -> [ProgressRun] {
+    private mutating func takeChangedRuns() -> [ProgressRun] {
         var (ended, open) = ([ProgressRun](), [ProgressRun]())
         if !removedWaiting.isEmpty {
             ended = removedWaiting.runs(.removed, from: .zero, to: logged.cursor)
             removedWaiting = SequenceBitmap()
-            while !allowsMasks, let run = ended.popLast() {
-                run.forEachSequence { changed.append($0) }
-            }
         }
         changed.sort()
         var end = Sequence.zero
@@ -470,7 +464,7 @@ struct ProgressTracker {
             } else if let retry = progress.retryTable[sequence] {
                 ended.append(ProgressRun(retry))
             } else if !progress.waiting.isEmpty, progress.waiting.contains(sequence) {
-                ended.appendMerging(ProgressRun(.open, first: sequence, end: end))
+                ended.appendMerging(ProgressRun(.waiting, first: sequence, end: end))
             } else if !progress.exhausted.isEmpty, progress.exhausted.contains(sequence) {
                 ended.appendMerging(ProgressRun(.exhausted, first: sequence, end: end))
             } else {

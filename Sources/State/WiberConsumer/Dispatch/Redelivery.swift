@@ -95,8 +95,7 @@ struct Redelivery {
         guard !tracker.finishIfCanceling(at: position) else { return }
         var delay = delay
         let open = tracker.progress.open[position]
-        let isTracked = policy.tracksFailures && host.hasThirdLevel
-        if isTracked {
+        if policy.tracksFailures {
             guard !policy.isLastDelivery(open) else {
                 return giveUp(at: position, error: reason.isEmpty ? "nak" : reason, &tracker, host)
             }
@@ -105,7 +104,7 @@ struct Redelivery {
         if delay ?? 0 == 0, policy.delays != nil, !policy.isLastDelivery(open) {
             delay = policy.delay(afterAttempt: open.deliveries, host)
         }
-        if isTracked, delay ?? 0 > 0, policy.usesRetryTable { schedule.add(failed: open.sequence) }
+        if delay ?? 0 > 0, policy.usesRetryTable { schedule.add(failed: open.sequence) }
         guard let delay else { return makeDue(at: position, &tracker, host) }
         retry(at: position, after: delay, &tracker, host)
     }

@@ -6,7 +6,7 @@ public enum DeathCause: Equatable, Sendable {
     case exhausted
     /// A client has terminated the message with this text, which may be empty.
     case terminated(String)
-    /// The last permitted delivery has failed with this error. Needs feature level 3.
+    /// The last permitted delivery has failed with this error.
     case failed(String)
 
     /// Whether the message has used up its deliveries.

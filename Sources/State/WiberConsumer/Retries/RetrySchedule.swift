@@ -43,7 +43,7 @@ struct RetrySchedule {
             due = RingBuffer()
         }
         guard !failed.isEmpty || !tracker.progress.retryTable.isEmpty else { return }
-        if host.hasThirdLevel { moveFailed(&tracker, keys, host) }
+        moveFailed(&tracker, keys, host)
         dropDeleted(&tracker, host)
         keys?.noteEnded(&tracker, now: host.now)
         if uncheckedFrom == nil { listDue(&tracker, keys, host) } else { deadline = host.now }

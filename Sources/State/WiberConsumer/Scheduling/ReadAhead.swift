@@ -327,7 +327,6 @@ final class ReadAhead {
         let hasGaps =
             backlog == nil && host.liveCount(from: cursor) < end.rawValue - cursor.rawValue
         let readsAhead = backlog?.candidates.isDense(64, within: 256) ?? true
-        let waitingMax = host.hasSecondLevel ? .max : ConsumerProgress.firstLevelWaitingMax
         // Unlike the unread messages, the waiting ones cannot be replaced with counts.
         let hasSpace =
             tracker.progress.waiting.wordCount(from: .zero) < Self.waitingWordsMin
@@ -337,7 +336,7 @@ final class ReadAhead {
             let next =
                 backlog == nil ? (hasGaps ? host.firstKept(from: cursor) : cursor) : backlog?.next
             guard let sequence = next, sequence < end else { return .complete }
-            guard hasSpace, tracker.progress.heldCount < waitingMax else { return .full }
+            guard hasSpace else { return .full }
             if let obstacle = add(
                 sequence,
                 readsAhead: readsAhead,

@@ -20,8 +20,6 @@ public struct ConsumerDefinition: Equatable, Sendable {
     /// The value is zero if all messages are delivered.
     public var latestBefore = Sequence.zero
     /// Whether a delivery has crossed a leaf node connection, so that acknowledgements come from there.
-    ///
-    /// It needs feature level 2.
     public var servesLeaves = false
 
     /// Creates a definition.

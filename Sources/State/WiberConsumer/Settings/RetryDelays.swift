@@ -2,7 +2,7 @@ public import WiberBase
 
 /// The delays between a failed attempt and the next one, which double up to a limit (decision 124).
 public struct RetryDelays: Equatable, Sendable {
-    /// The metadata key of the setting, which needs feature level 3.
+    /// The metadata key of the setting.
     public static let metadataKey: ByteString = "wiber.retry"
     /// A description of the texts that ``init(_:)`` accepts, for errors.
     public static let syntax =
@@ -45,7 +45,7 @@ extension ConsumerConfiguration {
         metadata[RetryDelays.metadataKey].flatMap { RetryDelays($0) }
     }
 
-    /// Whether the consumer keeps errors, and a table of waiting retries, at feature level 3.
+    /// Whether the consumer keeps errors, and a table of waiting retries.
     public var tracksFailures: Bool {
         ackPolicy == .explicit && (retryDelays != nil || keySource != nil || deadLetterTopic != nil)
     }

@@ -14,8 +14,6 @@ public struct Scheduling: Equatable, Sendable {
     public static let prioritiesKey: ByteString = "wiber.priorities"
     /// The value of ``keyInFlightKey`` that sets no limit.
     public static let unlimited: ByteString = "unlimited"
-    /// The metadata keys that need feature level 2, because release 0.1 would ignore them.
-    public static let secondLevelKeys = [keyInFlightKey, keyRateKey, rateKey, prioritiesKey]
 
     /// The key by which messages take turns, if any.
     public private(set) var keySource: KeySource?
@@ -58,9 +56,4 @@ public struct Scheduling: Equatable, Sendable {
 extension ConsumerConfiguration {
     /// The settings for turns among keys, rate limits and priorities.
     public var scheduling: Scheduling { Scheduling(metadata: metadata) }
-
-    /// The first of these settings that needs feature level 2, if any.
-    public var secondLevelKey: ByteString? {
-        Scheduling.secondLevelKeys.first { metadata[$0] != nil }
-    }
 }

@@ -8,10 +8,6 @@ public struct CheckpointPiece: Sendable {
     public private(set) var configurations: [ConsumerConfiguration] = []
     /// The approximate memory that the piece's unfinished and exhausted messages need, in bytes.
     public private(set) var memoryBytes = 0
-    /// Whether the piece has settings or records that need feature level 2.
-    public private(set) var needsSecondLevel = false
-    /// Whether the piece has settings or records that need feature level 3.
-    public private(set) var needsThirdLevel = false
 
     /// IDs are below this limit, so that a leader can count on from the highest one.
     private static let idMax = UInt64.max / 2
@@ -42,14 +38,12 @@ public struct CheckpointPiece: Sendable {
             case .errorText(let id, _, let entry):
                 guard id == self.id ?? id else { throw .invalid(field: "error", value: id) }
                 memoryBytes += entry?.memoryBytes ?? 0
-                needsThirdLevel = true
             case .deadLetterCounts(let id, let counts):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
                 try Self.check(counts.copied, counts.lost)
             case .keys(let id, let entries):
                 guard id == self.id ?? id else { throw .invalid(field: "keys", value: id) }
                 memoryBytes += entries.reduce(0) { $0 + $1.memoryBytes }
-                needsThirdLevel = true
             case .activity(let id, _):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
             case .progress(let id, let marks, let runs):
@@ -87,14 +81,11 @@ public struct CheckpointPiece: Sendable {
             throw .invalid(field: "consumer setting", value: number)
         }
         configurations.append(settings)
-        if settings.secondLevelKey != nil { needsSecondLevel = true }
-        if settings.retryDelays != nil { needsThirdLevel = true }
         (id, ends) = (definition.id, (.zero, .zero))
     }
 
     private mutating func add(_ run: ProgressRun, before limit: Sequence) throws(CodecError) {
         try Self.check(run.firstDelivery)
-        if run.needsThirdLevel { needsThirdLevel = true }
         if run.kind == .retrying {
             guard run.end <= limit else { throw .invalid(field: "run", value: run.first.rawValue) }
             memoryBytes += MemoryLayout<WaitingRetry>.stride + RetryTable.keyBytes
@@ -108,7 +99,7 @@ public struct CheckpointPiece: Sendable {
             ends.exhausted = run.end
             memoryBytes += Int(run.length) / 4
         } else if run.kind == .waiting {
-            (ends.open, needsSecondLevel) = (run.end, true)
+            ends.open = run.end
             memoryBytes += 16 + Int(run.length) / 4
         } else {
             ends.open = run.end

@@ -63,13 +63,13 @@ struct ProgressRun: Equatable, Sendable {
         case late = 3
         /// The messages are open, and wait for their copies in the dead-letter topic.
         case dead = 4
-        /// The messages in the ``ProgressRun/mask`` wait for their turn. Needs feature level 2.
+        /// The messages in the ``ProgressRun/mask`` wait for their turn.
         case waiting = 5
-        /// The messages in the ``ProgressRun/mask`` no longer wait. Needs feature level 2.
+        /// The messages in the ``ProgressRun/mask`` no longer wait.
         case removed = 6
-        /// One message waits for a retry, and is not open. Needs feature level 3.
+        /// One message waits for a retry, and is not open.
         case retrying = 7
-        /// The messages are open, and get no further delivery. Needs feature level 3.
+        /// The messages are open, and get no further delivery.
         case canceling = 9
 
         var hasMask: Bool { self == .waiting || self == .removed }
@@ -92,7 +92,7 @@ struct ProgressRun: Equatable, Sendable {
     var cause: DeathCause?
     /// The sequences that the run is about, as the same bits in each of its words.
     var mask = UInt64.max
-    /// The error of the last failed attempt, which needs feature level 3.
+    /// The error of the last failed attempt.
     var error = ErrorID.absent
     /// The key and the priority of a run that is ``Kind/retrying``.
     var keyHash = 0
@@ -126,14 +126,6 @@ struct ProgressRun: Equatable, Sendable {
     /// An upper estimate of the run's size in a record, in bytes.
     var encodedBytes: Int { (error == .absent ? 32 : 40) + (cause?.textLength ?? 0) }
 
-    var needsThirdLevel: Bool {
-        if case .failed = cause {
-            true
-        } else {
-            kind == .retrying || kind == .canceling || error != .absent
-        }
-    }
-
     /// Extends the run by the one that follows it, if the two make the same statement.
     mutating func merge(_ next: ProgressRun) -> Bool {
         guard next.first == end, next.kind == kind, length + next.length <= Self.lengthMax,
@@ -156,9 +148,6 @@ extension [ProgressRun] {
 ///
 /// A message before the cursor that is not open, waiting, retrying or exhausted is done.
 public struct ConsumerProgress: Sendable {
-    /// The most waiting messages at feature level 1, whose records state them as open ones.
-    static let firstLevelWaitingMax: UInt64 = 16_384
-
     var marks: ProgressMarks
     var open = OpenMessages()
     /// The messages that wait for the turn of their key or their priority (decision 101).
@@ -171,7 +160,7 @@ public struct ConsumerProgress: Sendable {
     public internal(set) var keyRecords = KeyRecords()
     /// The numbers of dead messages that were copied or lost.
     public internal(set) var deadLetterCounts = DeadLetterCounts()
-    /// The outcomes as of the last record; `nil` before the first, and at feature level 1.
+    /// The outcomes as of the last record; `nil` before the first.
     public internal(set) var outcomeCounts: OutcomeCounts?
     var activity = ConsumerActivity()
 
@@ -278,6 +267,8 @@ public struct ConsumerProgress: Sendable {
     mutating func apply(_ run: ProgressRun, inEventTimeOrder: Bool) {
         if !waiting.isEmpty, !run.kind.hasMask { waiting.remove(from: run.first, to: run.end) }
         if !retryTable.isEmpty { removeRetries(replacedBy: run) }
+        // An open run without a delivery is a reservation that a consumer without keys has
+        // released. Backups of commit c7260db3 also state waiting messages in this form.
         let isUndelivered = run.kind == .open && run.deliveries == 0 && run.wait == .ack
         switch isUndelivered && !inEventTimeOrder ? .waiting : run.kind {
         case .waiting:
@@ -328,13 +319,11 @@ public struct ConsumerProgress: Sendable {
         }
     }
 
-    /// Returns the runs that describe all open, waiting and exhausted messages.
-    ///
-    /// They have masks if that is allowed, or if feature level 1 could not have so many messages.
-    func allRuns(allowsMasks: Bool) -> [ProgressRun] {
+    /// The runs that describe all open, waiting and exhausted messages.
+    var allRuns: [ProgressRun] {
         var runs: [ProgressRun] = []
         open.visitAll { runs.appendMerging(ProgressRun($0, in: open)) }
-        runs = addingWaiting(to: runs, from: .zero, allowsMasks: allowsMasks)
+        runs = addingWaiting(to: runs, from: .zero)
         exhausted.forEachRun { first, end in
             for start in stride(
                 from: first.rawValue,

@@ -13,24 +13,24 @@ public import WiberBase
 ///               4, the same with `recentFrom` u64 before the count
 ///     counts    8, id u64, copied dead letters u64, lost dead letters u64
 ///     activity  9, id u64, last delivery u64, last acknowledgement u64, each 0 if there is none
-///     outcomes  10, id u64, the seven numbers of `OutcomeCounts` as u64, isCurrent u8; level 2
-///     errorText 11, id u64, error u64, since u64, the text as a blob, empty to drop it; level 3
-///     clear     12, id u64; level 3
-///     keys      15, id u64, count u8, each with length u8, key and `KeyLimits`; level 3
+///     outcomes  10, id u64, the seven numbers of `OutcomeCounts` as u64, isCurrent u8
+///     errorText 11, id u64, error u64, since u64, the text as a blob, empty to drop it
+///     clear     12, id u64
+///     keys      15, id u64, count u8, each with length u8, key and `KeyLimits`
 ///     position  16, key u64, origin u64, next u64, lastTime u64, awaitsChunk u8
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
 ///                                   for `exhausted`: length u16
-///                                   for `waiting` and `removed`: length u16, mask u64; level 2
+///                                   for `waiting` and `removed`: length u16, mask u64
 ///                                   for `retrying`: deliveries u32, dueAt u64, keyHash u64,
-///                                                   priority u8, plus 128 if late; level 3
+///                                                   priority u8, plus 128 if late
 ///                                   otherwise: length u16, deliveries u32, firstDelivery u64,
 ///                                              dueAt u64
 ///               and then for `dead`: 0 if exhausted, or 1 and the client's text as a blob,
-///                                    or 2 and the last error as a blob; level 3
+///                                    or 2 and the last error as a blob
 ///
-/// Bits 4 to 6 of a run's kind are its ``RetryTimer/Wait``. With bit 7, which needs level 3, an
-/// error u64 follows the kind.
+/// Bits 4 to 6 of a run's kind are its ``RetryTimer/Wait``. With bit 7, an error u64 follows the
+/// kind.
 enum ConsumerRecord: Equatable {
     /// Creates or updates the consumer with this ID, and replaces any other of the same name.
     case define(ConsumerDefinition)
@@ -289,8 +289,6 @@ public struct RecordWriter {
     private let pieceBytes: Int
     /// The encoded records, which must be applied in order.
     public private(set) var pieces: [[UInt8]] = []
-    /// Whether the records may use feature level 2, for counts of outcomes and for masks.
-    public var hasSecondLevel = false
     /// Whether a checkpoint leaves the waiting retries to ``restateRetries(of:id:from:)``.
     public var defersRetries = false
     /// The large tables of the consumers whose changes were written.
@@ -366,8 +364,7 @@ public struct RecordWriter {
         for record in KeyRecords.records(of: progress.keyRecords.all, id: definition.id) {
             append(record)
         }
-        let runs = progress.allRuns(allowsMasks: hasSecondLevel)
-        append(id: definition.id, progress.marks, runs) { _ in progress.marks }
+        append(id: definition.id, progress.marks, progress.allRuns) { _ in progress.marks }
         if let counts = progress.outcomeCounts {
             appendToSamePiece(.outcomes(id: definition.id, counts))
         }

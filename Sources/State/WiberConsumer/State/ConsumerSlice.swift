@@ -12,10 +12,9 @@ struct ConsumerSlice {
 }
 
 extension StoredConsumer {
-    /// The records of a checkpoint, with masks.
+    /// The records of a checkpoint.
     var records: [UInt8] {
         var writer = RecordWriter()
-        writer.hasSecondLevel = true
         writer.restate(definition, progress)
         return writer.pieces.flatMap { $0 }
     }
@@ -120,7 +119,7 @@ extension ConsumerProgress {
     /// The runs of all messages that are not done, including the waiting retries.
     var sortedRuns: [ProgressRun] {
         let retrying = retries(from: .zero, limit: .max).map { ProgressRun($0) }
-        return (allRuns(allowsMasks: true) + retrying).sorted { $0.first < $1.first }
+        return (allRuns + retrying).sorted { $0.first < $1.first }
     }
 
     /// Resets everything that each slice states in full.

@@ -19,7 +19,7 @@ public struct StoredConsumer: Sendable {
         progress.keyRecords = records
     }
 
-    /// Drops what holds only in this cluster, and what a cluster at feature level 1 cannot store.
+    /// Drops the state that holds only in this cluster.
     mutating func dropLocalState() {
         (definition.servesLeaves, progress.outcomeCounts) = (false, nil)
     }

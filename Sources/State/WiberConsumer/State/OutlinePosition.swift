@@ -16,7 +16,7 @@ public struct OutlinePosition: Sendable {
     }
 
     /// Whether the boundary divides a consumer.
-    public var isInsideConsumer: Bool { sequence != nil }
+    var isInsideConsumer: Bool { sequence != nil }
 
     /// Returns whether a page from here to `end` deletes the consumer of this name if it lacks it.
     public func covers(_ other: ByteString, before end: OutlinePosition) -> Bool {

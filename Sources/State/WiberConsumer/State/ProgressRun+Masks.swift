@@ -8,13 +8,6 @@ extension ProgressRun {
             visit(word, mask & first.bitsOnward(inWord: word) & ~end.bitsOnward(inWord: word))
         }
     }
-
-    /// Calls `visit` with each message of the run.
-    func forEachSequence(_ visit: (Sequence) -> Void) {
-        for value in first.rawValue..<end.rawValue where mask & Sequence(value).bit != 0 {
-            visit(Sequence(value))
-        }
-    }
 }
 
 extension SequenceBitmap {
@@ -43,34 +36,16 @@ extension SequenceBitmap {
 
 extension ConsumerProgress {
     /// Returns sorted `runs` from `start` on, with runs for the waiting messages between them.
-    ///
-    /// Release 0.1 knows waiting messages as open ones without a delivery. They keep that form unless
-    /// masks are allowed, or there are more messages than that release could have.
-    func addingWaiting(
-        to runs: [ProgressRun],
-        from start: Sequence,
-        allowsMasks: Bool
-    ) -> [ProgressRun] {
+    func addingWaiting(to runs: [ProgressRun], from start: Sequence) -> [ProgressRun] {
         guard !waiting.isEmpty else { return runs }
-        var (result, next) = ([ProgressRun](), start)
-        func addWaiting(before end: Sequence) {
-            let found = waiting.runs(.waiting, from: next, to: end)
-            if allowsMasks || waiting.count > Self.firstLevelWaitingMax {
-                result += found
-                return
-            }
-            for run in found {
-                run.forEachSequence {
-                    result.appendMerging(ProgressRun(.open, first: $0, end: $0.next))
-                }
-            }
-        }
+        var result: [ProgressRun] = []
+        var next = start
         for run in runs {
-            addWaiting(before: run.first)
+            result += waiting.runs(.waiting, from: next, to: run.first)
             result.append(run)
             next = run.end
         }
-        addWaiting(before: Sequence(.max))
+        result += waiting.runs(.waiting, from: next, to: Sequence(.max))
         return result
     }
 }

@@ -37,7 +37,7 @@ struct ReplyStatusTests {
         #expect(read(DirectGetStatus.noResults.headers)?.text == "No Results")
     }
 
-    @Test func `a refused fence keeps the form that older nodes use`() {
+    @Test func `a refused fence names its epoch`() {
         #expect(Status.headers(fencedAt: 7) == Array("NATS/1.0 409 Fenced 7\r\n\r\n".utf8))
         #expect(read(Status.headers(fencedAt: .max))?.kind == .fenced(epoch: .max))
         #expect(read(Array("NATS/1.0 409 Fenced x\r\n\r\n".utf8))?.kind == .other)

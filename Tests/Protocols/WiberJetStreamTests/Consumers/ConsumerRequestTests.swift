@@ -122,8 +122,6 @@ struct ConsumerRequestTests {
         #expect(
             try create(config("rate=100", policy: "none")).scheduling.rate?.period == 1_000_000_000
         )
-        #expect(try create(all).refusalAtFirstLevel != nil)
-        #expect(try create(config("key=subject")).refusalAtFirstLevel == nil)
         let invalid =
             ["", "0", "-1", "1.5", "5/", "/s", "5/0s", "5/25h", "5/2d", "1000001"].map {
                 config("rate=\($0)")

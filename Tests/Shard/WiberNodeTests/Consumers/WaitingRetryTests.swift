@@ -39,17 +39,7 @@ struct WaitingRetryTests {
         #expect(NodeHarness.stream().consumerAPI("CREATE.S.C", json).contains("Retry delays"))
     }
 
-    @Test func `a policy and a queue are refused below feature level 3`() throws {
-        let harness = secondLevelCluster()
-        #expect(harness.configure("CREATE", #""num_replicas":1"#).contains("did_create"))
-        let config = #"{"durable_name":"C","ack_policy":"explicit"\#(Self.policy)}"#
-        let reply = harness.consumerAPI("CREATE.S.C", #"{"stream_name":"S","config":\#(config)}"#)
-        #expect(reply.contains("needs feature level 3"))
-        let requests = try QueuePlan("mail", [:]).requests
-        #expect(harness.response(to: requests[0]).contains("feature level 3"))
-    }
-
-    @Test func `a backup has the retries, and its restore needs feature level 3`() throws {
+    @Test func `a backup has the retries`() throws {
         let fixture = StoredConsumers()
         fixture.create("work", Self.policy)
         fixture.harness.fill("news", rounds: 1)
@@ -59,18 +49,5 @@ struct WaitingRetryTests {
         try fixture.harness.restore(blocks, as: "copy", at: 0)
         fixture.harness.run(for: .seconds(1))
         #expect(fixture.state(of: "copy", on: 0)?["work"]?.progress.retryingCount == 2)
-        let old = secondLevelCluster()
-        try old.beginRestore(blocks, as: "copy", at: 0)
-        #expect(old.importBlock(blocks[1], to: "copy", at: 0) == .done)
-        let refusal = old.importBlock(blocks[2], to: "copy", at: 0)?.refusal ?? ""
-        #expect(refusal.contains("need feature level 3"))
-    }
-
-    private func secondLevelCluster() -> NodeHarness {
-        var options = NodeHarness.Options()
-        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
-        let harness = NodeHarness(options)
-        #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
-        return harness
     }
 }

@@ -75,20 +75,4 @@ struct FairConsumerTests {
         )
         #expect(harness.publish(client, "s.a", "Wiber-Priority: High").number(of: "seq") == 1)
     }
-
-    @Test func `at feature level 1, keys take turns, and the new settings are refused`() {
-        var options = NodeHarness.Options()
-        (options.nodes, options.release) = (
-            1, Release(name: "0.2", levels: LevelRange(.base, .base))
-        )
-        let harness = NodeHarness(options)
-        #expect(harness.becomesReady(0))
-        #expect(harness.configure("CREATE", #""num_replicas":1"#).contains("did_create"))
-        #expect(harness.addConsumer(more: Self.fair).contains("needs feature level 2"))
-        #expect(harness.addConsumer(more: Self.keyed).number(of: "err_code") == nil)
-        harness.store(letters: "aab")
-        let worker = Worker(harness, on: 0)
-        worker.take(2)
-        #expect(worker.sequences == [1, 3])
-    }
 }

@@ -46,17 +46,6 @@ struct KeyRequestTests {
         }
     }
 
-    @Test func `a pause is refused below feature level 3`() {
-        var options = NodeHarness.Options()
-        options.nodes = 1
-        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
-        let harness = NodeHarness(options)
-        #expect(harness.becomesReady(0))
-        #expect(harness.configure("CREATE", #""num_replicas":1"#).contains("did_create"))
-        harness.addConsumer(more: Self.keyed)
-        #expect(harness.consumerAPI("KEY.PAUSE.S.C", Self.key).contains("needs feature level 3"))
-    }
-
     @Test func `a queue also counts a key's delayed jobs`() {
         let harness = NodeHarness.queue(["key": "subject:2"])
         let client = harness.natsClient(0)

@@ -108,27 +108,6 @@ struct MessageOutcomeTests {
         #expect(report.ackRate == 0 && report.doneRate > 0 && report.givenUpKept == 8)
     }
 
-    @Test func `a cluster that may go back to release 0_1 logs no counts`() throws {
-        var options = NodeHarness.Options()
-        (options.nodes, options.release) = (1, .old)
-        let harness = NodeHarness(options)
-        #expect(
-            harness.becomesReady(0)
-                && harness.configure("CREATE", #""num_replicas":1"#).contains("did_create")
-        )
-        harness.addConsumer()
-        harness.add(1)
-        let worker = Worker(harness, on: 0)
-        worker.take()
-        worker.reply("+ACK")
-        harness.run(for: .seconds(1))
-        #expect(try counts(harness) == [1, 0, 0, 0])
-        harness.kill(0)
-        harness.start(0)
-        #expect(harness.becomesReady(0))
-        #expect(try counts(harness) == [0, 0, 0, 0])
-    }
-
     @Test func `every node learns that a topic refuses publishes`() throws {
         let harness = NodeHarness.stream(nodes: 3, replicas: 1, #""max_msgs":1,"discard":"new""#)
         harness.add(1)

@@ -38,7 +38,7 @@ struct DeadLetterTests {
         try rig.failOver()
         #expect(rig.dispatcher.takeNewDeaths() == [Sequence(1), Sequence(2)])
         let letters = [1, 2].map { rig.dispatcher.progress.deadLetter(Sequence($0)) }
-        #expect(letters.map { $0?.cause } == [.terminated("bad"), .exhausted])
+        #expect(letters.map { $0?.cause } == [.terminated("bad"), .failed("nak")])
         #expect(rig.pull(3) { _ in }.isEmpty && rig.wait(milliseconds: 100_000).isEmpty)
     }
 
@@ -48,13 +48,13 @@ struct DeadLetterTests {
         rig.delete(1..<2)
         try rig.flush()
         var restated = ConsumerState()
-        for piece in rig.log.checkpoint {
+        for piece in rig.log.portableCheckpoint {
             _ = try piece.withUnsafeBytes { try CheckpointPiece($0, nextSequence: Sequence(4)) }
             try restated.apply(piece)
         }
         let progress = try #require(restated["C"]).progress
         #expect(progress.deadLetterCounts.lost == 1 && progress.deadCount == 1)
-        #expect(restated.checkpoint == rig.log.checkpoint)
+        #expect(restated.checkpoint == rig.log.portableCheckpoint)
     }
 
     @Test func `removing the dead-letter topic releases the dead messages`() {

@@ -22,7 +22,6 @@ struct FailoverTests {
             if seed % 8 == 3 || seed > 24 { configuration.metadata["wiber.key"] = "subject" }
             if seed > 36 { configuration.metadata["wiber.key.in_flight"] = "3" }
         }
-        rig.writesMasks = seed > 24 && seed % 4 > 0
         try rig.flush()
         var (acked, confirmed) = (Set<UInt64>(), Set<UInt64>())
         var unflushed: [UInt64] = []

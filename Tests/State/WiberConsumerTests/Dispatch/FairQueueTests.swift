@@ -6,8 +6,6 @@ import WiberBase
 @Suite struct FairQueueTests {
     private let rig = Rig()
 
-    init() { rig.writesMasks = true }
-
     /// Creates a consumer with settings such as `key.rate=2`, and with a key unless it is `keyless`.
     private func create(_ settings: String..., keyless: Bool = false) {
         rig.create { configuration in
@@ -368,42 +366,37 @@ import WiberBase
         for number in 0..<6_400 { rig.publish(number % 2 == 0 ? "slow" : "k\(number)") }
         #expect(drain().count == 3_201)
         try rig.flush()
-        let bytes = rig.log.checkpoint.joined().count
         #expect(rig.log["C"]?.progress.waitingCount == 3_199)
-        var writer = RecordWriter()
-        writer.hasSecondLevel = true
-        rig.dispatcher.writeCheckpoint(to: &writer, rig.host)
-        #expect(writer.pieces.joined().count < min(bytes, 6_400 * 3 / 8))
+        #expect(rig.log.checkpoint.joined().count < 6_400 * 3 / 8)
     }
 
-    @Test
-    func `at feature level 1, records have no masks, and the reading stops as in release 0.1`()
-        throws
-    {
-        (rig.host.hasSecondLevel, rig.writesMasks) = (false, false)
+    /// Backups of commit c7260db3 may state waiting messages as open ones without a delivery.
+    @Test func `restored open messages without a delivery wait for their turns`() throws {
         create()
-        publish("a", times: 16_390)
-        rig.run()
-        #expect(rig.info.unscheduled == 6)
-        try rig.flush()
-        func needsSecondLevel() throws -> Bool {
-            try rig.log.portableCheckpoint.contains { piece in
-                try piece.withUnsafeBytes {
-                    try CheckpointPiece($0, nextSequence: Sequence(20_000))
-                }
-                .needsSecondLevel
-            }
+        rig.publish("a", "a", "a", "b", "b")
+        var writer = RecordWriter()
+        writer.append(.define(rig.dispatcher.definition))
+        let runs = [
+            ProgressRun(.open, first: Sequence(2), end: Sequence(4)),
+            ProgressRun(.open, first: Sequence(5), end: Sequence(6)),
+        ]
+        writer.append(.progress(id: 1, ProgressMarks(start: Sequence(6)), runs))
+        var restored = ConsumerState()
+        for piece in writer.pieces {
+            _ = try piece.withUnsafeBytes { try CheckpointPiece($0, nextSequence: Sequence(6)) }
+            try restored.apply(piece)
         }
-        #expect(try !needsSecondLevel())
-        (rig.host.hasSecondLevel, rig.writesMasks) = (true, true)
-        rig.wait(milliseconds: 1_000)
-        try rig.flush()
-        #expect(try rig.info.unscheduled == 0 && needsSecondLevel())
+        let consumer = try #require(restored["C"])
+        #expect(consumer.progress.waitingCount == 3)
+        #expect(consumer.progress.open.isEmpty)
+        rig.dispatcher = Dispatcher(consumer, origin: .failover, rig.host)
+        #expect(rig.pull(9) == ["s2/c1/d1/p2", "s5/c2/d1/p1"])
+        acknowledgeAll()
+        #expect(drain() == [3])
     }
 
-    @Test(arguments: [false, true])
-    func `a purged key leaves the report and the log`(writesMasks: Bool) throws {
-        (rig.host.hasSpareMemory, rig.writesMasks) = (false, writesMasks)
+    @Test func `a purged key leaves the report and the log`() throws {
+        rig.host.hasSpareMemory = false
         create()
         for _ in 0..<500 { rig.publish("a", "b") }
         rig.run()

@@ -6,8 +6,6 @@ import WiberBase
 @Suite struct KeyLimitTests {
     private let rig = Rig()
 
-    init() { rig.writesMasks = true }
-
     private func create(inFlight: ByteString = "5", rate: ByteString? = nil) {
         rig.create {
             $0.metadata = ["wiber.key": "subject", "wiber.key.in_flight": inFlight]
@@ -118,7 +116,7 @@ import WiberBase
         try rig.flush(kept: 1)
         let bytes = Array(rig.log.portableCheckpoint.joined())
         let piece = try bytes.withUnsafeBytes { try CheckpointPiece($0, nextSequence: Sequence(1)) }
-        #expect(piece.needsThirdLevel)
+        #expect(piece.memoryBytes == records.memoryBytes)
         var restored = ConsumerState()
         try restored.apply(bytes)
         #expect(restored["C"]?.progress.keyRecords.all == records.all)

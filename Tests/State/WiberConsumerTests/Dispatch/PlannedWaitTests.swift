@@ -7,7 +7,6 @@ import WiberBase
     private let rig = Rig()
 
     private func create(_ metadata: [ByteString: ByteString] = [:]) -> ActivityMeter {
-        rig.writesMasks = true
         rig.create {
             $0.metadata = metadata
             $0.metadata["wiber.key"] = "subject"
@@ -46,7 +45,6 @@ import WiberBase
     }
 
     @Test func `an ordered key that follows its retry policy is not stuck`() {
-        rig.host.hasThirdLevel = true
         let meter = create(["wiber.retry": "1m..1h"])
         rig.publish("a", "a")
         for _ in 0..<4 {

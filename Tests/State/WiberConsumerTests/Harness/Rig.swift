@@ -17,8 +17,6 @@ final class FakeHost: DispatchHost {
     var hasMemory = true
     var memoryLimit = 256 << 20
     var hasSpareMemory = true
-    var hasSecondLevel = true
-    var hasThirdLevel = false
     var generator = RandomSource(seed: 1)
     /// The number of keys that were read.
     var keyReads = 0
@@ -129,8 +127,6 @@ final class Rig {
     var pieceBytes = 256 << 10
     /// Whether each run commits its reservations, and sends their messages.
     var commitsAtOnce = true
-    /// Whether the records use feature level 2.
-    var writesMasks = false
     /// The size of all records that were written, in bytes.
     private(set) var loggedBytes = 0
 
@@ -253,7 +249,6 @@ final class Rig {
     @discardableResult
     func flush(kept: Int = .max, isFinal: Bool = true) throws -> Int {
         var writer = RecordWriter(pieceBytes: pieceBytes)
-        writer.hasSecondLevel = writesMasks
         dispatcher.writeChanges(to: &writer, isFinal: isFinal, host)
         for piece in writer.pieces.prefix(kept) { try log.apply(piece) }
         loggedBytes += writer.pieces.reduce(0) { $0 + $1.count }
@@ -292,8 +287,4 @@ extension ConsumerState {
 
 extension RandomSource {
     mutating func below(_ limit: UInt64) -> UInt64 { next() % limit }
-}
-
-extension ConsumerProgress {
-    var allRuns: [ProgressRun] { allRuns(allowsMasks: true) }
 }

@@ -9,7 +9,6 @@ struct RetryTests {
     private var progress: ConsumerProgress { rig.dispatcher.progress }
 
     private func create(_ metadata: [ByteString: ByteString] = [:], attempts: UInt64 = 0) {
-        rig.host.hasThirdLevel = true
         rig.create { settings in
             settings.metadata = metadata
             settings.metadata[RetryDelays.metadataKey] = "4s..8s"
@@ -149,7 +148,6 @@ struct RetryTests {
             "wiber.key": "subject", "wiber.key.in_flight": limit, "wiber.priorities": "true",
         ]
         create(seed % 3 == 0 ? [:] : keyed, attempts: 4)
-        rig.writesMasks = true
         rig.pieceBytes = 100
         for _ in 0..<300 {
             let sequence =
@@ -176,7 +174,6 @@ struct RetryTests {
     }
 
     @Test func `a late message is still late after its retry`() throws {
-        rig.host.hasThirdLevel = true
         rig.create { settings in
             settings.metadata[RetryDelays.metadataKey] = "4s"
             settings.reorderWindow = FakeHost.second
@@ -192,16 +189,5 @@ struct RetryTests {
         rig.wait(milliseconds: 5_000)
         #expect(take() == [2])
         #expect(rig.host.deliveries.map(\.isLate) == [false, true, true])
-    }
-
-    @Test func `a failure writes no new records below feature level 3`() throws {
-        rig.create { $0.deadLetterTopic = "D" }
-        rig.publish("a")
-        take()
-        rig.ack(1, .fail(delay: FakeHost.second, reason: "down"))
-        rig.run()
-        try rig.flush()
-        #expect(rig.log["C"]?.progress.sortedRuns.map(\.needsThirdLevel) == [false])
-        #expect(rig.log["C"]?.progress.retryBytes == 0)
     }
 }

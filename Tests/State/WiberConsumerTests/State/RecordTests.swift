@@ -81,7 +81,7 @@ struct RecordTests {
         }
         var writer = RecordWriter()
         rig.dispatcher.writeChanges(to: &writer, rig.host)
-        // The record with the time of the acknowledgements has 25 bytes.
-        #expect(writer.pieces.map(\.count) == [94 + 25])
+        // The outcomes take 66 bytes, and the time of the acknowledgements 25.
+        #expect(writer.pieces.map(\.count) == [94 + 66 + 25])
     }
 }

@@ -80,6 +80,13 @@ package final class ConsumerLog: TopicComponent {
         var lastEntry = StateEntry(stateFrom: .zero)
         /// The size of the entries since `stateFrom` last moved, in bytes.
         var growth: UInt64 = 0
+        var checkPacer = CheckPacer()
+        /// The size at the last check, because measuring it visits every consumer.
+        var checkSize = 0
+
+        mutating func checkConsistency() {
+            if checkPacer.isDue(size: checkSize) { checkSize = consumers.checkConsistency() }
+        }
 
         mutating func apply(_ chunk: Chunk) throws(CodecError) {
             growth &+= UInt64(chunk.header.length)
@@ -148,8 +155,10 @@ package final class ConsumerLog: TopicComponent {
         guard chunk.header.hasState || chunk.header.kind == .state else { return }
         if chunk.header.kind == .state { state.unapplied -= min(1, state.unapplied) }
         apply(chunk, slot)
-        guard state.shared.first?.entry == chunk.id else { return }
-        state.replayed.consumers.adopt(state.shared.removeFirst().retries)
+        if state.shared.first?.entry == chunk.id {
+            state.replayed.consumers.adopt(state.shared.removeFirst().retries)
+        }
+        if shard.limits.checksConsistency { state.replayed.checkConsistency() }
     }
 
     /// Starts or continues loading the state of an active replica.

@@ -285,6 +285,7 @@ package final class ConsumerRunner: Job {
         dispatcher.run(host)
         if dispatcher.hasBacklogToLimit { limitBacklog() }
         host.endRun()
+        if context.shard.limits.checksConsistency { dispatcher.checkConsistency() }
         if countedFrom != nil { topic.filters?.startSearch(for: self, isRecent: false) }
         if host.mustAnnounceAcks { serveLeaves() }
         if !isListedAsHolder, holdsMessages { topic.noteHolder(self) }

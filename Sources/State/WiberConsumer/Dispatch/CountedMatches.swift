@@ -159,6 +159,10 @@ struct CountedMatches {
 
     // MARK: Helpers
 
+    func checkConsistency() {
+        checkCount("counted matches", kept: count, found: parts.reduce(0) { $0 + $1.count })
+    }
+
     private var reviewIndex: Int? { parts.firstIndex { $0.reviewEnd != nil } }
 
     /// Moves the start of a part, and returns the matches that it had left if it ends with that.

@@ -55,6 +55,7 @@ public struct Dispatcher {
     var lastAck: Instant?
     /// Grows by the sample percentage with each acknowledgement; a sample costs 100.
     var sampleCredit: UInt64 = 0
+    var checkPacer = CheckPacer()
     private var isDefinitionLogged: Bool
 
     /// Takes charge of a consumer.

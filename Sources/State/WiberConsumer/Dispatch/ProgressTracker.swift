@@ -292,6 +292,9 @@ struct ProgressTracker {
     /// Starts a new list for ``takeClosed()``.
     mutating func listClosed() { closed = [] }
 
+    /// Whether ``takeClosed()`` has messages to return.
+    var hasClosed: Bool { closed?.isEmpty == false }
+
     /// Returns the messages that have stopped being open since the last call.
     mutating func takeClosed() -> [Sequence] {
         defer { closed?.removeAll() }

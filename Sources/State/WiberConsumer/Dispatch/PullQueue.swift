@@ -272,6 +272,15 @@ struct PullQueue {
         self = PullQueue()
     }
 
+    func checkConsistency() {
+        var found = PullQueue()
+        for index in 0..<pulls.count { found.tally(pulls[index], 1) }
+        checkCount("requested messages", kept: demand, found: found.demand)
+        checkCount("no-wait pulls", kept: noWaitCount, found: found.noWaitCount)
+        checkCount("pulls with a byte limit", kept: byteLimitedCount, found: found.byteLimitedCount)
+        checkCount("bytes of pulls", kept: memoryBytes, found: found.memoryBytes)
+    }
+
     private mutating func passTurn() {
         if pulls.count > 1, let pull = pulls.popFirst() { pulls.append(pull) }
     }

@@ -47,6 +47,8 @@ struct ErrorTexts: Sendable {
     private var entries: [ErrorID: Entry] = [:]
     private(set) var memoryBytes = 0
 
+    var count: Int { entries.count }
+
     /// The stored errors, oldest first.
     var ids: [ErrorID] {
         entries.map { ($0.value.since, $0.key.rawValue) }.sorted(by: <).map {
@@ -67,6 +69,11 @@ struct ErrorTexts: Sendable {
         memoryBytes += (entry?.memoryBytes ?? 0) - (entries[id]?.memoryBytes ?? 0)
         entries[id] = entry
         if entries.isEmpty { entries = [:] }
+    }
+
+    func checkConsistency() {
+        let bytes = entries.values.reduce(0) { $0 + $1.memoryBytes }
+        checkCount("bytes of errors", kept: memoryBytes, found: bytes)
     }
 }
 

@@ -213,3 +213,27 @@ struct RetryTable: Sendable {
         return low
     }
 }
+
+extension RetryTable {
+    /// Checks the order, the counts, and that no search for due entries can skip one.
+    func checkConsistency() {
+        var found = RetryTable()
+        var previous: Sequence?
+        for page in pages {
+            let length = page.entries.count
+            invariant((1...Self.pageLength).contains(length), "a page has \(length) retries")
+            for retry in page.entries {
+                let isSorted = previous.map { $0 < retry.sequence } ?? true
+                invariant(isSorted, "retry \(retry.sequence) is out of order")
+                let isFindable = retry.isListed || retry.dueAt >= max(earliest, page.earliest)
+                invariant(isFindable, "retry \(retry.sequence) is due before the earliest time")
+                found.tally(retry, 1)
+                previous = retry.sequence
+            }
+        }
+        checkCount("retries", kept: count, found: found.count)
+        checkCount("listed retries", kept: listedCount, found: found.listedCount)
+        checkCount("redelivered retries", kept: redeliveredCount, found: found.redeliveredCount)
+        checkCount("retries by key", kept: keyCounts, found: found.keyCounts)
+    }
+}

@@ -428,3 +428,30 @@ extension FairScheduler {
         }
     }
 }
+
+extension FairScheduler {
+    /// Checks the counts of the keys, and that each message in flight `isOpen`.
+    func checkConsistency(isOpen: (Sequence) -> Bool) {
+        var found = [(inFlight: UInt32, unsent: UInt32)](repeating: (0, 0), count: keys.count)
+        for (sequence, message) in taken {
+            invariant(isOpen(sequence), "message \(sequence) is in flight, but not open")
+            found[Int(message.slot)].inFlight += 1
+            if message.isUnsent { found[Int(message.slot)].unsent += 1 }
+        }
+        var listed = (retries: 0, due: 0)
+        for (slot, key) in keys.enumerated() {
+            checkCount("messages in flight", kept: key.inFlight, found: found[slot].inFlight)
+            checkCount("unsent messages", kept: key.unsent, found: found[slot].unsent)
+            listed.retries += Int(key.retries.count)
+            listed.due += Int(key.due.count)
+            let hasTurn = ready.contains(slot) || retrying.contains(slot)
+            let isIdle = !hasTurn && key.inFlight == 0 && waitingLevels(of: slot) == 0
+            invariant(key.isUsed || isIdle, "the free slot \(slot) has messages")
+        }
+        checkCount("redeliveries", kept: retryCount, found: listed.retries)
+        checkCount("due messages", kept: retries.usedCount, found: listed.retries + listed.due)
+        checkCount("keys", kept: keyCount, found: keys.count(where: \.isUsed))
+        slots.checkConsistency()
+        queues.checkConsistency()
+    }
+}

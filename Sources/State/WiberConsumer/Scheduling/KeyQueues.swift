@@ -114,6 +114,14 @@ struct KeyQueues {
         longCount += (after > short ? 1 : 0) - (before > short ? 1 : 0)
     }
 
+    func checkConsistency() {
+        checkCount("queued messages", kept: totalCount, found: queues.reduce(0) { $0 + $1.count })
+        let listed = queues.reduce(0) { $0 + Int($1.listed.count) }
+        checkCount("listed messages", kept: pool.usedCount, found: listed)
+        let long = queues.count { $0.count > UInt64(Self.lengths.lowerBound) }
+        checkCount("long queues", kept: longCount, found: long)
+    }
+
     // MARK: Sweeps
 
     /// Whether a sweep is under way or due.

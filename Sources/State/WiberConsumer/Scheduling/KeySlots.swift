@@ -1,3 +1,5 @@
+import WiberBase
+
 /// Gives each key a small number, which is used again once the key is removed.
 ///
 /// Keys are told apart by a 64-bit hash, so that a long key takes no more memory than a short one.
@@ -66,6 +68,19 @@ struct KeySlots {
         (slots[entry.hash], last) = (nil, nil)
         nameBytes -= Self.heapBytes(of: entry.name ?? "")
         free.append(Int32(slot))
+    }
+
+    func checkConsistency() {
+        var used = 0
+        var bytes = 0
+        for case (let slot, let entry?) in entries.enumerated() {
+            invariant(slots[entry.hash] == Int32(slot), "the key in slot \(slot) cannot be found")
+            used += 1
+            bytes += Self.heapBytes(of: entry.name ?? "")
+        }
+        checkCount("used slots", kept: slots.count, found: used)
+        checkCount("free slots", kept: free.count, found: entries.count - used)
+        checkCount("bytes of key names", kept: nameBytes, found: bytes)
     }
 
     /// The approximate size of a string's allocation, which a short string does not have.

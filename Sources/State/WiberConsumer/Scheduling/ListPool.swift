@@ -13,7 +13,8 @@ struct ListPool<Element> {
     /// The next node of each node's list, or of the free list; -1 at the end.
     private var links: [Int32] = []
     private var firstFree: Int32 = -1
-    private var usedCount = 0
+    /// The number of elements in all lists.
+    private(set) var usedCount = 0
 
     var memoryBytes: Int {
         CapacityEstimate().slots(for: elements.count) * (MemoryLayout<Element>.stride + 4)

@@ -118,6 +118,19 @@ public struct ConsumerState: Sendable {
         }
     }
 
+    /// Ends the process if a consumer is inconsistent, which only tests and the simulator check.
+    ///
+    /// - Returns: The approximate number of entries that this has visited.
+    public func checkConsistency() -> Int {
+        checkCount("consumers", kept: idOfName.count, found: consumers.count)
+        return consumers.reduce(0) { size, entry in
+            let name = entry.value.definition.configuration.name
+            invariant(idOfName[name] == entry.key, "consumer \(name) cannot be found")
+            entry.value.progress.checkConsistency()
+            return size + 1 + entry.value.progress.checkSize
+        }
+    }
+
     /// Applies encoded records.
     ///
     /// - Throws: ``CodecError`` at the first invalid record. The earlier ones stay applied.

@@ -60,6 +60,11 @@ public struct KeyRecords: Sendable {
         entry.size - Entry(key: entry.key, limits: self[entry.key]).size
     }
 
+    func checkConsistency() {
+        let bytes = limits.reduce(0) { $0 + Entry(key: $1.key, limits: $1.value).size }
+        checkCount("bytes of key records", kept: byteCount, found: bytes)
+    }
+
     // MARK: Encoding
 
     /// Returns the log records that state these entries for a consumer.

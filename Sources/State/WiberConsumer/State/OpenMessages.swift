@@ -243,3 +243,31 @@ struct OpenMessages: Sendable {
         return low
     }
 }
+
+extension OpenMessages {
+    /// Checks the order, the counts, and that each cause and error belongs to an open message.
+    func checkConsistency() {
+        var found = OpenMessages()
+        var dead = 0
+        var failed = 0
+        invariant(first?.stage != .done, "the first open message is a tombstone")
+        for (index, entry) in entries.enumerated() {
+            let isSorted = index <= head || entries[index - 1].sequence < entry.sequence
+            invariant(isSorted, "open message \(entry.sequence) is out of order")
+            guard entry.stage != .done else { continue }
+            invariant(index >= head, "open message \(entry.sequence) precedes the head")
+            found.tally(entry, 1)
+            if errors[entry.sequence] != nil { failed += 1 }
+            guard entry.stage == .dead else { continue }
+            invariant(deaths[entry.sequence] != nil, "dead message \(entry.sequence) has no cause")
+            dead += 1
+        }
+        checkCount("open messages", kept: count, found: found.count)
+        checkCount("held messages", kept: heldCount, found: found.heldCount)
+        checkCount("redelivered messages", kept: redeliveredCount, found: found.redeliveredCount)
+        checkCount("dead messages", kept: deaths.count, found: dead)
+        checkCount("failed messages", kept: errors.count, found: failed)
+        let bytes = deaths.values.reduce(0) { $0 + $1.memoryBytes }
+        checkCount("bytes of causes", kept: deathBytes, found: bytes)
+    }
+}

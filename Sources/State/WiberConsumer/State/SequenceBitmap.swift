@@ -192,3 +192,18 @@ package struct SequenceBitmap: Sendable {
         return UInt64.max << below & ~(UInt64.max << through)
     }
 }
+
+extension SequenceBitmap {
+    /// Checks the order and the counts.
+    func checkConsistency() {
+        invariant(head == words.count || words[head].bits != 0, "the first word is empty")
+        var members: UInt64 = 0
+        for index in head..<words.count {
+            let isSorted = index == head || words[index - 1].key < words[index].key
+            invariant(isSorted, "word \(words[index].key) is out of order")
+            members += UInt64(words[index].bits.nonzeroBitCount)
+        }
+        checkCount("members of a bitmap", kept: count, found: members)
+        checkCount("empty words", kept: emptyCount, found: words.count { $0.bits == 0 })
+    }
+}

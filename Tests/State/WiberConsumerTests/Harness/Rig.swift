@@ -129,6 +129,8 @@ final class Rig {
     var commitsAtOnce = true
     /// The size of all records that were written, in bytes.
     private(set) var loggedBytes = 0
+    private var checkPacer = CheckPacer()
+    private var checkSize = 0
 
     var dispatcher: Dispatcher {
         get {
@@ -201,6 +203,7 @@ final class Rig {
         let count = host.deliveries.count
         repeat {
             dispatcher.run(host)
+            dispatcher.checkConsistency()
         } while dispatcher.stop == .yielded || dispatcher.hasKeysToRead
         if commitsAtOnce, dispatcher.uncommittedReservations != nil {
             #expect(throws: Never.self) { try commit() }
@@ -251,6 +254,7 @@ final class Rig {
         var writer = RecordWriter(pieceBytes: pieceBytes)
         dispatcher.writeChanges(to: &writer, isFinal: isFinal, host)
         for piece in writer.pieces.prefix(kept) { try log.apply(piece) }
+        if checkPacer.isDue(size: checkSize) { checkSize = log.checkConsistency() }
         loggedBytes += writer.pieces.reduce(0) { $0 + $1.count }
         return writer.pieces.count
     }

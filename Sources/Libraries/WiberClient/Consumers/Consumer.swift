@@ -141,8 +141,16 @@ public struct Consumer: Sendable {
     /// - Throws: ``WiberError/Code/refused`` if a setting cannot change.
     @discardableResult
     public func update(_ change: (inout Configuration) throws -> Void) async throws -> Consumer {
-        var configuration = try await info().configuration
+        let stored = try await info().configuration
+        var configuration = stored
         try change(&configuration)
+        if topic.jetStream.client.server.isWiber {
+            // Wiber keeps a `wiber.` key that an update leaves out.
+            for key in stored.metadata.keys
+            where key.hasPrefix("wiber.") && configuration.metadata[key] == nil {
+                configuration.metadata[key] = "none"
+            }
+        }
         return Consumer(topic, try await topic.store(configuration, action: "update").configuration)
     }
 

@@ -195,12 +195,9 @@ public struct Topic: Sendable {
         // A single filter goes into the subject, where permissions can restrict it.
         let endpoint =
             ["CONSUMER.CREATE", name, configuration.name] + (filters.count == 1 ? filters : [])
-        var query: JSON = [
+        let query: JSON = [
             "stream_name": JSON(name), "config": configuration.fields, "action": JSON(action),
         ]
-        // An update starts from the stored settings, so a missing `wiber.` key was removed on purpose.
-        // Release 0.2 would take the value `none` for the name of a dead-letter topic.
-        if action == "update", jetStream.client.server.isWiber { query["wiber_complete"] = true }
         let response = try await jetStream.call(
             endpoint.joined(separator: "."),
             query,

@@ -180,6 +180,21 @@ package struct ConsumerChanges: Sendable {
 }
 
 extension ConsumerSetting {
+    /// Returns a `config` with `none` for each `wiber.` key that it lacks.
+    ///
+    /// A request with the result removes those keys, which the consumer would otherwise keep.
+    package static func removingOmittedKeys(of config: JSONObject) -> JSONObject {
+        var entries = config.object("metadata")?.entries ?? [:]
+        for key in all.compactMap(\.metadataKey) where entries[key] == nil {
+            entries[key] = ByteString(removal)
+        }
+        var json = JSONWriter()
+        TopicValue.map(entries).write(into: &json)
+        var complete = config
+        complete["metadata"] = json.bytes
+        return complete
+    }
+
     /// The error for a value that the setting does not take.
     package var invalid: ConsumerChanges.Invalid { .init(text: "Invalid \(name): use \(syntax).") }
 }

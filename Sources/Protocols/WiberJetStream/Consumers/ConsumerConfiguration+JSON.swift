@@ -57,8 +57,8 @@ extension ConsumerConfiguration {
 
     /// Returns the payload with which a client creates or updates this consumer.
     ///
-    /// An `ackPendingMax` of 0 asks for no limit, not for the default. An update removes the
-    /// `wiber.` keys that the settings lack.
+    /// An `ackPendingMax` of 0 asks for no limit, not for the default. An update keeps the
+    /// `wiber.` keys that the settings lack, unless their value in the metadata is `none`.
     public func json(
         stream: some UTF8Text,
         action: ConsumerCreateRequest.Action = .createOrUpdate
@@ -66,7 +66,7 @@ extension ConsumerConfiguration {
         var fields = ConsumerFields(self)
         fields.plain.metadata = OrderMetadata.metadata(of: self)
         return ConsumerCreateRequest.Envelope.table.encode(
-            .init(stream: ByteString(stream), fields: fields, action: action, isComplete: true)
+            .init(stream: ByteString(stream), fields: fields, action: action)
         )
     }
 }

@@ -18,7 +18,6 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         var stream: ByteString = ""
         var fields = ConsumerFields()
         var action = Action.createOrUpdate
-        var isComplete = false
         var isDeliberate = false
         var isPedantic = false
         var start: UInt64 = 0
@@ -35,18 +34,12 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
                     .choice(["": .createOrUpdate, "create": .create, "update": .update])
                 ),
                 Field("pedantic", \.isPedantic, .flag),
-                Field(completeField, \.isComplete, .flag),
                 Field(deliberateField, \.isDeliberate, .flag),
                 Field("wiber_start_seq", \.start, .unsigned),
                 Field(Sourcing.identityField, \.identity, .text),
             ]
         )
     }
-
-    /// The flag beside `config` with which an update removes the `wiber.` keys that it leaves out.
-    ///
-    /// Unlike the value `none`, it has the same result if the topic's leader runs release 0.2.
-    public static let completeField = "wiber_complete"
 
     /// The flag beside `config` that tells an operator's request from a worker's declaration.
     public static let deliberateField = "wiber_deliberate"
@@ -87,9 +80,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         if !consumer.isEmpty { fields.plain.name = consumer }
         // A direct request with a known name may still get a new consumer.
         let old = fields.isDirect ? nil : existing(fields.plain.name)
-        let kept = envelope.isComplete ? nil : old?.metadata
         // An edit starts from the consumer's settings, and so names the dead-letter topic.
-        if topic.isJobQueue, let old, kept != nil, !envelope.isDeliberate,
+        if topic.isJobQueue, let old, !envelope.isDeliberate,
             fields.plain.metadata[ConsumerConfiguration.deadLetterKey] == nil
         {
             let isUpdate = envelope.action == .update
@@ -101,7 +93,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         }
         fields.plain.metadata = ConsumerMetadata.resolved(
             fields.plain.metadata,
-            keeping: kept ?? [:]
+            keeping: old?.metadata ?? [:]
         )
         if fields.isDirect {
             sourcing = try Sourcing(&fields, identity: envelope.identity, on: topic.stream)

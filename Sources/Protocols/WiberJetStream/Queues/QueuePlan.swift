@@ -108,8 +108,7 @@ package struct QueuePlan: Sendable {
         var body = JSONObject()
         body.set("stream_name", topic.name.text)
         body.set("action", action)
-        body.set("config", consumer)
-        body.set(ConsumerCreateRequest.completeField, true)
+        body.set("config", ConsumerSetting.removingOmittedKeys(of: consumer))
         return Request(
             endpoint: .consumerCreate,
             subject: Endpoint.consumerCreate.path(topic.name, JobQueue.consumerName),

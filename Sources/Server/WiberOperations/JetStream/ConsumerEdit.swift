@@ -80,9 +80,9 @@ package struct ConsumerEdit: Sendable {
         var request = JSONObject()
         request.set("stream_name", topic)
         request.set("action", action)
-        request.set("config", config)
+        let removes = isWiber && changes.removesOwnKey
+        request.set("config", removes ? ConsumerSetting.removingOmittedKeys(of: config) : config)
         // nats-server refuses fields that it does not know.
-        if isWiber, changes.removesOwnKey { request.set(ConsumerCreateRequest.completeField, true) }
         if isWiber, JobQueue.consumerName == consumer {
             request.set(ConsumerCreateRequest.deliberateField, true)
         }

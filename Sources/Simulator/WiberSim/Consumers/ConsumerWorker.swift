@@ -117,6 +117,10 @@ final class ConsumerWorker {
         let label = "\(session.name)-\(commandCount)"
         var settings = settings
         settings.description = ByteString(label)
+        // An update keeps each key that it leaves out.
+        for key in PlannedConsumer.changingKeys where settings.metadata[key] == nil {
+            settings.metadata[key] = ByteString(ConsumerSetting.removal)
+        }
         let payload = settings.json(stream: plan.topic, action: action)
         session.request(plan.subject("CREATE"), payload, world) {
             [unowned self, plan] reply, world in

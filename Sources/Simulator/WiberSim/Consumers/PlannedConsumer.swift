@@ -215,6 +215,12 @@ final class PlannedConsumer {
         return random.pick([[], [], ["keys.*"], ["keys.1"], ["keys.1", "keys.4"]]) ?? []
     }
 
+    /// The metadata keys that an update can add, change or remove.
+    static let changingKeys = [
+        Scheduling.rateKey, Scheduling.prioritiesKey, Scheduling.keyInFlightKey,
+        Scheduling.keyRateKey,
+    ]
+
     private static func drawScheduling(
         _ settings: inout ConsumerConfiguration,
         _ topic: String,

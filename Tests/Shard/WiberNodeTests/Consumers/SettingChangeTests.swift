@@ -28,8 +28,7 @@ private struct ChangingConsumer {
     func refusal(of config: JSONObject) -> String? {
         var request = JSONObject()
         request.set("stream_name", "S")
-        request.set("config", config)
-        request.set(ConsumerCreateRequest.completeField, true)
+        request.set("config", ConsumerSetting.removingOmittedKeys(of: config))
         let reply = harness.consumerAPI(
             "CREATE.S.C",
             String(decoding: request.bytes, as: UTF8.self)

@@ -93,6 +93,13 @@ extension TopicConfiguration {
     /// The name with which the topic was created, and which its files still have.
     public var originalName: TopicName { TopicName(saved?.name ?? name, in: account) }
 
+    /// An active topic that only stores the same messages, and so can stand in for a parked one.
+    public var bare: TopicConfiguration {
+        var topic = inert
+        topic.standby = nil
+        return topic
+    }
+
     /// The same topic with its settings stored away, and without a remote.
     public var inert: TopicConfiguration {
         var topic = TopicConfiguration(Standby(portable, on: ""), identity: .zero, in: account)

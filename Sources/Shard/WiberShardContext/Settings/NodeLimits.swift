@@ -126,7 +126,7 @@ public struct NodeLimits: Sendable {
 
     // MARK: Checks
 
-    /// Whether each step of Raft also checks the invariants that take linear time.
+    /// Whether the state machines also check the invariants that take linear time.
     public var checksConsistency = true
 
     /// Creates the default limits.

@@ -145,6 +145,15 @@ public struct StoredUsers: Equatable, Sendable {
         left.total == right.total && left.users == right.users
     }
 
+    /// Checks the indexes and the usages against the users, in linear time.
+    package func checkConsistency() {
+        let rebuilt = StoredUsers(page(limit: .max))
+        checkCount("usage of all users", kept: total, found: rebuilt.total)
+        invariant(usages == rebuilt.usages, "the usage of an account differs from its users")
+        invariant(namesByAccount == rebuilt.namesByAccount, "the users by account are wrong")
+        invariant(namesByNKey == rebuilt.namesByNKey, "the users by NKey are wrong")
+    }
+
     private mutating func index(_ user: StoredUser, isPresent: Bool) {
         let name: ByteString? = isPresent ? user.name : nil
         users.set(isPresent ? user : nil, for: user.name)

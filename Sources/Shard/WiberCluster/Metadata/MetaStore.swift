@@ -34,6 +34,7 @@ package final class MetaStore {
     private var cachedStateInLog: (applied: LogIndex, end: EntryID, state: MetaState)?
     /// Whether the meta leader must reconsider its proposals.
     private var mustDecide = true
+    private var checkPacer = CheckPacer()
 
     init(_ lower: ClusterDependencies) {
         shard = lower.shard
@@ -141,6 +142,9 @@ package final class MetaStore {
         mustDecide = true
         let users = state.users
         let changes = cursor.apply(chunk, to: &state)
+        if shard.limits.checksConsistency, checkPacer.isDue(size: state.checkSize) {
+            state.checkConsistency()
+        }
         userJournal.note(changes ?? [], from: users, to: state)
         groups.setAwaitsCheckpoint(cursor.awaitsCheckpoint)
         guard let changes else {

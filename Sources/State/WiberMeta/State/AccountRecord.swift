@@ -52,6 +52,8 @@ public struct AccountRecords: Equatable, Sendable {
     /// About the size of all records, in bytes.
     private(set) var byteCount = 0
 
+    var count: Int { records.count }
+
     /// The record of an account; `nil` if it was never pushed.
     public subscript(name: AccountName) -> AccountRecord? { records[name] }
 
@@ -76,5 +78,11 @@ public struct AccountRecords: Equatable, Sendable {
         byteCount +=
             record.byteCount - (records.updateValue(record, forKey: record.name)?.byteCount ?? 0)
         return true
+    }
+
+    /// Checks ``byteCount`` against the records.
+    func checkConsistency() {
+        let found = records.values.reduce(0) { $0 + $1.byteCount }
+        checkCount("bytes of account JWTs", kept: byteCount, found: found)
     }
 }

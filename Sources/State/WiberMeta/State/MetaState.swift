@@ -36,16 +36,16 @@ public struct MetaState: Equatable, Sendable {
     /// The index of the last entry that changed ``users``; 0 if there never was one.
     public internal(set) var usersRevision: UInt64 = 0
     private var topics: [GroupID: TopicRecord] = [:]
-    private var groupOfName: [TopicName: GroupID] = [:]
-    private var subjects: [AccountName: SubjectIndex] = [:]
+    private(set) var groupOfName: [TopicName: GroupID] = [:]
+    private(set) var subjects: [AccountName: SubjectIndex] = [:]
     /// The subjects that standby topics and frozen topics will capture once they are active.
-    private var inertSubjects: [AccountName: SubjectIndex] = [:]
+    private(set) var inertSubjects: [AccountName: SubjectIndex] = [:]
     /// The number of replicas on each node.
     private(set) var load: [NodeID: Int] = [:]
     /// Indexes of the topics that are moving, have a placement constraint, or violate theirs.
-    private var moving: Set<GroupID> = []
-    private var placed: Set<GroupID> = []
-    private var misplaced: Set<GroupID> = []
+    private(set) var moving: Set<GroupID> = []
+    private(set) var placed: Set<GroupID> = []
+    private(set) var misplaced: Set<GroupID> = []
 
     /// Creates the state before the first command.
     public init() {}

@@ -10,6 +10,7 @@ struct CheckpointTests {
         var chunks: [Chunk] = []
         var cursor = MetaCursor()
         var state = MetaState()
+        var pacer = CheckPacer()
 
         @discardableResult
         mutating func append(_ command: MetaCommand) -> GroupID {
@@ -23,6 +24,7 @@ struct CheckpointTests {
             header.baseTime = Timestamp(header.index.rawValue * 10)
             chunks.append(.control(header, bytes: bytes))
             #expect(cursor.apply(chunks[chunks.count - 1], to: &state) != nil)
+            if pacer.isDue(size: state.checkSize) { state.checkConsistency() }
         }
 
         @discardableResult

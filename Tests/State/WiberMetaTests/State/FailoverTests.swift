@@ -20,6 +20,7 @@ struct FailoverTests {
         @discardableResult
         func apply(_ command: MetaCommand) -> [MetaChange] {
             index += 1
+            defer { state.checkConsistency() }
             return state.apply(command, at: LogIndex(index), time: Timestamp(100 * number + index))
         }
 

@@ -1,0 +1,10 @@
+/// Ends the process unless a count or an index that is kept beside a table equals its recount.
+package func checkCount<Count: Equatable>(
+    _ name: StaticString,
+    kept: Count,
+    found: Count,
+    file: StaticString = #fileID,
+    line: UInt = #line
+) {
+    invariant(kept == found, "\(name): kept \(kept), found \(found)", file: file, line: line)
+}

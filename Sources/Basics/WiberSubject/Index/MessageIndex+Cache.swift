@@ -156,4 +156,18 @@ extension MessageIndex {
         removeIfEmpty(number)
         return Self.evictionSteps + (count - dropped) / 16
     }
+
+    // MARK: Invariants
+
+    /// Whether ``pin(_:)`` keeps the subject with this number in memory.
+    package func isPinned(_ number: Int) -> Bool { entries[number].pinRound == pinRound }
+
+    /// Checks the sizes against the subjects and their rows, in linear time.
+    package func checkConsistency() {
+        let names = (0..<entries.count).reduce(0) { $0 + entries.key($1).count }
+        let rows = (0..<entries.count).reduce(0) { $0 + entries[$1].rows.count }
+        checkCount("bytes of subjects", kept: nameBytes, found: names)
+        let bytes = names + entries.count * Self.entrySize + rows * Self.rowSize
+        checkCount("bytes of a subject index", kept: byteCount, found: bytes)
+    }
 }

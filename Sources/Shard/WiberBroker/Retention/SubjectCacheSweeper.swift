@@ -13,6 +13,7 @@ package final class SubjectCacheSweeper {
     private let topics: TopicWriter
     /// Rotates the start of a sweep, so that one topic cannot starve the others.
     private var sweepCount = 0
+    private var checkPacer = CheckPacer()
 
     init(_ lower: BrokerDependencies) {
         shard = lower.shard
@@ -35,5 +36,15 @@ package final class SubjectCacheSweeper {
             }
         }
         sweepCount += 1
+        if shard.limits.checksConsistency { checkConsistency() }
+    }
+
+    private func checkConsistency() {
+        let slots = groups.dueSlots
+        let size = slots.reduce(0) { sum, slot in
+            sum + groups.withTopic(slot) { $0.subjectCheckSize }
+        }
+        guard checkPacer.isDue(size: size) else { return }
+        for slot in slots { groups.withTopic(slot) { $0.checkSubjects() } }
     }
 }

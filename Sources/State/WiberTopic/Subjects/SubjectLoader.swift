@@ -241,4 +241,26 @@ public final class SubjectLoader {
         wasUsed = false
         expiresAt = isIdle ? nil : now + Self.lifetime
     }
+
+    // MARK: Invariants
+
+    /// Checks that the held subjects are pinned, and that an idle loader keeps nothing in memory.
+    func checkConsistency(of index: MessageIndex) {
+        let listed = listings.values.reduce(0) { $0 + $1.subjects.count }
+        checkCount("listed subjects", kept: listedCount, found: listed)
+        invariant(held.count <= Self.heldMax, "\(held.count) subjects are held")
+        for name in held {
+            let isPinned = name.withUnsafeBytes(index.number).map(index.isPinned) == true
+            invariant(isPinned, "a held subject is not pinned")
+        }
+        // No sweep visits an idle loader, so whatever it kept would stay forever.
+        guard !isInUse else { return }
+        checkCount(
+            "pins of an idle loader",
+            kept: (0..<index.subjectCount).count(where: index.isPinned),
+            found: 0
+        )
+        checkCount("reads of an idle loader", kept: reads.count + listings.count, found: 0)
+        invariant(!hasRunPins && awaited == nil, "an idle loader has a run")
+    }
 }

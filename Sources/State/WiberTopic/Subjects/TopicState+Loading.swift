@@ -1,4 +1,5 @@
 public import WiberBase
+import WiberSubject
 
 /// The leader's use of subjects whose rows are in index files.
 extension TopicState {
@@ -35,5 +36,15 @@ extension TopicState {
     public mutating func continueSubjectWork(now: Instant, most: Int) {
         if let loader = subjects.loader { loader.expire(at: now, in: &subjects.index) }
         DeferredRemovals.advance(in: &self, most: most)
+    }
+
+    /// The approximate work of ``checkSubjects()``, in entries.
+    package var subjectCheckSize: Int { (index?.subjectCount ?? 0) / 4 }
+
+    /// Checks the size and the pins of the subject index (docs/invariants.md, "Pinned subjects").
+    package func checkSubjects() {
+        guard let index else { return }
+        index.checkConsistency()
+        subjects.loader?.checkConsistency(of: index)
     }
 }

@@ -67,6 +67,7 @@ final class CachingLeader {
         files.add(extraction.rows)
         topic.didStoreRows(before: extraction.range.upperBound)
         _ = topic.evictSubjects(most: .max)
+        topic.checkSubjects()
     }
 
     /// Loads the subjects of a run, while files are written and subjects are evicted.

@@ -46,6 +46,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     private var earlyCopies: [GroupID: Copy] = [:]
     /// Cluster time minus monotonic time after the last step, in nanoseconds modulo 2^64.
     private var clockOffset: UInt64 = 0
+    private var check = DeliveryCheck()
 
     /// Creates the service on top of the lower layers.
     package init(
@@ -215,7 +216,10 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     package func run() { scheduler.runJobs() }
 
     /// Renews the budget for the next turn.
-    package func endTurn() { scheduler.endTurn() }
+    package func endTurn() {
+        scheduler.endTurn()
+        if context.shard.limits.checksConsistency { check.endTurn(context, topics) }
+    }
 
     /// The time at which a consumer next has work.
     package var nextDeadline: Instant { scheduler.nextDeadline }

@@ -60,4 +60,12 @@ final class BacklogCache: Job {
             guard scheduler.hasBudget else { return scheduler.yield(self) }
         }
     }
+
+    /// Checks the members and their words against the running consumers.
+    func checkConsistency(with running: [ConsumerRunner]) {
+        let spare = running.filter { $0.charged.spareWords != 0 }
+        checkCount("backlogs", kept: Set(members.keys), found: Set(spare.map(\.number)))
+        let found = spare.reduce(0) { $0 + $1.charged.spareWords }
+        checkCount("spare words of backlogs", kept: words, found: found)
+    }
 }

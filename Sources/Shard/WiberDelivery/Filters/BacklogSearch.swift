@@ -45,7 +45,7 @@ final class BacklogSearch: Job {
     /// The walks for the consumer's filters, which are made on first use and never advanced.
     private var unstartedWalks: [SubjectWalk]?
     /// The bytes that are charged to the node's budget.
-    private var chargedBytes = 0
+    private(set) var chargedBytes = 0
 
     /// Creates a search; `isRecent` says that it covers only the last few chunks.
     init(_ consumer: ConsumerRunner, isRecent: Bool, in filters: FilterIndex) {

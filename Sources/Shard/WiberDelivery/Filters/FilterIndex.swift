@@ -256,4 +256,27 @@ final class FilterIndex: Job {
         waiterCount -= 1
         completion(isScanned)
     }
+
+    // MARK: Invariants
+
+    var checkSize: Int { searches.count + waiters.values.reduce(0) { $0 + $1.count } }
+    var consumerCount: Int { consumers.count }
+    /// The memory that the searches have charged to the topic, in bytes.
+    var searchBytes: Int { searches.values.reduce(0) { $0 + $1.chargedBytes } }
+
+    /// Checks that no scan lacks its search, and that each request counts the searches it awaits.
+    func checkConsistency() {
+        for number in scanning {
+            invariant(searches[number] != nil, "consumer \(number) scans without a search")
+        }
+        if let overdrawing {
+            invariant(searches[overdrawing] != nil, "consumer \(overdrawing) keeps its overdraft")
+        }
+        let open = waiters.values.joined().map(\.waiter).filter { $0.completion != nil }
+        let entries = Dictionary(grouping: open) { ObjectIdentifier($0) }
+        checkCount("requests that wait for searches", kept: waiterCount, found: entries.count)
+        for list in entries.values {
+            checkCount("searches that a request awaits", kept: list[0].remaining, found: list.count)
+        }
+    }
 }

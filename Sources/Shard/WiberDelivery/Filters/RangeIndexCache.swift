@@ -69,4 +69,23 @@ final class RangeIndexCache {
         byteCount -= bytes
         if !shelf.indexes.isEmpty { shelves[slot] = shelf }
     }
+
+    // MARK: Invariants
+
+    var checkSize: Int { shelves.values.reduce(0) { $0 + $1.indexes.count } }
+
+    /// Checks the sizes, the limit, and the order on which a lookup depends.
+    func checkConsistency() {
+        for shelf in shelves.values {
+            let bytes = shelf.indexes.reduce(0) { $0 + $1.byteCount }
+            checkCount("bytes of a topic's range indexes", kept: shelf.byteCount, found: bytes)
+            for (earlier, later) in zip(shelf.indexes, shelf.indexes.dropFirst()) {
+                let isBefore = earlier.range.upperBound <= later.range.lowerBound
+                invariant(isBefore, "range index \(earlier.range) precedes \(later.range)")
+            }
+        }
+        let bytes = shelves.values.reduce(0) { $0 + $1.byteCount }
+        checkCount("bytes of range indexes", kept: byteCount, found: bytes)
+        invariant(byteCount <= limit, "range indexes take \(byteCount) of \(limit) bytes")
+    }
 }

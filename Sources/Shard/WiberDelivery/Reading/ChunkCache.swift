@@ -205,4 +205,19 @@ package final class ChunkCache: Job {
         waiting.remove(ObjectIdentifier(job))
         scheduler.wake(job)
     }
+
+    // MARK: Invariants
+
+    var checkSize: Int { extents.checkSize + waiting.count }
+
+    /// Checks the extents, and that a job waits in at most one place.
+    func checkConsistency() {
+        extents.checkConsistency()
+        // The jobs whose read waits for a repair are only in `waiting`.
+        var unseen = waiting
+        for job in reads.flatMap(\.waiters) + (0..<blocked.count).map({ blocked[$0] }) {
+            let isListed = unseen.remove(ObjectIdentifier(job)) != nil
+            invariant(isListed, "a job waits for two reads, or is not listed as waiting")
+        }
+    }
 }

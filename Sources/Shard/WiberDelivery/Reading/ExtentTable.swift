@@ -146,4 +146,24 @@ struct ExtentTable {
         }
         return low
     }
+
+    // MARK: Invariants
+
+    var checkSize: Int { entries.count }
+
+    /// Checks the size, the limit, and the order on which a lookup depends.
+    func checkConsistency() {
+        let bytes = entries.reduce(0) { $0 + $1.extent.byteCount }
+        checkCount("bytes of extents", kept: byteCount, found: bytes)
+        // A single large message may exceed the limit.
+        invariant(bytes <= bytesMax || entries.count == 1, "\(bytes) of \(bytesMax) bytes cached")
+        for (earlier, later) in zip(entries, entries.dropFirst()) {
+            let (first, second) = (earlier.extent.sequences, later.extent.sequences)
+            let isBefore = earlier.start < later.start && first.upperBound < second.upperBound
+            invariant(
+                earlier.group == later.group ? isBefore : earlier.group < later.group,
+                "extent \(first) of \(earlier.group) precedes \(second) of \(later.group)"
+            )
+        }
+    }
 }

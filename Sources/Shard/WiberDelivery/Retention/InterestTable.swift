@@ -183,4 +183,20 @@ final class InterestTable {
         list.entries.append((member, bits))
         return checked
     }
+
+    // MARK: Invariants
+
+    var checkSize: Int { marks.count + lists.count }
+
+    /// Checks that a question can reach each running consumer, and that each list is rotated.
+    func checkConsistency(with running: [ConsumerRunner]) {
+        let numbers = Set(running.map(\.number))
+        checkCount("consumers with interest", kept: Set(members.keys), found: numbers)
+        let marked = Set(marks.unordered.filter { !$0.isStale }.map(\.member.number))
+        let bounded = Set(members.values.filter { $0.boundary < Sequence(.max) }.map(\.number))
+        checkCount("consumers with a boundary", kept: marked, found: bounded)
+        let rotated = Set((0..<rotation.count).map { rotation[$0].word })
+        checkCount("words with a list", kept: rotated, found: Set(lists.keys))
+        checkCount("lists in the rotation", kept: rotation.count, found: lists.count)
+    }
 }

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberConsumer
 import WiberShardContext
 
 /// Wakes push consumers when their deliver subject gains or loses a subscriber.
@@ -47,5 +48,20 @@ final class PushTargets: Job {
         scheduler.charge(steps: 4 * all.count)
         let pause = Instant.Span(nanoseconds: Self.pausePerConsumer * UInt64(all.count))
         nextFullCheck = shard.now + pause
+    }
+
+    /// Checks that exactly the running push consumers are listed, each under its deliver subject.
+    func checkConsistency(with running: [ConsumerRunner]) {
+        var found: [[UInt8]: Set<UInt64>] = [:]
+        var count = 0
+        for consumer in running {
+            let subject = consumer.definition.configuration.push.subject
+            guard !subject.isEmpty else { continue }
+            found[Array(subject.utf8), default: []].insert(consumer.number)
+            count += 1
+        }
+        let kept = consumers.mapValues { Set($0.map(\.number)) }
+        checkCount("push consumers by subject", kept: kept, found: found)
+        checkCount("push consumers", kept: consumers.values.joined().count, found: count)
     }
 }

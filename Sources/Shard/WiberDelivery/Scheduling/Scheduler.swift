@@ -189,4 +189,19 @@ package final class Scheduler {
         }
         congested = []
     }
+
+    // MARK: Invariants
+
+    var checkSize: Int { timers.count + yielded.count + congested.count }
+
+    /// Checks that each job with a timer is counted once, and that the lists match the jobs' flags.
+    func checkConsistency() {
+        func distinctCount(_ jobs: [Job]) -> Int { Set(jobs.map { ObjectIdentifier($0) }).count }
+        let timed = timers.unordered.filter { $0.job.timer == $0.time }.map(\.job)
+        checkCount("jobs with a timer", kept: timerCount, found: distinctCount(timed))
+        let queued = yielded.filter(\.isQueued)
+        checkCount("yielded jobs", kept: yielded.count, found: distinctCount(queued))
+        let blocked = congested.filter(\.isCongested)
+        checkCount("congested jobs", kept: congested.count, found: distinctCount(blocked))
+    }
 }

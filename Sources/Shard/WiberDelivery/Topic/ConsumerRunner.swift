@@ -34,7 +34,7 @@ package final class ConsumerRunner: Job {
     /// The memory for the settings, which changes only with an update.
     private var fixedBytes = 0
     /// The memory that is charged to the node's budget.
-    private var charged = TopicMemory.Use()
+    private(set) var charged = TopicMemory.Use()
     /// The sequence before which a mirror or a source has committed all messages.
     private(set) var copiedBefore = Sequence.zero
     /// The highest sequence that this leader has moved to the dead-letter topic.

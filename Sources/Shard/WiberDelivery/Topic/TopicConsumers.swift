@@ -24,11 +24,11 @@ package final class TopicConsumers {
     /// The result of the last lookup, because acknowledgements come in long series.
     private var lastFound: ConsumerRunner?
     /// The consumers that run at the next commit, because a client waits for messages.
-    private var waiting: [ConsumerRunner] = []
+    private(set) var waiting: [ConsumerRunner] = []
     /// The consumers that must learn of deletions, and some that no longer hold any message.
-    private var holders: [ConsumerRunner] = []
+    private(set) var holders: [ConsumerRunner] = []
     /// The consumers without filters.
-    private var unfiltered: [UInt64: ConsumerRunner] = [:]
+    private(set) var unfiltered: [UInt64: ConsumerRunner] = [:]
     /// The lowest cursor that these had when it was last computed; `nil` if it is out of date.
     private var unfilteredStart: Sequence?
     private var nextID: UInt64 = 1

@@ -20,7 +20,7 @@ final class TopicMemory {
     /// The memory that a topic may use whatever the others do, in bytes.
     private static let guaranteedBytes = 32 << 10
 
-    private var used = 0
+    private(set) var used = 0
     /// The number of consumers with matches that are only counted.
     private(set) var shrunkCount = 0
 

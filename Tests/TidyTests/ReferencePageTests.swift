@@ -30,10 +30,17 @@ struct ReferencePageTests {
             }
             names += line.matches(of: #/"(wiber\.(?!pid)[a-z_.]+)"/#).map { String($0.output.1) }
         }
-        let letters = files.filter { $0.text.contains("enum DeadLetterHeaders") }
-        names += Self.captures(of: #/add\("(\w+)"/#, in: letters).map { "Wiber-Dead-" + $0 }
         let texts = names.map { $0.hasSuffix("-") ? "| `\($0)" : "| `\($0)`" }
         try Self.expect(texts, on: "docs/reference/headers.md")
+    }
+
+    @Test func `every row of the table of headers is listed in a section`() throws {
+        let files = try Project.swiftFiles(of: "WiberBase").filter {
+            $0.name == "Header+Table.swift"
+        }
+        let names = Self.captures(of: #/= Self\(\s*"([\w-]+)"/#, in: files)
+        let families = Self.captures(of: #/family: "([\w-]+)"/#, in: files).map { $0 + "*" }
+        try Self.expect((names + families).map { "| `\($0)` |" }, on: "docs/reference/headers.md")
     }
 
     @Test func `every invariant that a comment cites exists`() throws {

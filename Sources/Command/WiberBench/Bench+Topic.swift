@@ -111,7 +111,7 @@ struct StoreBenchmark {
             let token = subjects > 1 ? ".\(Int.random(in: 1...subjects))" : ""
             let subjects = "\(load.subject)\(token) \(inbox).\(sent)"
             if hasIDs {
-                let headers = Array("NATS/1.0\r\nNats-Msg-Id: \(inbox).\(sent)\r\n\r\n".utf8)
+                let headers = Array("NATS/1.0\r\n\(Header.id): \(inbox).\(sent)\r\n\r\n".utf8)
                 out += "HPUB \(subjects) \(headers.count) \(headers.count + load.size)\r\n".utf8
                 out += headers
             } else {

@@ -92,7 +92,7 @@ extension TopicSetting {
         Self(
             "default_ttl",
             "Default TTL",
-            "The time to live of messages without a Nats-TTL header."
+            "The time to live of messages without a \(Header.timeToLive) header."
         )
         .limit(seconds, \.timeToLiveDefault),
         Self(
@@ -186,12 +186,16 @@ extension TopicSetting {
     ]
 
     private static let features: [Self] = [
-        Self("rollup", "Allow rollup", "Allow the Nats-Rollup header to delete earlier messages.")
-            .flag(\.allowsRollup).stream(.flag("allow_rollup_hdrs")).alwaysReported,
+        Self(
+            "rollup",
+            "Allow rollup",
+            "Allow the \(Header.rollup) header to delete earlier messages."
+        )
+        .flag(\.allowsRollup).stream(.flag("allow_rollup_hdrs")).alwaysReported,
         Self(
             "message_ttl",
             "Allow message TTL",
-            "Allow the Nats-TTL header to set a message's time to live."
+            "Allow the \(Header.timeToLive) header to set a message's time to live."
         )
         .flag(\.allowsTimeToLive).stream(.flag("allow_msg_ttl")).alwaysReported,
         Self(

@@ -88,14 +88,14 @@ package struct MQTTMigration {
     /// Returns the headers and the payload, or `nil` if the message has been cleared.
     private static func converted(_ message: RemoteMessage) -> (Headers, [UInt8])? {
         let given = Headers(block: message.headers)
-        var (flags, payload) = (given["Nmqtt-RFlags"], message.payload)
+        var (flags, payload) = (given[Header.mqttFlags.description], message.payload)
         if given.isEmpty, let record = JSONObject(message.payload) {
             // nats-server 2.10 may have stored JSON.
             flags = String(record.number("flags") ?? 0, radix: 16)
             payload = Array(record.text("msg").flatMap { Data(base64Encoded: $0) } ?? Data())
         }
         guard !payload.isEmpty, flags?.hasPrefix("-") != true else { return nil }
-        return (flags.map { ["Nmqtt-RFlags": $0] } ?? given, payload)
+        return (flags.map { [Header.mqttFlags.description: $0] } ?? given, payload)
     }
 
     private static func store(
@@ -105,7 +105,7 @@ package struct MQTTMigration {
         in target: JetStream
     ) async throws {
         var headers = given
-        headers["Nats-Expected-Last-Subject-Sequence"] = "0"
+        headers[Header.expectedSubjectSequence.description] = "0"
         try await StreamCursor.retrying { [headers] in
             let reply = try await target.client.request(subject, Payload(payload), headers: headers)
             guard let error = APIError(response: reply.payload.bytes), error.code != 10_071 else {

@@ -143,7 +143,7 @@ extension RemoteMessage {
     ///
     /// nats-server's header starts with the stream's name, a colon, a hash and the sequence.
     fileprivate func sequence(inImported name: String) -> UInt64? {
-        let start = "\r\nNats-Stream-Source: \(name):".utf8
+        let start = "\r\n\(Header.source): \(name):".utf8
         guard let found = headers.firstRange(of: start) else { return nil }
         let words = headers[found.upperBound...].split(maxSplits: 2) { $0 == 32 || $0 == 13 }
         return words.dropFirst().first.flatMap { UInt64(String(decoding: $0, as: UTF8.self)) }

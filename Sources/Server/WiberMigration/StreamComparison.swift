@@ -171,7 +171,7 @@ package struct StreamComparison {
     /// A consumer of Wiber adds headers for the ID and the event time of the text protocol.
     private static func hasOnlyAdded(_ headers: [UInt8]) -> Bool {
         headers.split(whereSeparator: "\r\n".utf8.contains).allSatisfy { line in
-            ["NATS/1.0", "Nats-Msg-Id: ", "Wiber-Event-Time: "].contains {
+            ["NATS/1.0", "\(Header.id): ", "\(Header.eventTime): "].contains {
                 line.starts(with: $0.utf8)
             }
         }

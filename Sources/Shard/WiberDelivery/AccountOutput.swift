@@ -49,7 +49,7 @@ package struct AccountOutput {
         guard let reply = request.reply,
             output.outlet?.isServedElsewhere(request.subject, in: account) != true
         else { return }
-        let headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8) + request.subject
+        let headers = Array("NATS/1.0 503\r\n\(Header.subject): ".utf8) + request.subject
         send(headers: headers + "\r\n\r\n".utf8, to: Array(reply))
     }
 

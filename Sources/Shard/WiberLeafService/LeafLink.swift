@@ -115,7 +115,7 @@ extension LeafLink {
     /// The space above `max_payload` for the headers that a server adds to a stored message.
     private static let slackBytes = 64 << 10
     /// The start of the headers of an MQTT publish, which its QoS follows.
-    private static let qosStart = Array("NATS/1.0\r\nNmqtt-Pub: ".utf8)
+    private static let qosStart = Array("NATS/1.0\r\n\(Header.mqttQoS): ".utf8)
 
     private func scan(_ bytes: UnsafeRawBufferPointer) -> LeafStep {
         var most = isEstablished ? routed.payloadMax + Self.slackBytes : 0

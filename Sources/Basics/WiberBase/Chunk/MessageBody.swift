@@ -65,7 +65,7 @@ public struct MessageBody {
 
     /// Gives the schedule of another server a timer, so that a leader finds it.
     public mutating func adoptSchedule() {
-        guard let headers, NATSHeaders.value(of: "Nats-Schedule", in: headers) != nil else {
+        guard let headers, NATSHeaders.value(of: .schedule, in: headers) != nil else {
             return
         }
         timer = .zero

@@ -1,14 +1,11 @@
 /// The parts of a header block that clients take for the server's own.
 extension NATSHeaders {
     private static let version = Array("NATS/1.0".utf8)
-    private static let descriptions = [
-        "Nats-Stream:", "Nats-Subject:", "Nats-Sequence:", "Nats-Time-Stamp:",
-        "Nats-Last-Sequence:", "Nats-Num-Pending:",
-    ].map { Array($0.utf8) }
+    private static let descriptions = Header.all(with: .describesMessage)
 
     /// Returns whether a line is one with which a republish or a direct get describes a message.
     public static func isDescription(_ line: Slice<UnsafeRawBufferPointer>) -> Bool {
-        descriptions.contains { line.starts(with: $0) }
+        line.isHeader(among: descriptions)
     }
 
     /// Whether the first line of a header block has a status.

@@ -3,14 +3,16 @@
 /// This suits a header that a receiver trusts, and that its sender must therefore not set.
 extension NATSHeaders {
     /// Whether a line starts with `name`, ignoring case and leading blanks.
-    public static func line(_ line: Slice<UnsafeRawBufferPointer>, spells name: String) -> Bool {
+    package static func line(_ line: Slice<UnsafeRawBufferPointer>, spells name: Header) -> Bool {
         line.count >= name.utf8.count
             && line.drop { $0 <= 0x20 }.starts(with: name.utf8) { $0 | 0x20 == $1 | 0x20 }
     }
 
     /// Whether any line spells `name`, even a last one without a line feed.
-    public static func contains(spellingOf name: String, in headers: UnsafeRawBufferPointer) -> Bool
-    {
+    package static func contains(
+        spellingOf name: Header,
+        in headers: UnsafeRawBufferPointer
+    ) -> Bool {
         var start = 0
         while start < headers.count {
             let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start)
@@ -23,8 +25,8 @@ extension NATSHeaders {
     /// Returns a block in which `name` has only `value`, or none; `nil` if no header is left.
     ///
     /// A block without a version line is discarded, because its first line could be the header.
-    public static func replacing(
-        spellingsOf name: String,
+    package static func replacing(
+        spellingsOf name: Header,
         in headers: UnsafeRawBufferPointer?,
         with value: [UInt8]?
     ) -> [UInt8]? {

@@ -49,13 +49,13 @@ public enum NATSHeaders {
         return nextValue(of: key, in: headers, from: &start, ignoresCase: true)
     }
 
-    /// Returns the first `most` values of a case-sensitive key, trimmed.
-    public static func values(
-        of key: StaticString,
+    /// Returns the first `most` values of a header, trimmed.
+    package static func values(
+        of header: Header,
         in headers: UnsafeRawBufferPointer,
         most: Int
     ) -> [UnsafeRawBufferPointer] {
-        let name = UnsafeRawBufferPointer(start: key.utf8Start, count: key.utf8CodeUnitCount)
+        let name = header.utf8
         var (values, start): ([UnsafeRawBufferPointer], Int) = ([], 0)
         while values.count < most, let value = nextValue(of: name, in: headers, from: &start) {
             values.append(value)
@@ -86,15 +86,15 @@ public enum NATSHeaders {
     ///
     /// The version line of `headers` is kept. Text after the last line feed is left out, as in every
     /// other function here, so a rewrite never adds a header that a check has not seen.
-    public static func rewritten(
+    package static func rewritten(
         _ headers: UnsafeRawBufferPointer?,
         dropping isDropped: (_ line: Slice<UnsafeRawBufferPointer>) -> Bool,
-        adding fields: [(name: String, value: [UInt8])]
+        adding fields: [(name: Header, value: [UInt8])]
     ) -> [UInt8] {
         let length = fields.reduce(2) { $0 + $1.name.utf8.count + $1.value.count + 4 }
         var block = lines(of: headers, dropping: isDropped, reserving: length)
-        for (name, value) in fields {
-            block += name.utf8
+        for (header, value) in fields {
+            block.appendLiteral(header.name)
             block.appendLiteral(": ")
             block += value
             block.appendLiteral("\r\n")
@@ -153,6 +153,31 @@ public enum NATSHeaders {
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool { byte == 32 || byte == 9 || byte == 13 }
+}
+
+/// The same lookups for a row of the table of headers.
+extension NATSHeaders {
+    package static func value(
+        of header: Header,
+        in headers: UnsafeRawBufferPointer
+    ) -> UnsafeRawBufferPointer? {
+        value(of: header.name, in: headers)
+    }
+
+    package static func bytes(of header: Header, in headers: UnsafeRawBufferPointer?) -> [UInt8]? {
+        bytes(of: header.name, in: headers)
+    }
+
+    package static func text(of header: Header, in headers: UnsafeRawBufferPointer?) -> String? {
+        text(of: header.name, in: headers)
+    }
+
+    package static func valueOrEmpty(
+        of header: Header,
+        in headers: UnsafeRawBufferPointer
+    ) -> UnsafeRawBufferPointer? {
+        valueOrEmpty(of: header.name, in: headers)
+    }
 }
 
 extension UnsafeRawBufferPointer {

@@ -2,96 +2,75 @@
 ///
 /// As in ``NATSHeaders/value(of:in:)``, names are case-sensitive, and the first value counts.
 public struct PublishOptions: Sendable {
-    /// A header that a node acts on.
-    public enum Header: Int, CaseIterable, Sendable {
-        /// `Nats-Msg-Id`.
+    /// A header that a node acts on, numbered for its bit and its place.
+    public enum Option: Int, CaseIterable, Sendable {
         case id
-        /// `Nats-Expected-Stream`.
         case expectedTopic
-        /// `Nats-Expected-Last-Sequence`.
         case lastSequence
-        /// `Nats-Expected-Last-Subject-Sequence`.
         case lastSubjectSequence
-        /// `Nats-Expected-Last-Subject-Sequence-Subject`.
         case lastSubject
-        /// `Nats-Expected-Last-Msg-Id`.
         case lastID
-        /// `Nats-Rollup`.
         case rollup
-        /// `Nats-TTL`.
         case timeToLive
-        /// `Wiber-Event-Time`.
         case eventTime
-        /// `Wiber-After`.
         case after
-        /// `Wiber-Lamport`.
         case lamport
-        /// `Nats-Trace-Only`.
         case traceOnly
-        /// `Nats-Trace-Dest`.
         case traceDestination
-        /// `Nats-Batch-Id`.
         case batch
-        /// `Nats-Stream-Source`.
         case source
-        /// `Nats-Incr`; this header and the following ones count for ``PublishOptions/usesFeature``.
+        /// This option and the following ones count for ``PublishOptions/usesFeature``.
         case counter
-        /// `Nats-Schedule`.
         case schedule
-        /// `Nats-Scheduler`.
         case scheduler
-        /// `Nats-Schedule-Next`.
         case scheduleNext
-        /// `Wiber-Replaces`.
         case replaces
-        /// `Wiber-Delay`.
         case delay
 
         @inlinable var bit: UInt32 { 1 &<< UInt32(truncatingIfNeeded: rawValue) }
 
-        /// The header's name.
-        public var name: StaticString {
+        /// The row in the table of headers.
+        @inline(__always)
+        package var header: Header {
             switch self {
-            case .id: "Nats-Msg-Id"
-            case .expectedTopic: "Nats-Expected-Stream"
-            case .lastSequence: "Nats-Expected-Last-Sequence"
-            case .lastSubjectSequence: "Nats-Expected-Last-Subject-Sequence"
-            case .lastSubject: "Nats-Expected-Last-Subject-Sequence-Subject"
-            case .lastID: "Nats-Expected-Last-Msg-Id"
-            case .rollup: "Nats-Rollup"
-            case .timeToLive: "Nats-TTL"
-            case .eventTime: "Wiber-Event-Time"
-            case .after: "Wiber-After"
-            case .lamport: "Wiber-Lamport"
-            case .traceOnly: "Nats-Trace-Only"
-            case .traceDestination: "Nats-Trace-Dest"
-            case .batch: "Nats-Batch-Id"
-            case .source: "Nats-Stream-Source"
-            case .counter: "Nats-Incr"
-            case .schedule: "Nats-Schedule"
-            case .scheduler: "Nats-Scheduler"
-            case .scheduleNext: "Nats-Schedule-Next"
-            case .replaces: "Wiber-Replaces"
-            case .delay: "Wiber-Delay"
+            case .id: .id
+            case .expectedTopic: .expectedTopic
+            case .lastSequence: .expectedSequence
+            case .lastSubjectSequence: .expectedSubjectSequence
+            case .lastSubject: .expectedSubject
+            case .lastID: .expectedID
+            case .rollup: .rollup
+            case .timeToLive: .timeToLive
+            case .eventTime: .eventTime
+            case .after: .after
+            case .lamport: .lamport
+            case .traceOnly: .traceOnly
+            case .traceDestination: .traceDestination
+            case .batch: .batchID
+            case .source: .source
+            case .counter: .increment
+            case .schedule: .schedule
+            case .scheduler: .scheduler
+            case .scheduleNext: .scheduleNext
+            case .replaces: .replaces
+            case .delay: .delay
             }
         }
 
         /// Identifies the header of a line.
         fileprivate init?(line: UnsafeRawBufferPointer) {
-            for number in 0...Header.delay.rawValue {
-                guard let header = Header(rawValue: number), case let name = header.name,
-                    case let count = name.utf8CodeUnitCount, line.count > count,
-                    line[count] == UInt8(ascii: ":"),
-                    line.starts(withName: name)
-                else { continue }
-                self = header
+            for number in 0...Option.delay.rawValue {
+                guard let option = Option(rawValue: number), line.isHeader(option.header) else {
+                    continue
+                }
+                self = option
                 return
             }
             return nil
         }
     }
 
-    /// The offset and the length of each header's value, 16 bits each, up to ``Header/lamport``.
+    /// The offset and the length of each header's value, 16 bits each, up to ``Option/lamport``.
     private var places = InlineArray<11, UInt32>(repeating: 0)
     /// The headers that occur, and those whose value is not empty, one bit each.
     @usableFromInline var present: (all: UInt32, filled: UInt32) = (0, 0)
@@ -108,40 +87,50 @@ public struct PublishOptions: Sendable {
 
     /// Whether a header has a value.
     @inlinable
-    public func has(_ header: Header) -> Bool { present.filled & header.bit != 0 }
+    public func has(_ option: Option) -> Bool { present.filled & option.bit != 0 }
+
+    /// Returns the first header that has a value, and to which `rule` applies.
+    package func firstHeader(with rule: Header.Rules) -> Header? {
+        var rest = present.filled
+        while let option = Option(rawValue: rest.trailingZeroBitCount) {
+            if option.header.rules.contains(rule) { return option.header }
+            rest &= ~option.bit
+        }
+        return nil
+    }
 
     /// Whether no header but the ID and the expected topic occurs.
     @inlinable
-    public var isPlain: Bool { present.all & ~(Header.id.bit | Header.expectedTopic.bit) == 0 }
+    public var isPlain: Bool { present.all & ~(Option.id.bit | Option.expectedTopic.bit) == 0 }
 
     /// Whether a node acts on no header but the ID.
-    public var hasOnlyID: Bool { present.all & ~Header.id.bit == 0 && !hasWiberHeader }
+    public var hasOnlyID: Bool { present.all & ~Option.id.bit == 0 && !hasWiberHeader }
 
     /// Whether a header sets the event time or a logical clock.
     public var hasTimeHeader: Bool { has(.eventTime) || has(.after) || has(.lamport) }
 
     /// Whether the message is an increment, is delayed, or sets or cancels a schedule.
     @inlinable
-    public var usesFeature: Bool { present.filled >= Header.counter.bit }
+    public var usesFeature: Bool { present.filled >= Option.counter.bit }
 
-    /// The trimmed value of a header up to ``Header/lamport``, or `nil` if it is missing or empty.
+    /// The trimmed value of a header up to ``Option/lamport``, or `nil` if it is missing or empty.
     ///
     /// `headers` must be the block of this value, and at most ``NATSHeaders/lengthMax`` bytes long.
     public func value(
-        of header: Header,
+        of option: Option,
         in headers: UnsafeRawBufferPointer?
     ) -> UnsafeRawBufferPointer? {
-        has(header) ? valueOrEmpty(of: header, in: headers) : nil
+        has(option) ? valueOrEmpty(of: option, in: headers) : nil
     }
 
     /// The same as ``value(of:in:)``, but an empty value is returned too.
     public func valueOrEmpty(
-        of header: Header,
+        of option: Option,
         in headers: UnsafeRawBufferPointer?
     ) -> UnsafeRawBufferPointer? {
-        guard present.all & header.bit != 0, let headers else { return nil }
+        guard present.all & option.bit != 0, let headers else { return nil }
         let (start, count) = (
-            Int(places[header.rawValue] >> 16), Int(places[header.rawValue] & 0xffff)
+            Int(places[option.rawValue] >> 16), Int(places[option.rawValue] & 0xffff)
         )
         return UnsafeRawBufferPointer(rebasing: headers.dropFirst(start).prefix(count))
     }
@@ -156,21 +145,21 @@ public struct PublishOptions: Sendable {
             defer { start = end + 1 }
             guard line.count > 5, line[4] == UInt8(ascii: "-") || line[5] == UInt8(ascii: "-")
             else { continue }
-            if line.starts(withName: "Wiber-") {
+            if line.isHeader(.wiberNames) {
                 // Every job gets this header, which says nothing about its publisher.
-                if line.starts(withName: "Wiber-Job-Id:") { continue }
+                if line.isHeader(.jobID) { continue }
                 hasWiberHeader = true
             }
-            guard let header = Header(line: line), present.all & header.bit == 0 else { continue }
+            guard let option = Option(line: line), present.all & option.bit == 0 else { continue }
             let value = NATSHeaders.trimmed(
                 headers,
-                (start + header.name.utf8CodeUnitCount + 1)..<end
+                (start + option.header.name.utf8CodeUnitCount + 1)..<end
             )
-            present.all |= header.bit
-            if !value.isEmpty { present.filled |= header.bit }
-            if header.rawValue < places.count, end <= NATSHeaders.lengthMax {
-                places[header.rawValue] = UInt32(value.lowerBound) << 16 | UInt32(value.count)
-            } else if header == .traceOnly, value.count <= 4 {
+            present.all |= option.bit
+            if !value.isEmpty { present.filled |= option.bit }
+            if option.rawValue < places.count, end <= NATSHeaders.lengthMax {
+                places[option.rawValue] = UInt32(value.lowerBound) << 16 | UInt32(value.count)
+            } else if option == .traceOnly, value.count <= 4 {
                 let text = String(decoding: headers[value], as: UTF8.self).lowercased()
                 isTraceOn = ["1", "true", "on"].contains(text)
             }

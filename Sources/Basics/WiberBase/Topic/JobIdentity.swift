@@ -38,7 +38,8 @@ public struct JobIdentity: Hashable, Sendable {
         dropping isDropped: (_ line: Slice<UnsafeRawBufferPointer>) -> Bool = { _ in false }
     ) -> [UInt8] {
         var block = NATSHeaders.lines(of: given, dropping: isDropped, reserving: id.count + 18)
-        block.appendLiteral("Wiber-Job-Id: ")
+        block.appendLiteral(Header.jobID.name)
+        block.appendLiteral(": ")
         block.append(contentsOf: id)
         block.appendLiteral("\r\n\r\n")
         return block

@@ -23,8 +23,6 @@ public struct JobQueue: Equatable, Sendable {
     public static let consumerName: ByteString = "workers"
     /// The start of the name of a queue's dead-letter topic.
     public static let deadPrefix: ByteString = "DEAD_"
-    /// The header with a job's ID, which only the server writes.
-    public static let idHeader = "Wiber-Job-Id"
 
     /// The jobs that this topic has.
     public var part: Part

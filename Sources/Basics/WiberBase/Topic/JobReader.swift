@@ -68,7 +68,7 @@ public struct JobReader: Sendable {
     }
 
     private static func id(of body: MessageBody) -> UnsafeRawBufferPointer? {
-        let id = body.headers.flatMap { NATSHeaders.value(of: "Wiber-Job-Id", in: $0) }
+        let id = body.headers.flatMap { NATSHeaders.value(of: .jobID, in: $0) }
         return id.flatMap { $0.count <= JobIdentity.idLengthMax ? $0 : nil }
     }
 

@@ -8,9 +8,6 @@ enum EventTimeArgument {
     case now
     case fixed(Timestamp)
 
-    /// The NATS header that carries an event time.
-    static let header = "Wiber-Event-Time"
-
     init(_ text: String) throws {
         if text == "now" {
             self = .now

@@ -1,9 +1,12 @@
 import Foundation
+import WiberBase
 import WiberClient
 import WiberJSON
 import WiberManagementAPI
 import WiberOperations
 import WiberTerminal
+
+import struct WiberClient.Message
 
 /// Prints stored and live messages as text, as JSON, or as bare payloads.
 enum MessagePrinter {
@@ -91,9 +94,11 @@ enum MessagePrinter {
     private static func headerLines(_ message: StoredMessage) -> [String] {
         var headers = message.headers ?? [:]
         // The text protocol stores an ID without the header that NATS clients use for it.
-        if let id = message.id, headers["Nats-Msg-Id"] == nil { headers["Nats-Msg-Id"] = [id] }
-        if let time = message.eventTime, headers[EventTimeArgument.header] == nil {
-            headers[EventTimeArgument.header] = [time]
+        if let id = message.id, headers[Header.id.description] == nil {
+            headers[Header.id.description] = [id]
+        }
+        if let time = message.eventTime, headers[Header.eventTime.description] == nil {
+            headers[Header.eventTime.description] = [time]
         }
         let lines = headers.sorted { $0.key < $1.key }
             .flatMap { name, values in values.map { "\(name): \($0)" } }

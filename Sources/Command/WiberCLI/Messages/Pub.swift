@@ -20,8 +20,6 @@ struct Pub: AsyncParsableCommand {
         var stored: Int?
     }
 
-    private static let priorityHeader = "Wiber-Priority"
-
     static let configuration = CommandConfiguration(
         commandName: "pub",
         abstract: "Publish messages.",
@@ -97,7 +95,7 @@ struct Pub: AsyncParsableCommand {
     private var readsLines: Bool { payload == nil && file == nil }
 
     func validate() throws {
-        let hasTimeHeader = message.headers[EventTimeArgument.header] != nil
+        let hasTimeHeader = message.headers[Header.eventTime.description] != nil
         let rules: [(holds: Bool, problem: String)] = [
             ((1...65_536).contains(window), "--window must be from 1 to 65536."),
             ((1...1_000_000_000).contains(count), "--count must be from 1 to 1000000000."),
@@ -108,8 +106,8 @@ struct Pub: AsyncParsableCommand {
                 "Use either --delay or the \(Delay.header) header, not both."
             ),
             (
-                priority == nil || message.headers[Self.priorityHeader] == nil,
-                "Use either --priority or the \(Self.priorityHeader) header, not both."
+                priority == nil || message.headers[Header.priority.description] == nil,
+                "Use either --priority or the \(Header.priority) header, not both."
             ),
             (payload == nil || file == nil, "Use either a payload or --file, not both."),
             (!readsLines || count == 1, "--count requires a payload or --file."),
@@ -119,7 +117,7 @@ struct Pub: AsyncParsableCommand {
             ),
             (
                 eventTime == nil || !hasTimeHeader,
-                "Use either --event-time or the \(EventTimeArgument.header) header, not both."
+                "Use either --event-time or the \(Header.eventTime) header, not both."
             ),
             (
                 SubjectFilter(topic.text)?.isLiteral == true,
@@ -148,14 +146,14 @@ struct Pub: AsyncParsableCommand {
                 format: client.output
             )
             report.isQueue = found?.kind == TopicKind.queue.rawValue
-            report.messageID = headers["Nats-Msg-Id"].flatMap { $0.isEmpty ? nil : $0 }
+            report.messageID = headers[Header.id.description].flatMap { $0.isEmpty ? nil : $0 }
             if let found, let id = report.messageID {
                 report.earlierState = await state(ofJob: id, in: found, at: node.management.servers)
             }
             if !fitsTextProtocol(body) {
                 try await prepareSubject(found, on: node)
                 try await storeOverNATS(body, at: node.management.servers, report)
-                ScheduleWarning.didPublish(pattern: message.headers["Nats-Schedule"])
+                ScheduleWarning.didPublish(pattern: message.headers[Header.schedule.description])
             } else if let body {
                 try store(String(decoding: body, as: UTF8.self), on: node, &report)
             } else {
@@ -309,10 +307,10 @@ struct Pub: AsyncParsableCommand {
 
     private var headers: Headers {
         var headers = message.headers
-        if let id { headers.add("Nats-Msg-Id", id.text) }
-        if let eventTime { headers.add(EventTimeArgument.header, eventTime.text) }
+        if let id { headers.add(Header.id.description, id.text) }
+        if let eventTime { headers.add(Header.eventTime.description, eventTime.text) }
         if let delay { headers.add(Delay.header, delay.text) }
-        if let priority { headers.add(Self.priorityHeader, priority.rawValue) }
+        if let priority { headers.add(Header.priority.description, priority.rawValue) }
         return headers
     }
 

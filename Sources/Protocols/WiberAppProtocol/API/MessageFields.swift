@@ -11,10 +11,8 @@ public enum MessageFields {
         var isForKeys = false
     }
 
-    /// The start of the fields that carry an application's own headers.
-    static let ownPrefix: StaticString = "Wiber-Header-"
     private static let idField: StaticString = "Idempotency-Key"
-    private static let idHeader: StaticString = "Nats-Msg-Id"
+    private static let reserved = Header.all(with: .reservedOverHTTP)
 
     /// The fields that HTTP defines, and that return with a message under the same name.
     private static let standard = [
@@ -25,35 +23,15 @@ public enum MessageFields {
     ]
 
     /// The fields on which the broker acts.
-    static let options = [
-        Row(
-            name: idField,
-            meaning: "The message ID. A repetition is stored once.",
-            isForKeys: true
-        ),
-        Row(name: "Wiber-Delay", meaning: "A duration such as 30s, or an RFC 3339 time."),
-        Row(name: "Wiber-Replaces", meaning: "The sequence of a delayed message to replace."),
-        Row(name: "Wiber-Priority", meaning: "high, normal or low."),
-        Row(name: "Wiber-Event-Time", meaning: "The time of the event, in RFC 3339."),
-        Row(name: "Wiber-After", meaning: "The hybrid logical time of a cause."),
-        Row(name: "Wiber-Lamport", meaning: "The Lamport time of a cause."),
-        Row(name: "Nats-TTL", meaning: "The time after which it expires.", isForKeys: true),
-        Row(name: "Nats-Expected-Stream", meaning: "The topic that must capture the subject."),
-        Row(name: "Nats-Expected-Last-Sequence", meaning: "The topic's last sequence."),
-        Row(name: "Nats-Expected-Last-Msg-Id", meaning: "The ID of the topic's last message."),
-        Row(name: "Nats-Expected-Last-Subject-Sequence", meaning: "The subject's last sequence."),
-        Row(
-            name: "Nats-Expected-Last-Subject-Sequence-Subject",
-            meaning: "The subjects to which the previous condition applies."
-        ),
-        Row(name: "Nats-Rollup", meaning: "sub or all: deletes the earlier messages."),
-        Row(name: "Nats-Incr", meaning: "The number to add to a counter."),
-        Row(name: "Nats-Schedule", meaning: "The pattern of a schedule."),
-        Row(name: "Nats-Schedule-Target", meaning: "The subject to which a schedule publishes."),
-        Row(name: "Nats-Schedule-Source", meaning: "The subject that a schedule samples."),
-        Row(name: "Nats-Schedule-TTL", meaning: "The TTL of a schedule's messages."),
-        Row(name: "Nats-Schedule-Time-Zone", meaning: "The time zone of a schedule."),
-    ]
+    static let options =
+        [Row(name: idField, meaning: "\(Header.id.meaning)", isForKeys: true)]
+        + Header.all(with: .allowedOverHTTP).map {
+            Row(
+                name: $0.name,
+                meaning: "\($0.meaning)",
+                isForKeys: $0.rules.contains(.allowedForKeys)
+            )
+        }
 
     private static let rows = standard + options
 
@@ -64,14 +42,14 @@ public enum MessageFields {
         var lines: [UInt8] = []
         for (name, given) in head.fields {
             var value = given
-            if name.isSpelling(of: idField) || name.isSpelling(of: idHeader) {
+            if name.isSpelling(of: idField) || name.isSpelling(of: Header.id.name) {
                 // The IETF's draft puts the key in quotes, and most clients do not.
                 value = given.unquoted ?? given
                 guard !value.isEmpty else {
                     throw .malformed("\(idField) is empty. Give it an ID.")
                 }
                 if isKey { value = (value + scope(of: head))[...] }
-                lines.appendLiteral(idHeader)
+                lines.appendLiteral(Header.id.name)
             } else if let row = rows.first(where: { name.isSpelling(of: $0.name) }),
                 row.isForKeys || !isKey
             {
@@ -80,20 +58,20 @@ public enum MessageFields {
                     throw .malformed("\(row.name) is empty. Give it a value, or leave it out.")
                 }
                 lines.appendLiteral(row.name)
-            } else if name.starts(withSpellingOf: ownPrefix),
-                case let own = name.dropFirst(ownPrefix.utf8CodeUnitCount), !own.isEmpty,
-                !isReserved(own), !own.starts(withSpellingOf: "KV-")
+            } else if name.starts(withSpellingOf: Header.httpOwn.name),
+                case let own = name.dropFirst(Header.httpOwn.utf8.count), !own.isEmpty,
+                !isReserved(own), !own.starts(withSpellingOf: Header.keyValueNames.name)
             {
                 lines += own
             } else if isReserved(name) {
                 throw .malformed(
                     "This route does not support the header \(name.shown). Check its spelling, or"
-                        + " send a header of your own as \(ownPrefix)NAME."
+                        + " send a header of your own as \(Header.httpOwn)NAME."
                 )
             } else if !isKey,
                 name.isSpelling(of: "If-Match") || name.isSpelling(of: "If-None-Match")
             {
-                throw .malformed("Use Nats-Expected-Last-Subject-Sequence for a condition.")
+                throw .malformed("Use \(Header.expectedSubjectSequence) for a condition.")
             } else {
                 continue
             }
@@ -126,20 +104,20 @@ public enum MessageFields {
     public static func response(headers: [UInt8], payload: [UInt8]) -> Response {
         var response = Response(200, body: payload)
         var hasType = false
-        let prefix = Array("\(ownPrefix)".utf8)
+        let prefix = Array(Header.httpOwn.utf8)
         headers.withUnsafeBytes { block in
             for field in NATSHeaders.fields(in: block) {
                 let name = Array(field.name)[...]
-                if name.starts(withSpellingOf: "Nats-Expected-") { continue }
+                if name.starts(withSpellingOf: Header.conditions.name) { continue }
                 let first = field.values[field.values.startIndex]
                 if let row = rows.first(where: { name.isSpelling(of: $0.name) }) {
                     let isType = name.isSpelling(of: "Content-Type")
                     if !(isType && hasType) { response.add("\(row.name)", first) }
                     hasType = hasType || isType
-                } else if name.isSpelling(of: idHeader) {
+                } else if name.isSpelling(of: Header.id.name) {
                     response.add("\(idField)", first)
-                } else if name.elementsEqual(JobQueue.idHeader.utf8) {
-                    response.add(JobQueue.idHeader, first)
+                } else if name.elementsEqual(Header.jobID.utf8) {
+                    response.add(Header.jobID, first)
                 } else {
                     let own = ByteString(
                         bytes: prefix + Escaping.percent.encode(name, keeping: \.isToken)
@@ -156,6 +134,6 @@ public enum MessageFields {
     }
 
     private static func isReserved(_ name: ArraySlice<UInt8>) -> Bool {
-        name.starts(withSpellingOf: "Nats-") || name.starts(withSpellingOf: "Wiber-")
+        reserved.contains { name.starts(withSpellingOf: $0.name) }
     }
 }

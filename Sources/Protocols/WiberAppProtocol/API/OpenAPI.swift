@@ -1,3 +1,4 @@
+import WiberBase
 import WiberJSON
 
 /// Describes the routes in the format of OpenAPI 3.0.
@@ -125,7 +126,7 @@ public enum OpenAPI {
                     #"{"type":"integer","minimum":1,"maximum":1000,"default":10}"#
                 )
             case .group: ("The priority group, if the consumer has any.", text)
-            case .pin: ("The value of Nats-Pin-Id in this client's earlier messages.", count)
+            case .pin: ("The value of \(Header.pin) in this client's earlier messages.", count)
             case .delay: ("The time until the next delivery.", duration)
             case .reason: ("The reason, which a job's status or a dead letter shows.", text)
             case .key: ("The job's key, if the queue has keys.", text)
@@ -149,8 +150,8 @@ public enum OpenAPI {
         func json(_ schema: String) -> String {
             ##""content":{"application/json":{"schema":{"$ref":"#/components/schemas/\##(schema)"}}}"##
         }
-        func headers(_ names: String...) -> String {
-            let fields = names.map { #""\#($0)":{"required":true,"schema":\#(text)}"# }
+        func headers(_ names: any UTF8Text...) -> String {
+            let fields = names.map { #""\#($0.description)":{"required":true,"schema":\#(text)}"# }
             return #""headers":{\#(fields.joined(separator: ","))}"#
         }
         func response(_ meaning: String, _ parts: String...) -> String {
@@ -161,10 +162,10 @@ public enum OpenAPI {
         case .publish: return [(200, response("The message is stored.", json("Stored")))]
         case .next:
             let names = headers(
-                "Wiber-Receipt",
-                "Wiber-Subject",
-                "Wiber-Sequence",
-                "Wiber-Deliveries"
+                Header.httpReceipt,
+                Header.httpSubject,
+                Header.httpSequence,
+                Header.httpDeliveries
             )
             return [
                 (200, response("The message.", names, content)),

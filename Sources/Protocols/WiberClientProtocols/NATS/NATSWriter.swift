@@ -302,7 +302,8 @@ public enum NATSWriter {
         subject: UnsafeRawBufferPointer,
         into bytes: inout [UInt8]
     ) {
-        var headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8)
+        var headers = Array("NATS/1.0 503".utf8)
+        headers.startLine(of: .subject)
         headers.append(contentsOf: subject)
         headers.appendLiteral("\r\n\r\n")
         headers.withUnsafeBytes { headers in

@@ -5,7 +5,7 @@ import WiberClientProtocols
 public enum APILevel {
     /// Whether a header block asks for more than ``APIResponse/level``, or for an invalid level.
     public static func isRequiredAbove(_ headers: UnsafeRawBufferPointer) -> Bool {
-        guard let text = NATSHeaders.value(of: "Nats-Required-Api-Level", in: headers) else {
+        guard let text = NATSHeaders.value(of: .requiredLevel, in: headers) else {
             return false
         }
         guard let level = Int64(String(decoding: text, as: UTF8.self)) else { return true }

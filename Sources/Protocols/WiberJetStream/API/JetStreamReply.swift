@@ -26,12 +26,12 @@ public struct JetStreamReply {
     public var byteCount: Int { subject.count + headers.count + payload.count + 256 }
 
     /// Returns the value of a header, if it is present.
-    public func value(of name: StaticString) -> [UInt8]? {
-        headers.withUnsafeBytes { NATSHeaders.bytes(of: name, in: $0) }
+    package func value(of header: Header) -> [UInt8]? {
+        headers.withUnsafeBytes { NATSHeaders.bytes(of: header, in: $0) }
     }
 
     /// Returns the value of a header, if it is a number.
-    public func number(_ name: StaticString) -> UInt64? {
-        value(of: name).flatMap { UInt64(String(decoding: $0, as: UTF8.self)) }
+    package func number(_ header: Header) -> UInt64? {
+        value(of: header).flatMap { UInt64(String(decoding: $0, as: UTF8.self)) }
     }
 }

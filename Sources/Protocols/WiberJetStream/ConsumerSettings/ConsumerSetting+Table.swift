@@ -385,7 +385,7 @@ extension ConsumerSetting {
         Self(
             "message_priorities",
             "Message priorities",
-            "Deliver messages in the order of their Wiber-Priority header: high, normal, low.",
+            "Deliver messages in the order of their \(Header.priority) header: high, normal, low.",
             .live("The messages that are not delivered yet are sorted again.")
         )
         .key(.flag, Scheduling.prioritiesKey).group(.scheduling).needs("order", ["sequence"]),

@@ -11,11 +11,11 @@ extension ConsumerStatus {
         switch self {
         case .heartbeat(let last, let stalledOn):
             block.status("100 Idle Heartbeat")
-            block.header("Nats-Last-Consumer", last.consumer)
-            block.header("Nats-Last-Stream", last.stream.rawValue)
+            block.header(.lastDelivery, last.consumer)
+            block.header(.lastDeliveredSequence, last.stream.rawValue)
             if let stalledOn {
                 block.header(
-                    "Nats-Consumer-Stalled",
+                    .stalled,
                     FlowControlSubject.make(stream: stream, consumer: consumer, number: stalledOn)
                 )
             }
@@ -63,19 +63,17 @@ private struct HeaderBlock {
 
     mutating func status(_ line: StaticString, _ remainder: ConsumerStatus.Remainder) {
         status(line)
-        header("Nats-Pending-Messages", remainder.messages)
-        header("Nats-Pending-Bytes", remainder.bytes)
+        header(.pendingMessages, remainder.messages)
+        header(.pendingBytes, remainder.bytes)
     }
 
-    mutating func header(_ name: StaticString, _ number: UInt64) {
+    mutating func header(_ name: Header, _ number: UInt64) {
         header(name, [])
         bytes.appendDecimal(number)
     }
 
-    mutating func header(_ name: StaticString, _ text: [UInt8]) {
-        bytes.appendLiteral("\r\n")
-        bytes.appendLiteral(name)
-        bytes.appendLiteral(": ")
+    mutating func header(_ name: Header, _ text: [UInt8]) {
+        bytes.startLine(of: name)
         append(text)
     }
 

@@ -32,7 +32,7 @@ extension KeySource {
 extension MessagePriority {
     /// Reads a message's priority, which is `normal` unless the header names another.
     public init(headers: UnsafeRawBufferPointer?) {
-        let value = headers.flatMap { NATSHeaders.value(of: Self.header, in: $0) }
+        let value = headers.flatMap { NATSHeaders.value(of: .priority, in: $0) }
         self = value.flatMap { MessagePriority(name: $0) } ?? .normal
     }
 }

@@ -14,9 +14,6 @@ public struct Sourcing: Equatable, Sendable {
         case durable
     }
 
-    /// The header with a text that changes when a stream is created again.
-    public static let identityHeader = "Nats-Stream-Identity"
-
     /// The start of the subjects on which a copy gets the responses of its origin.
     public static let replyStart = "$JSC.R."
 
@@ -67,11 +64,11 @@ public struct Sourcing: Equatable, Sendable {
     ) -> [UInt8]? {
         guard let headers = request.headers else { return nil }
         if endpoint == .flowControl {
-            return NATSHeaders.value(of: "Nats-Last-Stream", in: headers).map { Array($0) }
+            return NATSHeaders.value(of: .lastDeliveredSequence, in: headers).map { Array($0) }
         }
         guard endpoint == .consumerCreate, request.payload.first == UInt8(ascii: "{"),
-            let identity = NATSHeaders.value(of: "Nats-Stream-Identity", in: headers),
-            NATSHeaders.value(of: "Nats-Required-Api-Level", in: headers)?
+            let identity = NATSHeaders.value(of: .topicIdentity, in: headers),
+            NATSHeaders.value(of: .requiredLevel, in: headers)?
                 .elementsEqual(identityLevel.utf8) == true,
             identity.count <= 64,
             identity.allSatisfy({ (48...122).contains($0) && $0 != UInt8(ascii: "\\") })

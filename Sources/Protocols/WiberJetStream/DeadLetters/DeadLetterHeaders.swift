@@ -4,17 +4,7 @@ public import WiberConsumer
 
 /// The headers of a dead letter, and those of the message that a redrive makes of it.
 public enum DeadLetterHeaders {
-    private static let prefix = "Wiber-Dead-"
-    /// Marks a header of the original that a redrive restores.
-    private static let originalPrefix = "Wiber-Dead-Original-"
-    private static let eventTimeName = "Wiber-Event-Time:"
-    private static let countName = "Wiber-Redrive-Count:"
-
-    /// The starts of the headers that instruct a topic, and so apply only to the first publish.
-    private static let instructions = [
-        "Nats-Expected-", "Nats-Rollup:", "Nats-TTL:", "Nats-Marker-Reason:", "Nats-Stream-Source:",
-        "Wiber-After:", "Wiber-Lamport:",
-    ]
+    private static let instructions = Header.all(with: .removedInDeadLetter)
 
     /// Returns the header block for the copy of a dead message.
     public static func letter(
@@ -25,45 +15,45 @@ public enum DeadLetterHeaders {
         consumer: ByteString
     ) -> [UInt8] {
         var lines = lines(of: message.body.headers).map { line in
-            line.has("Nats-Msg-Id:") || line.has(prefix) ? originalPrefix.utf8 + line : line
+            line.has(.id) || line.has(.deadLetter) ? Array(Header.deadOriginal.utf8) + line : line
         }
-        if message.body.internalID == nil { lines.removeAll { $0.has(countName) } }
+        if message.body.internalID == nil { lines.removeAll { $0.has(.redriveCount) } }
         // The text protocol sets an ID and an event time without headers.
         if message.body.headers == nil, let id = message.body.id {
-            lines.append("\(originalPrefix)Nats-Msg-Id: ".utf8 + id.filter { $0 >= 0x20 })
+            lines.append("\(Header.deadOriginal)\(Header.id): ".utf8 + id.filter { $0 >= 0x20 })
         }
-        if let time = message.body.eventTime, !lines.contains(where: { $0.has(eventTimeName) }) {
-            lines.append(Array("\(eventTimeName) \(time.rawValue)".utf8))
+        if let time = message.body.eventTime, !lines.contains(where: { $0.has(.eventTime) }) {
+            lines.append(Array("\(Header.eventTime): \(time.rawValue)".utf8))
         }
-        func add(_ name: String, _ value: some Collection<UInt8>) {
+        func add(_ header: Header, _ value: some Collection<UInt8>) {
             // A line break in a client's text would start a header of its choice.
-            lines.append("\(prefix)\(name): ".utf8 + value.map { $0 < 0x20 ? 0x20 : $0 })
+            lines.append("\(header): ".utf8 + value.map { $0 < 0x20 ? 0x20 : $0 })
         }
-        add("Reason", (letter.cause.isExhaustion ? "max_deliver" : "terminated").utf8)
-        if !letter.cause.text.isEmpty { add("Detail", letter.cause.text.utf8) }
-        add("Deliveries", "\(letter.deliveries)".utf8)
-        add("Topic", topic.utf8)
-        add("Consumer", consumer.utf8)
-        add("Sequence", "\(message.sequence)".utf8)
-        add("Subject", subject)
-        add("Time", message.time.apiText.utf8)
+        add(.deadReason, (letter.cause.isExhaustion ? "max_deliver" : "terminated").utf8)
+        if !letter.cause.text.isEmpty { add(.deadDetail, letter.cause.text.utf8) }
+        add(.deadDeliveries, "\(letter.deliveries)".utf8)
+        add(.deadTopic, topic.utf8)
+        add(.deadConsumer, consumer.utf8)
+        add(.deadSequence, "\(message.sequence)".utf8)
+        add(.deadSubject, subject)
+        add(.deadTime, message.time.apiText.utf8)
         return block(lines)
     }
 
     /// Returns the header block with which a dead letter goes back to its topic.
     public static func redriven(_ letter: MessageBody) -> [UInt8] {
         let earlier = letter.headers.flatMap {
-            NATSHeaders.value(of: "Wiber-Redrive-Count", in: $0)
+            NATSHeaders.value(of: .redriveCount, in: $0)
         }
         let count = earlier.flatMap { UInt32(String(decoding: $0, as: UTF8.self)) } ?? 0
         let kept = lines(of: letter.headers).compactMap { line -> [UInt8]? in
-            guard line.has(originalPrefix) else {
-                return line.has(prefix) || line.has(countName) ? nil : line
+            guard line.has(.deadOriginal) else {
+                return line.has(.deadLetter) || line.has(.redriveCount) ? nil : line
             }
-            let original = Array(line.dropFirst(originalPrefix.utf8.count))
-            return original.has("Nats-Msg-Id:") || original.has(prefix) ? original : nil
+            let original = Array(line.dropFirst(Header.deadOriginal.utf8.count))
+            return original.has(.id) || original.has(.deadLetter) ? original : nil
         }
-        return block(kept + [Array("\(countName) \(UInt64(count) + 1)".utf8)])
+        return block(kept + [Array("\(Header.redriveCount): \(UInt64(count) + 1)".utf8)])
     }
 
     /// Returns the lines after the version, without the instructions.
@@ -82,5 +72,5 @@ public enum DeadLetterHeaders {
 }
 
 extension [UInt8] {
-    fileprivate func has(_ prefix: String) -> Bool { starts(with: prefix.utf8) }
+    fileprivate func has(_ header: Header) -> Bool { withUnsafeBytes { $0[...].isHeader(header) } }
 }

@@ -19,8 +19,7 @@ public struct RemoteMessage: Equatable, Sendable {
 
     /// The headers that a reply to a batch of direct gets has after the stored ones, in order.
     private static let batchHeaders = [
-        "Nats-Stream", "Nats-Subject", "Nats-Sequence", "Nats-Time-Stamp", "Nats-Num-Pending",
-        "Nats-Last-Sequence",
+        Header.topic, .subject, .sequence, .time, .pendingCount, .previousSequence,
     ].map { Array("\r\n\($0): ".utf8) }
 
     /// Reads a response to `STREAM.MSG.GET`, and returns `nil` if there is no such message.
@@ -119,8 +118,8 @@ public struct RemoteMessage: Equatable, Sendable {
         body.subject = message.subject
         if let block = message.headers, !block.isEmpty {
             body.headers = block
-            body.id = NATSHeaders.value(of: "Nats-Msg-Id", in: block)
-            body.eventTime = NATSHeaders.value(of: "Wiber-Event-Time", in: block).flatMap {
+            body.id = NATSHeaders.value(of: .id, in: block)
+            body.eventTime = NATSHeaders.value(of: .eventTime, in: block).flatMap {
                 Timestamp(eventTime: String(decoding: $0, as: UTF8.self))
             }
             body.timeToLive = timeToLive(in: block)
@@ -130,7 +129,7 @@ public struct RemoteMessage: Equatable, Sendable {
     }
 
     private static func timeToLive(in headers: UnsafeRawBufferPointer) -> UInt64? {
-        NATSHeaders.value(of: "Nats-TTL", in: headers).flatMap(NATSTimeToLive.init)?.stored
+        NATSHeaders.value(of: .timeToLive, in: headers).flatMap(NATSTimeToLive.init)?.stored
     }
 
     /// Removes a status, as a topic does, so that a message equals its copy.

@@ -55,8 +55,8 @@ public struct SourcingRequest: Sendable {
     public var headers: [(name: String, value: String)] {
         guard let identity else { return [] }
         return [
-            ("Nats-Required-Api-Level", Sourcing.identityLevel),
-            (Sourcing.identityHeader, OriginIdentity.header(for: identity)),
+            (Header.requiredLevel.description, Sourcing.identityLevel),
+            (Header.topicIdentity.description, OriginIdentity.header(for: identity)),
         ]
     }
 
@@ -143,7 +143,7 @@ public struct SourcingResponse: Sendable {
         guard !name.isEmpty, max(skipped, pending) < RemoteMessage.numberMax else {
             throw .malformedResponse
         }
-        identity = headers.withUnsafeBytes { NATSHeaders.bytes(of: "Nats-Stream-Identity", in: $0) }
+        identity = headers.withUnsafeBytes { NATSHeaders.bytes(of: .topicIdentity, in: $0) }
             .flatMap(OriginIdentity.parse)
     }
 

@@ -1,3 +1,4 @@
+import WiberBase
 import WiberSettings
 
 /// One setting of a job queue, which the commands, `wiber apply` and the HTTP API share.
@@ -69,7 +70,7 @@ package struct QueueSetting: Sendable {
         Self(
             "message_priorities",
             nil,
-            "Start jobs in the order of their Wiber-Priority header.",
+            "Start jobs in the order of their \(Header.priority) header.",
             consumer: "message_priorities"
         ),
         Self("dead_max_age", "duration", "Keep dead jobs for this long, or none. (default: 30d)"),

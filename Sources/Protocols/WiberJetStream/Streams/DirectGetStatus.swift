@@ -22,9 +22,9 @@ public enum DirectGetStatus: Error, Equatable, Sendable {
         public init(pending: UInt64) { self.pending = pending }
 
         func append(to block: inout [UInt8]) {
-            block.appendLiteral("\r\nNats-Num-Pending: ")
+            block.startLine(of: .pendingCount)
             block.appendDecimal(pending)
-            block.appendLiteral("\r\nNats-Last-Sequence: ")
+            block.startLine(of: .previousSequence)
             block.appendDecimal(previous.rawValue)
         }
     }
@@ -34,7 +34,7 @@ public enum DirectGetStatus: Error, Equatable, Sendable {
         var block = Array("NATS/1.0 ".utf8) + line.utf8
         if case .endOfBatch(let position, let last) = self {
             position.append(to: &block)
-            if let last { block += "\r\nNats-UpTo-Sequence: \(last)".utf8 }
+            if let last { block += "\r\n\(Header.upToSequence): \(last)".utf8 }
         }
         block.appendLiteral("\r\n\r\n")
         return block
@@ -77,13 +77,13 @@ extension Message {
             // Without the version line and the two final line ends.
             block += stored.drop { $0 != UInt8(ascii: "\r") }.dropLast(4)
         }
-        block.appendLiteral("\r\nNats-Stream: ")
+        block.startLine(of: .topic)
         block += stream.utf8
-        block.appendLiteral("\r\nNats-Subject: ")
+        block.startLine(of: .subject)
         block += subject
-        block.appendLiteral("\r\nNats-Sequence: ")
+        block.startLine(of: .sequence)
         block.appendDecimal(sequence.rawValue)
-        block.appendLiteral("\r\nNats-Time-Stamp: ")
+        block.startLine(of: .time)
         // Go leaves out the trailing zeros of a fraction.
         time.appendRFC3339(to: &block)
         block.removeLast()

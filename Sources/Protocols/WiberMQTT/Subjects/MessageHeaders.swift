@@ -2,17 +2,9 @@ import WiberBase
 
 /// The parts of an MQTT message that travel in the headers of a NATS message.
 ///
-///     Nmqtt-Pub              the QoS, as on nats-server
-///     Mqtt-Retain            the sequence of the retained copy, if the retain flag is set
-///     Mqtt-Stored            a checksum that is valid only where a stored copy reaches the subscribers
-///     Mqtt-Origin            the publisher's session, if it has a subscription with No Local
-///     Mqtt-Expires           the end of the message's lifetime, in Unix milliseconds
-///     Mqtt-Payload-Format    0 or 1
-///     Content-Type, Mqtt-Response-Topic, Mqtt-Correlation-Data    percent-encoded
-///     Mqtt-User-Property     `=`, the percent-encoded name, a space, and the percent-encoded value
-///
-/// Any other header is a user property. Only a user property that cannot be a header, or whose name
-/// a server would act on, takes the last form.
+/// The table of headers describes them. `Content-Type` is percent-encoded too, and any other header
+/// is a user property. A user property that cannot be a header, or whose name a server would act
+/// on, becomes `Mqtt-User-Property`: `=`, the percent-encoded name, a space, and the encoded value.
 public struct MessageHeaders: Equatable, Sendable {
     /// The QoS of the publish, which is 0 for a message from a NATS client.
     public var qos = QoS.atMostOnce
@@ -28,6 +20,8 @@ public struct MessageHeaders: Equatable, Sendable {
     public var properties = MessageProperties()
 
     private typealias Text = Slice<UnsafeRawBufferPointer>
+
+    private static let reserved = Header.all(with: .reservedOverMQTT)
 
     /// Creates the headers of a message with QoS 0 and no properties.
     public init() {}
@@ -55,17 +49,17 @@ public struct MessageHeaders: Equatable, Sendable {
     }
 
     private mutating func readOwn(_ name: Text, _ value: Text) -> Bool {
-        if Self.equals(name, "Nmqtt-Pub") {
+        if Self.equals(name, .mqttQoS) {
             qos = Self.number(value).flatMap { QoS(rawValue: UInt8(clamping: $0)) } ?? .atMostOnce
-        } else if Self.equals(name, "Mqtt-Stored") {
+        } else if Self.equals(name, .mqttStored) {
             storedTag = Self.number(value)
-        } else if Self.equals(name, "Mqtt-Retain") {
+        } else if Self.equals(name, .mqttRetain) {
             retainedSequence = Self.number(value) ?? 0
-        } else if Self.equals(name, "Mqtt-Origin") {
+        } else if Self.equals(name, .mqttOrigin) {
             origin = Self.number(value)
-        } else if Self.equals(name, "Mqtt-Expires") {
+        } else if Self.equals(name, .mqttExpires) {
             expiresAt = Self.number(value)
-        } else if Self.equals(name, "Nmqtt-RFlags") {
+        } else if Self.equals(name, .mqttFlags) {
             // A retained message that came from nats-server has the flags of its PUBLISH.
             let flags = UInt8(String(decoding: value.prefix(3), as: UTF8.self), radix: 16) ?? 0
             qos = QoS(rawValue: flags >> 1 & 3) ?? .atMostOnce
@@ -80,18 +74,18 @@ public struct MessageHeaders: Equatable, Sendable {
             let bytes = PercentEncoding.decode(value)
             return bytes.withUnsafeBytes(FieldReader.isText) ? bytes : nil
         }
-        if Self.equals(name, "Mqtt-Payload-Format") {
+        if Self.equals(name, .mqttPayloadFormat) {
             properties.isText = Self.number(value) == 1
         } else if Self.equals(name, "Content-Type") {
             properties.contentType = text()
-        } else if Self.equals(name, "Mqtt-Response-Topic") {
+        } else if Self.equals(name, .mqttResponseTopic) {
             properties.responseTopic = text().flatMap {
                 $0.isEmpty || $0.contains(where: TopicMapping.isWildcard) ? nil : $0
             }
-        } else if Self.equals(name, "Mqtt-Correlation-Data") {
+        } else if Self.equals(name, .mqttCorrelationData) {
             let bytes = PercentEncoding.decode(value)
             properties.correlationData = bytes.count <= UInt16.max ? bytes : nil
-        } else if Self.equals(name, "Mqtt-User-Property") {
+        } else if Self.equals(name, .mqttUserProperty) {
             // The first character only keeps an empty name from being trimmed away.
             let own = value.dropFirst().prefix { $0 != 0x20 }
             add(
@@ -114,26 +108,30 @@ public struct MessageHeaders: Equatable, Sendable {
     public func block(timeToLive: UInt64? = nil) -> [UInt8] {
         var block: [UInt8] = []
         block.reserveCapacity(64)
-        func add(_ name: StaticString, _ number: UInt64?) {
+        func add(_ header: Header, _ number: UInt64?) {
             guard let number else { return }
-            block.appendLiteral(name)
+            block.startLine(of: header)
             block.appendDecimal(number)
         }
-        func add(_ name: StaticString, _ bytes: [UInt8]?) {
+        func add(_ header: Header, _ bytes: [UInt8]?) {
             guard let bytes else { return }
-            block.appendLiteral(name)
+            block.startLine(of: header)
             PercentEncoding.append(bytes, to: &block)
         }
-        add("NATS/1.0\r\nNmqtt-Pub: ", UInt64(qos.rawValue))
-        add("\r\nMqtt-Stored: ", storedTag)
-        add("\r\nMqtt-Retain: ", retainedSequence)
-        add("\r\nMqtt-Origin: ", origin)
-        add("\r\nMqtt-Expires: ", expiresAt)
-        add("\r\nNats-TTL: ", timeToLive)
-        add("\r\nMqtt-Payload-Format: ", properties.isText.map { $0 ? UInt64(1) : 0 })
-        add("\r\nContent-Type: ", properties.contentType)
-        add("\r\nMqtt-Response-Topic: ", properties.responseTopic)
-        add("\r\nMqtt-Correlation-Data: ", properties.correlationData)
+        block.appendLiteral("NATS/1.0")
+        add(.mqttQoS, UInt64(qos.rawValue))
+        add(.mqttStored, storedTag)
+        add(.mqttRetain, retainedSequence)
+        add(.mqttOrigin, origin)
+        add(.mqttExpires, expiresAt)
+        add(.timeToLive, timeToLive)
+        add(.mqttPayloadFormat, properties.isText.map { $0 ? UInt64(1) : 0 })
+        if let type = properties.contentType {
+            block.appendLiteral("\r\nContent-Type: ")
+            PercentEncoding.append(type, to: &block)
+        }
+        add(.mqttResponseTopic, properties.responseTopic)
+        add(.mqttCorrelationData, properties.correlationData)
         for property in properties.user { Self.append(property, to: &block) }
         block.appendLiteral("\r\n\r\n")
         return block
@@ -154,7 +152,8 @@ public struct MessageHeaders: Equatable, Sendable {
             block += "\r\n".utf8 + name + ": ".utf8 + value
             return
         }
-        block.appendLiteral("\r\nMqtt-User-Property: =")
+        block.startLine(of: .mqttUserProperty)
+        block.appendLiteral("=")
         PercentEncoding.append(name, keepsSpaces: false, to: &block)
         block.append(0x20)
         PercentEncoding.append(value, to: &block)
@@ -162,10 +161,11 @@ public struct MessageHeaders: Equatable, Sendable {
 
     /// Whether a server gives a header a meaning; a publisher may only choose its message ID.
     private static func isReserved(_ name: Text) -> Bool {
-        let lower = name.prefix(6).map { $0 | 0x20 }
-        return ["nats-", "nmqtt-", "mqtt-", "wiber-"].contains { lower.starts(with: $0.utf8) }
-            && !equals(name, "Nats-Msg-Id")
+        reserved.contains { name.starts(with: $0.utf8) { $0 | 0x20 == $1 | 0x20 } }
+            && !equals(name, .id)
     }
+
+    private static func equals(_ name: Text, _ header: Header) -> Bool { equals(name, header.name) }
 
     private static func equals(_ name: Text, _ word: StaticString) -> Bool {
         name.count == word.utf8CodeUnitCount

@@ -28,7 +28,7 @@ struct SourcePositions {
 
     /// Notes the headers of the next message.
     mutating func note(_ headers: UnsafeRawBufferPointer, work: inout Int) {
-        guard !sources.isEmpty, let value = NATSHeaders.value(of: "Nats-Stream-Source", in: headers)
+        guard !sources.isEmpty, let value = NATSHeaders.value(of: .source, in: headers)
         else { return }
         let words = value.split(separator: 32, maxSplits: 4).map { Array($0) }
         guard words.count >= 2, let named = sources[ByteString(bytes: words[0])],

@@ -73,7 +73,9 @@ final class CalloutSigner: Sendable {
             payload: Secret(ByteString(bytes: payload))
         )
         if service.encryptionKey != nil {
-            callout.headers = Array("NATS/1.0\r\nNats-Server-Xkey: \(keys.curveKey)\r\n\r\n".utf8)
+            callout.headers = Array(
+                "NATS/1.0\r\n\(Header.serverKey): \(keys.curveKey)\r\n\r\n".utf8
+            )
         }
         return callout
     }

@@ -92,7 +92,7 @@ enum ConsumerFindings {
                     + " they keep no order, and no limit for keys applies to them.",
                 remedy: source.hasPrefix("header:")
                     ? "Make the publishers set this header. Over HTTP, they must send it as"
-                        + " Wiber-Header-NAME, and each proxy must pass it on."
+                        + " \(Header.httpOwn)NAME, and each proxy must pass it on."
                     : "Publish to subjects with this token, or use a consumer with another key."
             )
         }

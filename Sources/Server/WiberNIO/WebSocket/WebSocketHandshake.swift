@@ -76,7 +76,8 @@ struct WebSocketHandshake {
         let subprotocol = Self.mqttSubprotocols.first { offers.contains($0[...]) }
         port = try Self.select(request, offersMQTT: subprotocol != nil, among: protocols)
         requiresMask =
-            !port.isLeaf || request.headers.first(name: "Nats-No-Masking")?.lowercased() != "true"
+            !port.isLeaf
+            || request.headers.first(name: Header.noMasking.description)?.lowercased() != "true"
         try Self.check(request)
         let own = request.headers.first(name: "Host").flatMap {
             WebSocketSettings.Origin((isSecure ? "https://" : "http://") + $0)
@@ -94,7 +95,7 @@ struct WebSocketHandshake {
         if port.isMQTT, let subprotocol {
             headers.add(name: "Sec-WebSocket-Protocol", value: subprotocol)
         }
-        if !requiresMask { headers.add(name: "Nats-No-Masking", value: "true") }
+        if !requiresMask { headers.add(name: Header.noMasking.description, value: "true") }
         cookies.user = cookie(settings.userCookie).map { ByteString($0) }
         cookies.password = cookie(settings.passwordCookie).map { Secret($0) }
         cookies.token = cookie(settings.tokenCookie).map { Secret($0) }

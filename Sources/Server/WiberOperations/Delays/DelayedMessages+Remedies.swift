@@ -42,7 +42,9 @@ extension DelayedEntry {
     package init?(waiting message: StoredMessage) {
         let prefix = DelayQueue.waitingPrefix.utf8
         guard message.subject.utf8.starts(with: prefix),
-            let time = message.value(ofHeader: "Wiber-Due").flatMap(UnixTime.init(rfc3339:))
+            let time = message.value(ofHeader: Header.due.description).flatMap(
+                UnixTime.init(rfc3339:)
+            )
         else { return nil }
         let payload = message.payload
         self.init()

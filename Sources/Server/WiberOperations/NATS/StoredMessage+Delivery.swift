@@ -1,3 +1,4 @@
+import WiberBase
 package import WiberClient
 package import WiberManagementAPI
 
@@ -9,8 +10,8 @@ extension StoredMessage {
         time = message.time.description
         subject = message.subject
         headers = message.headers.grouped
-        late = headers?["Wiber-Late"].map { $0 == ["true"] }
-        id = headers?["Nats-Msg-Id"]?.first
+        late = headers?[Header.late.description].map { $0 == ["true"] }
+        id = headers?[Header.id.description]?.first
         (data, dataBase64) = message.payload.bytes.textOrBase64
     }
 }

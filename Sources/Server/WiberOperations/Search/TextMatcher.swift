@@ -1,4 +1,5 @@
 import Foundation
+import WiberBase
 package import WiberManagementAPI
 
 /// Finds a text in the payload or the headers of a message, in time linear in the message's size.
@@ -68,7 +69,9 @@ package struct TextMatcher: Sendable {
         }
         var headers = message.headers ?? [:]
         // The text protocol stores an ID without the header that NATS clients use for it.
-        if let id = message.id, headers["Nats-Msg-Id"] == nil { headers["Nats-Msg-Id"] = [id] }
+        if let id = message.id, headers[Header.id.description] == nil {
+            headers[Header.id.description] = [id]
+        }
         return headers.sorted { $0.key < $1.key }.flatMap { name, values in
             values.map { Array("\(name): \($0)".utf8) }
         }

@@ -18,9 +18,9 @@ final class KeyCall {
         /// `nil` if the message marks the key as deleted or expired.
         var revision: UInt64? {
             let isMarker = headers.withUnsafeBytes { block in
-                NATSHeaders.text(of: "KV-Operation", in: block).map(["DEL", "PURGE"].contains)
+                NATSHeaders.text(of: .keyOperation, in: block).map(["DEL", "PURGE"].contains)
                     == true
-                    || NATSHeaders.value(of: "Nats-Marker-Reason", in: block) != nil
+                    || NATSHeaders.value(of: .markerReason, in: block) != nil
             }
             return isMarker ? nil : sequence
         }
@@ -63,8 +63,8 @@ final class KeyCall {
         lines = try MessageFields.lines(of: exchange.head, isKey: true)
         guard route == .deleteKey else { return }
         switch call[.purge]?.shown {
-        case "true": lines += "KV-Operation: PURGE\r\nNats-Rollup: sub\r\n".utf8
-        case "false", nil: lines += "KV-Operation: DEL\r\n".utf8
+        case "true": lines += "\(Header.keyOperation): PURGE\r\n\(Header.rollup): sub\r\n".utf8
+        case "false", nil: lines += "\(Header.keyOperation): DEL\r\n".utf8
         case _: throw .malformed("Invalid `purge`: use true or false.")
         }
     }
@@ -148,7 +148,7 @@ final class KeyCall {
             // The node appends its description of the message to the stored headers.
             let (number, stored) = reply.headers.withUnsafeBytes { block in
                 (
-                    NATSHeaders.values(of: "Nats-Sequence", in: block, most: 64).last.map {
+                    NATSHeaders.values(of: .sequence, in: block, most: 64).last.map {
                         Array($0)
                     },
                     NATSHeaders.rewritten(block, dropping: NATSHeaders.isDescription, adding: [])
@@ -214,7 +214,7 @@ final class KeyCall {
     /// Stores the value or the marker, if the key's last message has the sequence `last`.
     private func write(after last: UInt64?) throws(Problem) {
         attemptCount += 1
-        let expected = last.map { "Nats-Expected-Last-Subject-Sequence: \($0)\r\n" } ?? ""
+        let expected = last.map { "\(Header.expectedSubjectSequence): \($0)\r\n" } ?? ""
         let headers = MessageFields.block(lines + expected.utf8)
         let outcome = value.withUnsafeBytes { payload in
             Result { () throws(Problem) in

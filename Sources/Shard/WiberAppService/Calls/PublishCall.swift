@@ -53,7 +53,7 @@ enum PublishCall {
                 if stored.isDelayed { json.field("delayed", true) }
                 if stored.isJob {
                     let id =
-                        headers.withUnsafeBytes { NATSHeaders.bytes(of: "Nats-Msg-Id", in: $0) }
+                        headers.withUnsafeBytes { NATSHeaders.bytes(of: .id, in: $0) }
                         ?? JobIdentity.generatedID(stored.sequence, isDelayed: stored.isDelayed)
                     json.field("job_id", ByteString(bytes: id))
                 }

@@ -147,16 +147,16 @@ final class PullCall {
 
     private func respond(with message: JetStreamReply, _ receipt: Receipt) {
         var response = MessageFields.response(headers: message.headers, payload: message.payload)
-        response.add("Wiber-Receipt", receipt.text.utf8)
+        response.add(Header.httpReceipt, receipt.text.utf8)
         response.add(
-            "Wiber-Subject",
+            Header.httpSubject,
             Escaping.percent.encode(message.subject) { $0 > 0x20 && $0 < 0x7f }
         )
-        response.add("Wiber-Sequence", text: "\(receipt.delivery.sequence.rawValue)")
-        response.add("Wiber-Deliveries", text: "\(receipt.delivery.count)")
+        response.add(Header.httpSequence, "\(receipt.delivery.sequence.rawValue)".utf8)
+        response.add(Header.httpDeliveries, "\(receipt.delivery.count)".utf8)
         var time: [UInt8] = []
         receipt.delivery.time.appendRFC3339(to: &time)
-        response.add("Wiber-Time", time)
+        response.add(Header.httpTime, time)
         exchange.respond(response)
     }
 
@@ -167,7 +167,7 @@ final class PullCall {
             json.field("sequence", receipt.delivery.sequence.rawValue)
             json.field("time", receipt.delivery.time)
             json.field("deliveries", receipt.delivery.count)
-            if let id = message.value(of: "Wiber-Job-Id") {
+            if let id = message.value(of: .jobID) {
                 json.field("job_id", ByteString(bytes: id))
             }
             Self.write(message, into: &json)

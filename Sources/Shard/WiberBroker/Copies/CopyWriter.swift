@@ -82,7 +82,7 @@ package final class CopyWriter {
     /// Adds a delayed message that is due, which has passed the limits when it was published.
     package func release(_ due: Validated<Message>, _ slot: GroupSlot) -> Outcome {
         var body = due.value.body
-        let header = NATSHeaders.bytes(of: "Nats-TTL", in: body.headers)
+        let header = NATSHeaders.bytes(of: .timeToLive, in: body.headers)
         body.timeToLive = header.flatMap(NATSTimeToLive.init)?.stored ?? body.timeToLive
         return admit(body, size: 0, at: clocks.messageTime(slot), isExempt: true, slot)
     }

@@ -90,18 +90,18 @@ package final class Republisher {
         _ slot: GroupSlot
     ) {
         let body = message.body
-        var fields: [(name: String, value: [UInt8])] = [
-            ("Nats-Stream", groups[slot].nameBytes),
-            ("Nats-Subject", body.subject.map { Array($0) } ?? []),
-            ("Nats-Sequence", Array("\(message.sequence)".utf8)),
-            ("Nats-Time-Stamp", Array(message.time.rfc3339.utf8)),
-            ("Nats-Last-Sequence", Array("\(previous)".utf8)),
+        var fields: [(name: Header, value: [UInt8])] = [
+            (.topic, groups[slot].nameBytes),
+            (.subject, body.subject.map { Array($0) } ?? []),
+            (.sequence, Array("\(message.sequence)".utf8)),
+            (.time, Array(message.time.rfc3339.utf8)),
+            (.previousSequence, Array("\(previous)".utf8)),
         ]
-        if isHeadersOnly { fields.append(("Nats-Msg-Size", Array("\(body.payload.count)".utf8))) }
+        if isHeadersOnly { fields.append((.payloadSize, Array("\(body.payload.count)".utf8))) }
         let headers = NATSHeaders.rewritten(
             body.headers,
             dropping: { line in
-                line.starts(with: "Nats-Expected-".utf8)
+                line.isHeader(.conditions)
                     || body.hops == 0 && NATSHeaders.isDescription(line)
             },
             adding: fields

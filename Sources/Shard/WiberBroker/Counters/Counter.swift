@@ -16,7 +16,7 @@ struct Counter {
         try last?.withBody { body throws(PublishRefusal) in
             total = try Self.value(in: body.payload)
             guard let headers = body.headers,
-                let text = NATSHeaders.value(of: "Nats-Counter-Sources", in: headers)
+                let text = NATSHeaders.value(of: .counterSources, in: headers)
             else { return }
             guard (try? readSources(text)) != nil else { throw PublishRefusal(.counterBroken) }
         }
@@ -29,10 +29,7 @@ struct Counter {
     ) throws(PublishRefusal) -> Rewrite {
         let increment = try Self.increment(in: body)
         guard body.payload.isEmpty else { throw PublishRefusal(.counterHasPayload) }
-        let conditions: [PublishOptions.Header] = [
-            .rollup, .expectedTopic, .lastID, .lastSequence, .lastSubjectSequence, .lastSubject,
-        ]
-        guard !conditions.contains(where: options.has) else {
+        guard options.firstHeader(with: .refusedInCounter) == nil else {
             throw PublishRefusal(.incrementInvalid)
         }
         return try add(increment, body, fields: [])
@@ -42,7 +39,7 @@ struct Counter {
     mutating func add(copy body: MessageBody) throws(PublishRefusal) -> Rewrite {
         _ = try Self.increment(in: body)
         let value = try Self.value(in: body.payload)
-        let words = (NATSHeaders.bytes(of: "Nats-Stream-Source", in: body.headers) ?? [])
+        let words = (NATSHeaders.bytes(of: .source, in: body.headers) ?? [])
             .split(separator: 32).map { ByteString(bytes: $0) }
         guard words.count >= 5 else { throw PublishRefusal(.counterBroken) }
         let old = sources[words[0], default: [:]].updateValue(
@@ -50,24 +47,24 @@ struct Counter {
             forKey: words[4]
         )
         let increment = value + (old.flatMap { CounterValue($0.utf8) } ?? .zero).negated
-        return try add(increment, body, fields: [("Nats-Incr", Array(increment.text.utf8))])
+        return try add(increment, body, fields: [(.increment, Array(increment.text.utf8))])
     }
 
     private mutating func add(
         _ increment: CounterValue,
         _ body: MessageBody,
-        fields: [(name: String, value: [UInt8])]
+        fields: [(name: Header, value: [UInt8])]
     ) throws(PublishRefusal) -> Rewrite {
         total = total + increment
         guard !total.isTooLong else { throw PublishRefusal(.incrementInvalid) }
         var rewrite = Rewrite(value: total.text)
         rewrite.payload = Array(#"{"val":"\#(rewrite.value)"}"#.utf8)
         // A publisher cannot set the values of the sources.
-        let dropped = ["Nats-Counter-Sources:"] + fields.map { $0.name + ":" }
+        let dropped = [Header.counterSources] + fields.map(\.name)
         let headers = NATSHeaders.rewritten(
             body.headers,
-            dropping: { $0.starts(withAny: dropped) },
-            adding: fields + (sources.isEmpty ? [] : [("Nats-Counter-Sources", sourcesJSON)])
+            dropping: { $0.isHeader(among: dropped) },
+            adding: fields + (sources.isEmpty ? [] : [(.counterSources, sourcesJSON)])
         )
         guard headers.count <= NATSHeaders.lengthMax else { throw PublishRefusal(.overSizeLimit) }
         rewrite.headers = headers
@@ -76,7 +73,7 @@ struct Counter {
 
     /// Returns the value of `Nats-Incr`.
     static func increment(in body: MessageBody) throws(PublishRefusal) -> CounterValue {
-        guard let text = NATSHeaders.bytes(of: "Nats-Incr", in: body.headers) else {
+        guard let text = NATSHeaders.bytes(of: .increment, in: body.headers) else {
             throw PublishRefusal(.incrementMissing)
         }
         guard let increment = CounterValue(text) else { throw PublishRefusal(.incrementInvalid) }

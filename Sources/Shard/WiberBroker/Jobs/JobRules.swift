@@ -9,16 +9,8 @@ import WiberSubject
 struct JobRules {
     /// The longest header block in bytes, which leaves space for the headers of a dead letter.
     private static let headersMax = 48 << 10
-    /// The headers that would delete a job, or would reveal or change the job of another key.
-    private static let refusedHeaders: [PublishOptions.Header] = [
-        .lastSequence, .lastSubjectSequence, .lastSubject, .lastID, .rollup, .timeToLive,
-        .schedule, .scheduler, .scheduleNext, .replaces,
-    ]
-    /// The starts of the headers that the server writes, and that it and the workers trust.
-    private static let serverHeaders = [
-        JobQueue.idHeader, "Wiber-Dead-", "Wiber-Delay-Id", "Wiber-Due", "Wiber-Redrive-Count",
-        "Wiber-Schedule",
-    ]
+    /// The headers that the server writes, and that it and the workers trust.
+    private static let trusted = Header.all(with: .refusedInJob).filter { $0.writer == .server }
 
     let reader: JobReader
     let group: Group
@@ -95,7 +87,7 @@ struct JobRules {
 
     private static func problem(ofID id: UnsafeRawBufferPointer) -> String? {
         guard id.first != UInt8(ascii: "@") else {
-            return "only the server gives IDs that start with @. Choose another Nats-Msg-Id"
+            return "only the server gives IDs that start with @. Choose another \(Header.id)"
         }
         // The ID must pass through a header and through JSON unchanged.
         guard (1...JobIdentity.idLengthMax).contains(id.count), UTF8Check.isValid(id),
@@ -113,8 +105,8 @@ struct JobRules {
         guard headers.starts(withName: "NATS/1.0") else {
             return "its headers must start with NATS/1.0"
         }
-        if !publish.options.isPlain, let header = refusedHeaders.first(where: publish.options.has) {
-            return "a job queue does not accept the header \(header.name). Remove it"
+        if !publish.options.isPlain, let header = publish.options.firstHeader(with: .refusedInJob) {
+            return "a job queue does not accept the header \(header). Remove it"
         }
         // A republished message loses the server's headers instead, because no client waits for it.
         guard publish.body.hops == 0 else { return nil }
@@ -128,11 +120,11 @@ struct JobRules {
         return nil
     }
 
-    private static func serverHeader(in line: Slice<UnsafeRawBufferPointer>) -> String? {
+    private static func serverHeader(in line: Slice<UnsafeRawBufferPointer>) -> Header? {
         guard (line.first { $0 > 0x20 } ?? 0) | 0x20 == UInt8(ascii: "w"),
-            NATSHeaders.line(line, spells: "Wiber-")
+            NATSHeaders.line(line, spells: .wiberNames)
         else { return nil }
-        return serverHeaders.first { NATSHeaders.line(line, spells: $0) }
+        return trusted.first { NATSHeaders.line(line, spells: $0) }
     }
 
     private static func refusal(_ text: String) -> PublishRefusal {

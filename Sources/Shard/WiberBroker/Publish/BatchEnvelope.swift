@@ -32,13 +32,13 @@ package struct BatchEnvelope {
     }
 
     /// Adds a header to the last message.
-    package mutating func addToLast(header name: String, value: String) {
+    package mutating func addToLast(header: Header, value: String) {
         guard let start = starts.popLast() else { return }
         let last = Array(bytes[(start + 4)...])
         bytes.removeSubrange(start...)
         last.withUnsafeBytes { last in
             guard let body = try? MessageBody.decode(last) else { return }
-            let field = (name, Array(value.utf8))
+            let field = (header, Array(value.utf8))
             let headers = NATSHeaders.rewritten(
                 body.headers,
                 dropping: { _ in false },

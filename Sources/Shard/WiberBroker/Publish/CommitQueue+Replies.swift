@@ -15,18 +15,18 @@ extension CommitQueue {
         + " If a purge does not help, shorten the deduplication window, which keeps deleted messages."
 
     private static let badSubjectText =
-        "Nats-Expected-Last-Subject-Sequence-Subject must be a valid subject, and requires"
-        + " Nats-Expected-Last-Subject-Sequence. At most \(TopicState.wildcardSubjectsMax)"
+        "\(Header.expectedSubject) must be a valid subject, and requires"
+        + " \(Header.expectedSubjectSequence). At most \(TopicState.wildcardSubjectsMax)"
         + " subjects may start with the tokens before a wildcard in that header, or in the subject"
         + " of a rollup. The message was not stored."
 
     private static let invalidTimeToLiveText =
-        "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
+        "Invalid \(Header.timeToLive): use whole seconds, a duration such as 1h30m, or `never`. The"
         + " minimum is one second. The message was not stored."
 
     private static let timeToLiveTableFullText =
         "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
-        + " Nats-TTL, or delete schedules and messages that never expire."
+        + " \(Header.timeToLive), or delete schedules and messages that never expire."
 
     /// Returns the reply to `count` publishes that have the same outcome.
     func reply(_ result: ForwardRun, _ count: UInt32, _ slot: GroupSlot) -> PublishReply {
@@ -85,7 +85,7 @@ extension CommitQueue {
         case .wrongTopic:
             let text =
                 "The subject belongs to topic \(name), which does not match"
-                + " Nats-Expected-Stream. The message was not stored."
+                + " \(Header.expectedTopic). The message was not stored."
             return .failed(.wrongTopic, text, count: count)
         case .mirror where groups[slot].configuration.isInert:
             return .failed(.copy, groups[slot].configuration.inertText, count: count)
@@ -143,8 +143,8 @@ extension CommitQueue {
     }
 
     private func timeToLiveRefusedText(_ topic: ByteString) -> String {
-        "Topic \(topic) does not allow Nats-TTL. The message was not stored. To allow it,"
-            + " run `wiber topic edit \(topic) --message-ttl`."
+        "Topic \(topic) does not allow \(Header.timeToLive). The message was not stored."
+            + " To allow it, run `wiber topic edit \(topic) --message-ttl`."
     }
 
     private func retentionHoldText(_ topic: TopicConfiguration) -> String {

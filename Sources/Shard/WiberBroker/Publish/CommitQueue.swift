@@ -30,7 +30,7 @@ package final class CommitQueue: TopicComponent {
 
     static let outcomeUnknown =
         "The leader changed before it replied, so the message may or may not be stored."
-        + " Retry with the same message ID (PUBID or Nats-Msg-Id), or check the topic's"
+        + " Retry with the same message ID (PUBID or \(Header.id)), or check the topic's"
         + " history."
 
     /// The waiters of each group, ordered by fence.

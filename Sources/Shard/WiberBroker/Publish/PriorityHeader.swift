@@ -6,10 +6,11 @@ import WiberPeerProtocol
 enum PriorityHeader {
     /// Refuses a value that consumers would take for `normal` without the publisher's knowledge.
     static func check(in headers: UnsafeRawBufferPointer?) throws(PublishRefusal) {
-        guard let headers, let value = NATSHeaders.value(of: MessagePriority.header, in: headers),
+        guard let headers, let value = NATSHeaders.value(of: .priority, in: headers),
             MessagePriority(name: value) == nil
         else { return }
-        let text = "Invalid Wiber-Priority: use high, normal or low. The message was not stored."
+        let text =
+            "Invalid \(Header.priority): use high, normal or low. The message was not stored."
         throw PublishRefusal(.headerRefused, text)
     }
 
@@ -20,7 +21,7 @@ enum PriorityHeader {
     ) throws(PublishRefusal) {
         // No client would learn of the refusal of a republished message.
         guard body.hops == 0, let headers = body.headers,
-            let value = NATSHeaders.value(of: MessagePriority.header, in: headers),
+            let value = NATSHeaders.value(of: .priority, in: headers),
             let priority = MessagePriority(name: value), priority != .normal,
             let workers = consumers()?[JobQueue.consumerName],
             workers.definition.configuration.metadata[Scheduling.prioritiesKey] != "true"

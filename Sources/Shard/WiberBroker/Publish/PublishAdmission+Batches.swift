@@ -160,7 +160,7 @@ extension PublishAdmission {
     ) throws(PublishRefusal) {
         let earlier = rewriter.batch
         guard conditions.lastID == nil else {
-            throw PublishRefusal(.atomicHeaderUnsupported, "Nats-Expected-Last-Msg-Id")
+            throw PublishRefusal(.atomicHeaderUnsupported, Header.expectedID.description)
         }
         if let expected = conditions.lastSequence, count > 0 {
             let next = topics.update(slot) { $0.admittedNextSequence }

@@ -45,7 +45,7 @@ final class PublishRewriter {
             needed = DelayRules.replaced(by: body)
         } else if publish.options.has(.scheduler), group.configuration.stream.allowsSchedules {
             needed = try? newest(
-                of: NATSHeaders.bytes(of: "Nats-Scheduler", in: body.headers) ?? [],
+                of: NATSHeaders.bytes(of: .scheduler, in: body.headers) ?? [],
                 slot
             )
         }
@@ -190,7 +190,9 @@ final class PublishRewriter {
     ) throws(PublishRefusal) -> Rewrite {
         let (body, options, topic) = (publish.body, publish.options, groups[slot].configuration)
         if options.has(.delay) { throw DelayRules.refusal("it is part of a batch") }
-        if options.has(.replaces) { throw DelayRules.refusal("Wiber-Replaces needs Wiber-Delay") }
+        if options.has(.replaces) {
+            throw DelayRules.refusal("\(Header.replaces) needs \(Header.delay)")
+        }
         if options.has(.counter) {
             _ = try Counter.increment(in: body)
             throw PublishRefusal(.countersDisabled)
@@ -206,10 +208,10 @@ final class PublishRewriter {
             try schedule.check(subject: subject, in: topic)
             rewrite.timer = min(first, Schedule.end(of: body, start: now, in: topic))
             if !options.has(.rollup) {
-                let field = ("Nats-Rollup", Array("sub".utf8))
+                let field = (Header.rollup, Array("sub".utf8))
                 rewrite.headers = NATSHeaders.rewritten(
                     body.headers,
-                    dropping: { $0.starts(with: "Nats-Rollup:".utf8) },
+                    dropping: { $0.isHeader(.rollup) },
                     adding: [field]
                 )
             } else if options.rollup(in: body.headers) != .subject {
@@ -231,8 +233,8 @@ final class PublishRewriter {
         _ subject: [UInt8],
         _ slot: GroupSlot
     ) throws(PublishRefusal) -> PublishConditions.Replaced? {
-        guard NATSHeaders.text(of: "Nats-Schedule-Next", in: body.headers) == "purge",
-            let scheduler = NATSHeaders.bytes(of: "Nats-Scheduler", in: body.headers),
+        guard NATSHeaders.text(of: .scheduleNext, in: body.headers) == "purge",
+            let scheduler = NATSHeaders.bytes(of: .scheduler, in: body.headers),
             scheduler != subject, Schedule.isLiteral(scheduler), batch[scheduler] == nil
         else { throw PublishRefusal(.schedulerInvalid) }
         guard groups[slot].configuration.stream.allowsSchedules else {
@@ -262,7 +264,9 @@ final class PublishRewriter {
         let body = publish.body
         guard publish.options.has(.delay), body.internalID == nil, let subject = body.subject,
             let rules = delayRules(slot)
-        else { throw DelayRules.refusal("publish it to a subject of its topic, with Wiber-Delay") }
+        else {
+            throw DelayRules.refusal("publish it to a subject of its topic, with \(Header.delay)")
+        }
         var rewrite = try rules.rewrite(body, publish.options, subject: Array(subject), now: now)
         guard let sequence = DelayRules.replaced(by: body) else { return rewrite }
         // The same subject shows that the publisher has the permission for the old message.

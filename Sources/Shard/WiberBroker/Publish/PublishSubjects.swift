@@ -110,7 +110,7 @@ extension SubjectLoader {
         var isLoaded = load(subject, need, rollsUp: rollsUp, for: purpose, in: &topic)
         if let named, !load(matching: named, .newest, for: purpose, in: &topic) { isLoaded = false }
         guard options.has(.scheduler),
-            let scheduler = NATSHeaders.bytes(of: "Nats-Scheduler", in: headers)
+            let scheduler = NATSHeaders.bytes(of: .scheduler, in: headers)
         else { return isLoaded }
         return scheduler.withUnsafeBytes { load($0, .newest, for: purpose, in: &topic) } && isLoaded
     }

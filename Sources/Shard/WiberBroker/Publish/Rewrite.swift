@@ -61,8 +61,3 @@ struct OwnedBody {
         }
     }
 }
-
-extension Slice<UnsafeRawBufferPointer> {
-    /// Whether this line of a header block starts with one of `prefixes`.
-    func starts(withAny prefixes: [String]) -> Bool { prefixes.contains { starts(with: $0.utf8) } }
-}

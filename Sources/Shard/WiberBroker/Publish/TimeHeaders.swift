@@ -4,13 +4,13 @@ import WiberPeerProtocol
 /// The `Wiber-` headers of a publish that set its event time and logical clocks.
 struct TimeHeaders {
     static let eventTimeText =
-        "Invalid Wiber-Event-Time: use RFC 3339, such as 2026-01-31T12:00:00.250Z, or"
+        "Invalid \(Header.eventTime): use RFC 3339, such as 2026-01-31T12:00:00.250Z, or"
         + " nanoseconds since 1970. The message was not stored."
     static let afterText =
-        "Invalid Wiber-After: use the hlc of an acknowledgement, which must be at most 500 ms"
+        "Invalid \(Header.after): use the hlc of an acknowledgement, which must be at most 500 ms"
         + " ahead of cluster time. The message was not stored."
     static let lamportText =
-        "Invalid Wiber-Lamport: use the lamport value of an acknowledgement or a message. The"
+        "Invalid \(Header.lamport): use the lamport value of an acknowledgement or a message. The"
         + " message was not stored."
     static let untrustedClockText =
         "The clock policy is strict, and the leader's clock is not confirmed by a majority of the"
@@ -27,8 +27,8 @@ struct TimeHeaders {
         in headers: UnsafeRawBufferPointer?,
         limit: LogicalTime
     ) throws(PublishRefusal) {
-        func text(of header: PublishOptions.Header) -> String? {
-            options.valueOrEmpty(of: header, in: headers).map {
+        func text(of option: PublishOptions.Option) -> String? {
+            options.valueOrEmpty(of: option, in: headers).map {
                 String(decoding: $0, as: UTF8.self)
             }
         }

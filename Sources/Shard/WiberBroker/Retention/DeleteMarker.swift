@@ -13,9 +13,9 @@ enum DeleteMarker {
         let hours = seconds >= 3_600 ? "\(seconds / 3_600)h" : ""
         let minutes = seconds >= 60 ? "\(seconds / 60 % 60)m" : ""
         let lines = [
-            "NATS/1.0", "Nats-Marker-Reason: MaxAge",
-            "Nats-TTL: \(hours)\(minutes)\(seconds % 60)s",
-            "Nats-Rollup: sub", "", "",
+            "NATS/1.0", "\(Header.markerReason): MaxAge",
+            "\(Header.timeToLive): \(hours)\(minutes)\(seconds % 60)s",
+            "\(Header.rollup): sub", "", "",
         ]
         return Array(lines.joined(separator: "\r\n").utf8)
     }
@@ -23,8 +23,8 @@ enum DeleteMarker {
     /// Returns whether a message already tells readers that its subject is gone.
     static func isMarker(_ body: MessageBody) -> Bool {
         guard let headers = body.headers else { return false }
-        return NATSHeaders.value(of: "Nats-Marker-Reason", in: headers) != nil
-            || NATSHeaders.value(of: "KV-Operation", in: headers)?.elementsEqual("PURGE".utf8)
+        return NATSHeaders.value(of: .markerReason, in: headers) != nil
+            || NATSHeaders.value(of: .keyOperation, in: headers)?.elementsEqual("PURGE".utf8)
                 == true
     }
 
@@ -39,7 +39,7 @@ enum DeleteMarker {
     ) -> [UInt8]? {
         let least = timeToLive(topic.stream.deleteMarkerTimeToLive)
         guard topic.retention.maxPerSubject != 1,
-            let text = NATSHeaders.value(of: "Nats-TTL", in: headers),
+            let text = NATSHeaders.value(of: .timeToLive, in: headers),
             case .nanoseconds(let length)? = NATSTimeToLive(text), length < least,
             let block = headers.baseAddress, let value = text.baseAddress
         else { return nil }

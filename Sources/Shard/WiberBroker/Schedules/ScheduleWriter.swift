@@ -131,10 +131,10 @@ struct ScheduleWriter {
 
     private func message(of info: ScheduleInfo, run: Timestamp, _ slot: GroupSlot) -> Rewrite {
         // By `Wiber-Delay-Id`, a promotion finds the runs that the queue already has.
-        let fields = [
-            (JobQueue.idHeader, "@\(info.name)-\(run.wholeSeconds)"), ("Wiber-Schedule", info.name),
-            ("Wiber-Due", run.rfc3339),
-            ("Wiber-Delay-Id", "\(groups.withTopic(slot) { $0.admittedNextSequence })"),
+        let fields: [(Header, String)] = [
+            (.jobID, "@\(info.name)-\(run.wholeSeconds)"), (.jobSchedule, info.name),
+            (.due, run.rfc3339),
+            (.delayID, "\(groups.withTopic(slot) { $0.admittedNextSequence })"),
         ]
         return Rewrite(
             subject: Array(DelayQueue.duePrefix.utf8) + info.settings.subject.utf8,

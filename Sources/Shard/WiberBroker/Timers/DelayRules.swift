@@ -10,13 +10,7 @@ struct DelayRules {
     private static let delayMax: UInt64 = 100 * 31_557_600 * 1_000_000_000
     /// The longest header block in bytes, which leaves space for `Wiber-Delay-Id`.
     private static let headersMax = NATSHeaders.lengthMax - 64
-    private static let refusedHeaders: [PublishOptions.Header] = [
-        .lastSequence, .lastSubjectSequence, .lastSubject, .lastID, .batch, .counter, .schedule,
-        .scheduler,
-    ]
-    private static let droppedLines = [
-        "Wiber-Delay:", "Wiber-Delay-Id:", "Wiber-Due:", "Wiber-Replaces:", "Nats-Expected-",
-    ]
+    private static let removed = Header.all(with: .removedInDelay)
 
     let target: TopicConfiguration
     /// The messages of the target and of its queue together.
@@ -24,7 +18,7 @@ struct DelayRules {
 
     /// Returns the ID that `Wiber-Replaces` names, which is zero if it is not a number.
     static func replaced(by body: MessageBody) -> Sequence? {
-        NATSHeaders.text(of: "Wiber-Replaces", in: body.headers).map { Sequence(UInt64($0) ?? 0) }
+        NATSHeaders.text(of: .replaces, in: body.headers).map { Sequence(UInt64($0) ?? 0) }
     }
 
     /// Returns the message that waits in the queue.
@@ -39,8 +33,8 @@ struct DelayRules {
         var rewrite = Rewrite(subject: Array(DelayQueue.waitingPrefix.utf8) + subject, timer: due)
         rewrite.headers = NATSHeaders.rewritten(
             body.headers,
-            dropping: { $0.starts(withAny: Self.droppedLines) },
-            adding: [("Wiber-Due", Array(due.rfc3339.utf8))]
+            dropping: { $0.isHeader(among: Self.removed) },
+            adding: [(.due, Array(due.rfc3339.utf8))]
         )
         guard rewrite.headers?.count ?? 0 <= Self.headersMax,
             rewrite.subject?.count ?? 0 <= SubjectTransform.lengthMax
@@ -59,13 +53,13 @@ struct DelayRules {
         at sequence: Sequence,
         in rewrite: inout Rewrite
     ) throws(PublishRefusal) {
-        let id = NATSHeaders.bytes(of: "Nats-Msg-Id", in: old.headers)
-        var fields = id.map { [("Nats-Msg-Id", $0)] } ?? []
-        fields.append(("Wiber-Replaces", Array("\(sequence)".utf8)))
+        let id = NATSHeaders.bytes(of: .id, in: old.headers)
+        var fields = id.map { [(Header.id, $0)] } ?? []
+        fields.append((.replaces, Array("\(sequence)".utf8)))
         let headers = (rewrite.headers ?? []).withUnsafeBytes { headers in
             NATSHeaders.rewritten(
                 headers,
-                dropping: { $0.starts(with: "Nats-Msg-Id:".utf8) },
+                dropping: { $0.isHeader(.id) },
                 adding: fields
             )
         }
@@ -82,8 +76,8 @@ struct DelayRules {
         {
             throw PublishRefusal(.wrongTopic)
         }
-        if let header = Self.refusedHeaders.first(where: options.has) {
-            throw Self.refusal("remove its header \(header.name)")
+        if let header = options.firstHeader(with: .refusedInDelay) {
+            throw Self.refusal("remove its header \(header)")
         }
         _ = try rules.conditions(options, in: body.headers)
         _ = try rules.timeToLive(options, in: body.headers)
@@ -108,15 +102,15 @@ struct DelayRules {
 
     private static func due(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Timestamp
     {
-        let text = NATSHeaders.text(of: "Wiber-Delay", in: body.headers) ?? ""
+        let text = NATSHeaders.text(of: .delay, in: body.headers) ?? ""
         let time = text == "0" ? now : Timestamp(clampingRFC3339: text)
         let delay =
             time.map { $0.rawValue - min($0, now).rawValue }
             ?? (text.utf8.count <= 64 ? DurationText.parse(text.utf8)?.nanoseconds : nil)
         guard let delay, delay <= delayMax else {
             throw refusal(
-                "Wiber-Delay must be a duration such as 90s, 1h30m or 3d, or an RFC 3339 time, at most"
-                    + " 100 years ahead"
+                "\(Header.delay) must be a duration such as 90s, 1h30m or 3d, or an RFC 3339 time,"
+                    + " at most 100 years ahead"
             )
         }
         return time ?? Timestamp(now.rawValue &+ delay)

@@ -4,6 +4,8 @@ import WiberSubject
 
 /// The headers of a message that stores other messages later (NATS ADR-51).
 struct Schedule {
+    private static let removedInRun = Header.all(with: .removedInRun)
+
     /// Returns a zone's offset from UTC at a Unix time, both in seconds.
     typealias Zones = (_ zone: String, _ time: Int) -> Int?
 
@@ -35,21 +37,21 @@ struct Schedule {
     /// Reads the headers, and checks everything that does not depend on the topic.
     init(_ headers: UnsafeRawBufferPointer?, zones: @escaping Zones) throws(PublishRefusal) {
         self.zones = zones
-        let zone = NATSHeaders.text(of: "Nats-Schedule-Time-Zone", in: headers)
+        let zone = NATSHeaders.text(of: .scheduleTimeZone, in: headers)
         if let zone, zones(zone, 0) == nil { throw PublishRefusal(.timeZoneInvalid) }
-        guard let text = NATSHeaders.bytes(of: "Nats-Schedule", in: headers),
+        guard let text = NATSHeaders.bytes(of: .schedule, in: headers),
             let pattern = Self.pattern(text, zone: zone)
         else { throw PublishRefusal(.schedulePatternInvalid) }
         self.pattern = pattern
-        timeToLive = NATSHeaders.bytes(of: "Nats-Schedule-TTL", in: headers)
+        timeToLive = NATSHeaders.bytes(of: .scheduleTimeToLive, in: headers)
         if let timeToLive, NATSTimeToLive(timeToLive) == nil {
             throw PublishRefusal(.scheduleTimeToLiveInvalid)
         }
-        let rollup = NATSHeaders.text(of: "Nats-Schedule-Rollup", in: headers)
+        let rollup = NATSHeaders.text(of: .scheduleRollup, in: headers)
         guard rollup ?? "sub" == "sub" else { throw PublishRefusal(.scheduleRollupInvalid) }
         rollsUp = rollup != nil
-        target = NATSHeaders.bytes(of: "Nats-Schedule-Target", in: headers) ?? []
-        source = NATSHeaders.bytes(of: "Nats-Schedule-Source", in: headers)
+        target = NATSHeaders.bytes(of: .scheduleTarget, in: headers) ?? []
+        source = NATSHeaders.bytes(of: .scheduleSource, in: headers)
     }
 
     private static func pattern(_ text: [UInt8], zone: String?) -> Pattern? {
@@ -95,7 +97,7 @@ struct Schedule {
         in topic: borrowing TopicConfiguration
     ) -> Timestamp {
         let length: UInt64? =
-            switch NATSHeaders.bytes(of: "Nats-TTL", in: body.headers).flatMap(NATSTimeToLive.init)
+            switch NATSHeaders.bytes(of: .timeToLive, in: body.headers).flatMap(NATSTimeToLive.init)
             {
             case .never: nil
             case .nanoseconds(let length): length
@@ -132,17 +134,14 @@ struct Schedule {
     /// Returns the headers of a run of the schedule on `subject`, made from those of `template`.
     func headers(from template: MessageBody, subject: [UInt8], next: Timestamp?) -> [UInt8] {
         var fields = [
-            ("Nats-Scheduler", subject),
-            ("Nats-Schedule-Next", Array((next?.shortRFC3339 ?? "purge").utf8)),
+            (Header.scheduler, subject),
+            (.scheduleNext, Array((next?.shortRFC3339 ?? "purge").utf8)),
         ]
-        if let timeToLive { fields.append(("Nats-TTL", timeToLive)) }
-        if rollsUp { fields.append(("Nats-Rollup", Array("sub".utf8))) }
-        let dropped = [
-            "Nats-Schedule", "Nats-Expected-", "Nats-Msg-Id:", "Nats-TTL:", "Nats-Rollup:",
-        ]
+        if let timeToLive { fields.append((.timeToLive, timeToLive)) }
+        if rollsUp { fields.append((.rollup, Array("sub".utf8))) }
         return NATSHeaders.rewritten(
             template.headers,
-            dropping: { $0.starts(withAny: dropped) },
+            dropping: { $0.isHeader(among: Self.removedInRun) },
             adding: fields
         )
     }

@@ -183,12 +183,12 @@ package final class TimerWriter: TopicComponent {
         let subject = rewriter.subject(of: waiting, slot).dropFirst(
             DelayQueue.waitingPrefix.utf8.count
         )
-        let field = ("Wiber-Delay-Id", Array("\(id)".utf8))
+        let field = (Header.delayID, Array("\(id)".utf8))
         let rewrite = Rewrite(
             subject: Array(DelayQueue.duePrefix.utf8) + subject,
             headers: NATSHeaders.rewritten(
                 waiting.headers,
-                dropping: { $0.starts(with: "Wiber-Replaces:".utf8) },
+                dropping: { $0.isHeader(.replaces) },
                 adding: [field]
             )
         )

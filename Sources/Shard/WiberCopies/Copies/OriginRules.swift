@@ -58,11 +58,8 @@ struct OriginRules {
         if isSource {
             bytes += NATSHeaders.rewritten(
                 message.body.headers,
-                dropping: {
-                    $0.starts(with: "Nats-Expected-".utf8)
-                        || $0.starts(with: "Nats-Stream-Source:".utf8)
-                },
-                adding: [("Nats-Stream-Source", source(message.sequence, original, origin))]
+                dropping: { $0.isHeader(.conditions) || $0.isHeader(.source) },
+                adding: [(.source, source(message.sequence, original, origin))]
             )
         }
         return bytes.withUnsafeBytes { bytes in

@@ -3,9 +3,9 @@ import WiberTopic
 
 /// The header `Nats-Stream-Source` that a topic has added to its copy of a message.
 struct SourceHeader {
-    private static let start = Array("Nats-Stream-Source: ".utf8)
+    private static let start = Array("\(Header.source): ".utf8)
     /// The lines that a topic with counters adds after it.
-    private static let counterLines = ["Nats-Incr:", "Nats-Counter-Sources:"]
+    private static let counterLines = [Header.increment, .counterSources]
 
     /// The origin's name, which a colon follows unless it is in the same account.
     let name: ByteString
@@ -23,10 +23,10 @@ struct SourceHeader {
     init?(_ body: MessageBody) {
         guard let headers = body.headers else { return nil }
         let line = headers.split(separator: UInt8(ascii: "\n")).dropFirst().last { line in
-            line.count > 1 && !Self.counterLines.contains { line.starts(with: $0.utf8) }
+            line.count > 1 && !line.isHeader(among: Self.counterLines)
         }
         guard let line, line.starts(with: Self.start),
-            let value = NATSHeaders.value(of: "Nats-Stream-Source", in: headers),
+            let value = NATSHeaders.value(of: .source, in: headers),
             value.elementsEqual(line.dropFirst(Self.start.count).dropLast())
         else { return nil }
         let words = value.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)

@@ -121,10 +121,10 @@ final class ConsumerFeed {
     }
 
     private func receiveHeartbeat(_ headers: UnsafeRawBufferPointer, at now: Instant) {
-        func number(_ name: StaticString) -> UInt64? {
-            NATSHeaders.text(of: name, in: headers).flatMap { UInt64($0) }
+        func number(_ header: Header) -> UInt64? {
+            NATSHeaders.text(of: header, in: headers).flatMap { UInt64($0) }
         }
-        guard var delivered = number("Nats-Last-Consumer"), let passed = number("Nats-Last-Stream"),
+        guard var delivered = number(.lastDelivery), let passed = number(.lastDeliveredSequence),
             passed < RemoteMessage.numberMax
         else { return }
         if Mutant.deliveryGapIgnored.isOn { delivered = last.consumer }
@@ -132,7 +132,7 @@ final class ConsumerFeed {
             ending = .interrupted(.undelivered)
             return
         }
-        if let subject = NATSHeaders.value(of: "Nats-Consumer-Stalled", in: headers) {
+        if let subject = NATSHeaders.value(of: .stalled, in: headers) {
             return noteRequest(subject, at: now)
         }
         (isUnconfirmed, repeatedSince) = (false, nil)
@@ -206,8 +206,8 @@ final class ConsumerFeed {
     private func acknowledge(_ request: FlowRequest) {
         var reply = RemoteOperation.Publish(request.subject)
         reply.headers = [
-            ("Nats-Last-Consumer", "\(request.last.consumer)"),
-            ("Nats-Last-Stream", "\(request.last.stream.rawValue)"),
+            (Header.lastDelivery.description, "\(request.last.consumer)"),
+            (Header.lastDeliveredSequence.description, "\(request.last.stream.rawValue)"),
         ]
         send(reply)
     }

@@ -100,10 +100,8 @@ final class OriginChannel {
             shard.emit(.remote(channel: id, .publish(message)))
             return true
         }
-        let fields = message.headers.map { ($0.name, Array($0.value.utf8)) }
-        let headers =
-            fields.isEmpty
-            ? [] : NATSHeaders.rewritten(nil, dropping: { _ in false }, adding: fields)
+        let lines = message.headers.map { "\($0.name): \($0.value)\r\n" }.joined()
+        let headers = lines.isEmpty ? [] : Array("NATS/1.0\r\n\(lines)\r\n".utf8)
         let (subject, reply) = (Array(message.subject.utf8), Array((message.reply ?? "").utf8))
         return (subject + reply + headers + message.payload).withUnsafeBytes { bytes in
             let rest = bytes.dropFirst(subject.count + reply.count)

@@ -284,28 +284,31 @@ final class RunnerHost: DispatchHost {
     private func extendedHeaders(of body: MessageBody, notes: DeliveryNotes) -> [UInt8] {
         var headers = NATSHeaders.rewritten(
             body.headers,
-            dropping: { notes.pin != nil && $0.starts(with: "Nats-Pin-Id:".utf8) },
+            dropping: { notes.pin != nil && $0.isHeader(.pin) },
             adding: []
         )
         while headers.last == UInt8(ascii: "\n") || headers.last == UInt8(ascii: "\r") {
             headers.removeLast()
         }
         if body.headers == nil, let id = body.id {
-            headers.appendLiteral("\r\nNats-Msg-Id: ")
+            headers.startLine(of: .id)
             // A carriage return would end the header for some clients.
             headers += id.filter { $0 != UInt8(ascii: "\r") }
         }
         if body.headers == nil, let time = body.eventTime {
-            headers.appendLiteral("\r\nWiber-Event-Time: ")
+            headers.startLine(of: .eventTime)
             time.appendRFC3339(to: &headers)
         }
-        if notes.isLate { headers.appendLiteral("\r\nWiber-Late: true") }
+        if notes.isLate {
+            headers.startLine(of: .late)
+            headers.appendLiteral("true")
+        }
         if let pin = notes.pin {
-            headers.appendLiteral("\r\nNats-Pin-Id: ")
+            headers.startLine(of: .pin)
             headers.appendDecimal(pin)
         }
         if sendsHeadersOnly {
-            headers.appendLiteral("\r\nNats-Msg-Size: ")
+            headers.startLine(of: .payloadSize)
             headers.appendDecimal(UInt64(body.payload.count))
         }
         headers.appendLiteral("\r\n\r\n")

@@ -7,8 +7,6 @@ import WiberShardContext
 
 /// The header `Nats-Request-Info`, which tells a service who sent a request from another account.
 enum RequestInfo {
-    static let name = "Nats-Request-Info"
-
     /// Returns the headers for a request that crosses a link, without any value that a client set.
     ///
     /// A service may rely on the header, so the name is removed in every spelling.
@@ -31,7 +29,7 @@ enum RequestInfo {
             }
         }
         shard.work.charge(bytes: 8 * (json.bytes.count + (headers?.count ?? 0)))
-        return NATSHeaders.replacing(spellingsOf: name, in: headers, with: json.bytes)
+        return NATSHeaders.replacing(spellingsOf: .requestInfo, in: headers, with: json.bytes)
     }
 
     private static func write(

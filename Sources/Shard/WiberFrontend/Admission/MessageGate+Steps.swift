@@ -212,11 +212,11 @@ extension MessageGate {
         }
         // A client answers the subject in this header of a heartbeat by itself.
         if let headers = draft.message.headers,
-            NATSHeaders.contains(spellingOf: "Nats-Consumer-Stalled", in: headers)
+            NATSHeaders.contains(spellingOf: .stalled, in: headers)
         {
-            var value = NATSHeaders.value(of: "Nats-Consumer-Stalled", in: headers)
+            var value = NATSHeaders.value(of: .stalled, in: headers)
             value = value.flatMap { $0.first == UInt8(ascii: "$") ? confine($0, &draft) : nil }
-            replace("Nats-Consumer-Stalled", with: value.map { Array($0) }, in: &draft)
+            replace(.stalled, with: value.map { Array($0) }, in: &draft)
         }
         guard let link = draft.origin.link?.value, link.rule.kind == .service else {
             if !draft.origin.hasRequestInfo { removeRequestInfo(&draft) }
@@ -230,13 +230,13 @@ extension MessageGate {
     private func removeRequestInfo(_ draft: inout Draft) {
         guard let headers = draft.message.headers else { return }
         shard.work.charge(bytes: 8 * headers.count)
-        guard NATSHeaders.contains(spellingOf: RequestInfo.name, in: headers) else { return }
-        replace(RequestInfo.name, with: nil, in: &draft)
+        guard NATSHeaders.contains(spellingOf: .requestInfo, in: headers) else { return }
+        replace(.requestInfo, with: nil, in: &draft)
     }
 
-    private func replace(_ name: String, with value: [UInt8]?, in draft: inout Draft) {
+    private func replace(_ header: Header, with value: [UInt8]?, in draft: inout Draft) {
         let headers = draft.message.headers
-        draft.replaceHeaders(NATSHeaders.replacing(spellingsOf: name, in: headers, with: value))
+        draft.replaceHeaders(NATSHeaders.replacing(spellingsOf: header, in: headers, with: value))
     }
 
     /// Returns what is left of a subject on which another account asks for a reply.

@@ -46,15 +46,14 @@ enum StorageRules {
         let isNew = origin.hops == 0
         if isNew, options.has(.source) {
             return (
-                .copy, "message stream source header is not allowed: remove Nats-Stream-Source."
+                .copy, "message stream source header is not allowed: remove \(Header.source)."
             )
         }
         let rollup = Rollup(options, headers, subject: admitted.subject)
         guard origin.source == nil else {
-            let timers: [PublishOptions.Header] = [.schedule, .scheduler, .replaces, .delay]
-            if isNew, let header = timers.first(where: options.has) {
+            if isNew, let header = options.firstHeader(with: .refusedAcrossAccounts) {
                 let text = "Another account's topic accepts no schedules or delays."
-                return (.forbidden, "\(text) Remove the header \(header.name).")
+                return (.forbidden, "\(text) Remove the header \(header).")
             }
             guard rollup != nil else { return nil }
             return (.forbidden, "Another account's topic accepts no wide rollup. \(Rollup.advice)")
@@ -80,15 +79,14 @@ enum StorageRules {
         guard endsTrace || endsConditions || origin.hasRequestInfo else {
             return NATSHeaders.hasStatus(given) ? NATSHeaders.withoutStatus(given) : nil
         }
-        let name = "\(PublishOptions.Header.traceDestination.name)"
         let headers = NATSHeaders.rewritten(
             given,
             dropping: { line in
-                endsTrace && line.starts(with: "\(name):".utf8)
-                    || endsConditions && line.starts(with: "Nats-Expected-".utf8)
-                    || origin.hasRequestInfo && NATSHeaders.line(line, spells: RequestInfo.name)
+                endsTrace && line.isHeader(.traceDestination)
+                    || endsConditions && line.isHeader(.conditions)
+                    || origin.hasRequestInfo && NATSHeaders.line(line, spells: .requestInfo)
             },
-            adding: endsTrace ? [(name, Array("trace disabled".utf8))] : []
+            adding: endsTrace ? [(.traceDestination, Array("trace disabled".utf8))] : []
         )
         guard !headers.elementsEqual("NATS/1.0\r\n\r\n".utf8) else { return [] }
         return headers.withUnsafeBytes {
@@ -107,7 +105,7 @@ enum StorageRules {
         guard headers.count > LineLimits.idLengthMax,
             options.value(of: .id, in: headers)?.count ?? 0 > LineLimits.idLengthMax
         else { return nil }
-        return (.tooLong, "Nats-Msg-Id is too long: use at most \(LineLimits.idLengthMax) bytes.")
+        return (.tooLong, "\(Header.id) is too long: use at most \(LineLimits.idLengthMax) bytes.")
     }
 
     /// Refuses a schedule that would write, read or cancel where its publisher may not.
@@ -115,17 +113,19 @@ enum StorageRules {
         ofSchedule headers: UnsafeRawBufferPointer,
         _ permissions: Permissions
     ) -> Failure? {
-        for name in ["Nats-Schedule-Target", "Nats-Scheduler"] as [StaticString] {
-            guard let subject = NATSHeaders.value(of: name, in: headers),
+        for header in [Header.scheduleTarget, .scheduler] {
+            guard let subject = NATSHeaders.value(of: header, in: headers),
                 !permissions.mayPublish(to: subject)
             else { continue }
-            return (.forbidden, "This user may not publish to the subject in \(name).")
+            return (.forbidden, "This user may not publish to the subject in \(header).")
         }
-        guard let source = NATSHeaders.value(of: "Nats-Schedule-Source", in: headers),
+        guard let source = NATSHeaders.value(of: .scheduleSource, in: headers),
             !permissions.maySubscribe(to: source, queue: nil)
                 || permissions.denies(source, queue: nil)
         else { return nil }
-        return (.forbidden, "This user may not subscribe to the subject in Nats-Schedule-Source.")
+        return (
+            .forbidden, "This user may not subscribe to the subject in \(Header.scheduleSource)."
+        )
     }
 
     /// A rollup that deletes the messages of other subjects.
@@ -133,7 +133,7 @@ enum StorageRules {
         case all
         case pattern([UInt8])
 
-        static let advice = "Use Nats-Rollup: sub on a subject without wildcards."
+        static let advice = "Use \(Header.rollup): sub on a subject without wildcards."
 
         init?(
             _ options: PublishOptions,

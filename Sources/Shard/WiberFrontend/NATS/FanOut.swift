@@ -119,13 +119,9 @@ struct FanOut {
         if originalSubjects == nil {
             work.charge(bytes: 2 * block.count)
             originalSubjects =
-                NATSHeaders.valueOrEmpty(of: "Nats-Stream", in: block) == nil
+                NATSHeaders.valueOrEmpty(of: .topic, in: block) == nil
                 ? []
-                : NATSHeaders.values(
-                    of: "Nats-Subject",
-                    in: block,
-                    most: Self.originalSubjectsMax + 1
-                )
+                : NATSHeaders.values(of: .subject, in: block, most: Self.originalSubjectsMax + 1)
         }
         guard let originalSubjects, originalSubjects.count <= Self.originalSubjectsMax else {
             return true

@@ -69,7 +69,7 @@ extension NATSRouter {
     /// The flow control subject in the heartbeat of a consumer that waits for a reply.
     private static func stalledSubject(in message: NATSPublish) -> UnsafeRawBufferPointer? {
         guard message.payload.isEmpty, let headers = message.headers else { return nil }
-        return NATSHeaders.value(of: "Nats-Consumer-Stalled", in: headers)
+        return NATSHeaders.value(of: .stalled, in: headers)
     }
 
     /// Draws a worker beyond a leaf node connection, in proportion to the announced weights.

@@ -69,7 +69,7 @@ final class BatchIntake {
         guard group.configuration.stream.allowsAtomicBatches else {
             return refuse(.atomicDisabled, to: inbox, group.id, client)
         }
-        let id = ByteString(bytes: NATSHeaders.bytes(of: "Nats-Batch-Id", in: body.headers) ?? [])
+        let id = ByteString(bytes: NATSHeaders.bytes(of: .batchID, in: body.headers) ?? [])
         let (key, batches) = (BatchKey(group: group.id, id: id), batches(of: client))
         switch batches.atomic.add(body, to: key, at: shard.now) {
         case .staged: send([], to: inbox, group.id, client)

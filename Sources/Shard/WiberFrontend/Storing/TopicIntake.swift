@@ -184,7 +184,7 @@ final class TopicIntake {
         if options.has(.replaces), case let request = Endpoint.messageDelete.subject(name),
             client.session.permit?.permissions.mayPublish(to: request) == false
         {
-            let text = "Wiber-Replaces needs the permission to publish to \(request)."
+            let text = "\(Header.replaces) needs the permission to publish to \(request)."
             return clients.refuse(client.connection, .forbidden, text)
         }
         let queue = groups.slot(named: name.utf8, in: topic.account)

@@ -16,7 +16,6 @@ final class MessageTracer {
 
     /// The largest header block that an event repeats, in bytes.
     private static let headerBytesMax = 16 << 10
-    private static let hopHeader = "Nats-Trace-Hop"
 
     /// Each account has its own count, which would otherwise show the traces of the others.
     private var eventCounts: [AccountName: UInt64] = [:]
@@ -29,10 +28,7 @@ final class MessageTracer {
     /// Returns the subject for a message's events, or `nil` if it names no valid one.
     static func destination(of message: NATSPublish) -> UnsafeRawBufferPointer? {
         guard let headers = message.headers,
-            let subject = NATSHeaders.value(
-                of: PublishOptions.Header.traceDestination.name,
-                in: headers
-            ),
+            let subject = NATSHeaders.value(of: .traceDestination, in: headers),
             subject.count <= NATSLimits.controlLineMax, Subject.isLiteral(subject)
         else { return nil }
         return subject
@@ -97,13 +93,15 @@ final class MessageTracer {
         if let headers = trace.message.headers, headers.count <= headerBytesMax {
             for (name, all) in NATSHeaders.fields(in: headers) {
                 let values = all.filter { !$0.isEmpty }
-                guard !values.isEmpty, !name.elementsEqual(hopHeader.utf8) else { continue }
+                guard !values.isEmpty, !name.elementsEqual(Header.traceHop.utf8) else { continue }
                 json.array(String(decoding: name, as: UTF8.self), values) { json, value in
                     json.string(String(decoding: value, as: UTF8.self))
                 }
             }
         }
-        if !trace.hop.isEmpty { json.array(hopHeader, [trace.hop]) { $0.string($1) } }
+        if !trace.hop.isEmpty {
+            json.array(Header.traceHop.description, [trace.hop]) { $0.string($1) }
+        }
     }
 }
 

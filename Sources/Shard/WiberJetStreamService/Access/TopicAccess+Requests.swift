@@ -153,7 +153,7 @@ extension TopicAccess {
                 let stored = body.subject.map { Array($0) } ?? []
                 let subject = stored.drop { $0 != UInt8(ascii: ".") }.dropFirst()
                 subjects.insert(ByteString(bytes: subject))
-                guard let scope = NATSHeaders.text(of: "Nats-Rollup", in: body.headers),
+                guard let scope = NATSHeaders.text(of: .rollup, in: body.headers),
                     scope != "sub" || subject.contains(where: "*>".utf8.contains)
                 else { return }
                 subjects.insert(ByteString(Endpoint.streamPurge.subject(target)))

@@ -37,10 +37,10 @@ package struct AtomicBatches {
     package mutating func add(_ body: MessageBody, to key: BatchKey, at now: Instant) -> Step {
         guard key.id.utf8.count <= BatchKey.lengthMax else { return .failed(.atomicIDInvalid) }
         guard
-            let number = NATSHeaders.text(of: "Nats-Batch-Sequence", in: body.headers)
+            let number = NATSHeaders.text(of: .batchSequence, in: body.headers)
                 .flatMap({ UInt64($0) })
         else { return .failed(.atomicSequenceMissing) }
-        let commit = NATSHeaders.text(of: "Nats-Batch-Commit", in: body.headers)
+        let commit = NATSHeaders.text(of: .batchCommit, in: body.headers)
         let size = commit == "eob" ? number - min(number, 1) : number
         let tooMany = Step.failed(.atomicTooLarge, detail: "\(Self.messagesMax)")
         if batches[key] == nil {
@@ -62,7 +62,7 @@ package struct AtomicBatches {
             return .failed(.atomicTooLarge, detail: "\(Self.messagesMax)", reason: "large")
         }
         guard commit != "eob" else {
-            batch.envelope.addToLast(header: "Nats-Batch-Commit", value: "1")
+            batch.envelope.addToLast(header: .batchCommit, value: "1")
             return .complete(batch.envelope)
         }
         // The margin is for the header that `eob` adds.

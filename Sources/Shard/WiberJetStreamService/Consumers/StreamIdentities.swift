@@ -23,7 +23,7 @@ struct StreamIdentities {
     func identifying(_ request: APIRequest, _ slot: GroupSlot) -> APIRequest {
         guard let created = created(slot) else { return request }
         var request = request
-        let header = "\(Sourcing.identityHeader): \(Self.identity(created))"
+        let header = "\(Header.topicIdentity): \(Self.identity(created))"
         request.responseHeaders = Array("NATS/1.0\r\n\(header)\r\n\r\n".utf8)
         return request
     }

@@ -117,7 +117,7 @@ struct PartReader {
 
     private func stored(_ message: Message) -> Stored? {
         guard let identity = task.reader.identity(of: message.body) else { return nil }
-        func header(_ name: StaticString) -> String? {
+        func header(_ name: Header) -> String? {
             NATSHeaders.text(of: name, in: message.body.headers)
         }
         var job = Stored(identity: identity, length: message.length)
@@ -132,12 +132,12 @@ struct PartReader {
         job.entry.time = message.time
         if task.part == .dead {
             status.state = .dead
-            status.attempts = header("Wiber-Dead-Deliveries").flatMap { UInt32($0) }.map {
+            status.attempts = header(.deadDeliveries).flatMap { UInt32($0) }.map {
                 UInt64($0)
             }
-            status.lastError = header("Wiber-Dead-Detail") ?? header("Wiber-Dead-Reason") ?? ""
+            status.lastError = header(.deadDetail) ?? header(.deadReason) ?? ""
             job.entry.time =
-                Timestamp(clampingRFC3339: header("Wiber-Dead-Time") ?? "") ?? message.time
+                Timestamp(clampingRFC3339: header(.deadTime) ?? "") ?? message.time
         } else if task.part == .delayed, let subject = message.body.subject, !isDue(subject) {
             status.state = .delayed
             status.next = message.body.timer

@@ -70,8 +70,8 @@ final class SessionListing {
     private func add(_ messages: [JetStreamReply], from start: UInt64, hasMore: Bool) {
         var next = start
         for message in messages {
-            guard let sequence = message.number("Nats-Sequence"),
-                let subject = message.value(of: "Nats-Subject")
+            guard let sequence = message.number(.sequence),
+                let subject = message.value(of: .subject)
             else { continue }
             next = sequence + 1
             space.context.shard.work.charge(bytes: 4_096 + 32 * message.payload.count)

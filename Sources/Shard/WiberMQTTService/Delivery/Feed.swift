@@ -118,7 +118,7 @@ final class Feed {
     private func receive(status reply: JetStreamReply) {
         switch reply.status?.kind {
         case .control:
-            pull?.expected = reply.number("Nats-Last-Consumer").map { $0 &+ 1 }
+            pull?.expected = reply.number(.lastDelivery).map { $0 &+ 1 }
             pull?.deadline = now + Self.expiry + Self.timeout
         case .fenced(let epoch):
             guard let refused = pull.take() else { return }

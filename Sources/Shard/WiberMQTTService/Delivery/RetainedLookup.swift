@@ -35,7 +35,7 @@ final class RetainedLookup {
             [self] result in
             guard !isRead else { return completion(.success([])) }
             if case .success(let (messages, hasMore)) = result {
-                next = hasMore ? messages.last?.number("Nats-Sequence").map { $0 + 1 } ?? next : 1
+                next = hasMore ? messages.last?.number(.sequence).map { $0 + 1 } ?? next : 1
                 if !hasMore { patterns.removeFirst() }
             }
             completion(result.map(\.messages))

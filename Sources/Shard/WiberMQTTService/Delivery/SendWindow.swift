@@ -165,8 +165,8 @@ final class SendWindow {
     }
 
     private func add(retained reply: JetStreamReply, for lookup: RetainedLookup) {
-        guard !reply.payload.isEmpty, let sequence = reply.number("Nats-Sequence"),
-            let subject = reply.value(of: "Nats-Subject")?.dropFirst(
+        guard !reply.payload.isEmpty, let sequence = reply.number(.sequence),
+            let subject = reply.value(of: .subject)?.dropFirst(
                 MQTTTopic.retained.prefix.count
             ),
             !lookup.isResumed || !receivedRetained.contains(sequence)

@@ -8,7 +8,7 @@ import WiberShardContext
 final class IncomingMessage {
     /// The names of the headers on which a topic acts, except for the message ID.
     private static let features = Set(
-        PublishOptions.Header.allCases.filter { $0 != .id }.map { Array("\($0.name)".utf8) }
+        PublishOptions.Option.allCases.filter { $0 != .id }.map { Array($0.header.utf8) }
     )
 
     let publish: Publish
@@ -75,7 +75,7 @@ final class IncomingMessage {
 
     /// The ID that the publisher has chosen for the topic that captures the subject, if any.
     var chosenID: [UInt8]? {
-        publish.properties.user.first { $0.name.elementsEqual("Nats-Msg-Id".utf8) }.flatMap {
+        publish.properties.user.first { $0.name.elementsEqual(Header.id.utf8) }.flatMap {
             (1...LineLimits.idLengthMax).contains($0.value.count) ? $0.value : nil
         }
     }

@@ -129,8 +129,8 @@ final class SessionMonitor {
     }
 
     private func note(_ message: JetStreamReply) {
-        guard let subject = message.value(of: "Nats-Subject"),
-            let sequence = message.number("Nats-Sequence")
+        guard let subject = message.value(of: .subject),
+            let sequence = message.number(.sequence)
         else { return }
         position.next = sequence + 1
         context.shard.work.charge(steps: 32)

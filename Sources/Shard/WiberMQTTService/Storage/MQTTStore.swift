@@ -148,7 +148,7 @@ final class MQTTStore {
         let request = Endpoint.directGet.subject(bytes: [MQTTTopic.sessions.name.utf8, subject])
         inbox.request(request, []) { [self] replies in
             if replies.first?.status?.kind == .notFound { return completion(.success(Entry())) }
-            guard let reply = replies.first, let sequence = reply.number("Nats-Sequence") else {
+            guard let reply = replies.first, let sequence = reply.number(.sequence) else {
                 return retry(until: deadline) {
                     self.get(subject, until: deadline, completion)
                 } else: {
@@ -180,9 +180,9 @@ final class MQTTStore {
                 return completion(.success(([], false)))
             }
             // Each reply names the one before it, which reveals a reply that was lost on its way.
-            let sequences = [0] + replies.dropLast().map { $0.number("Nats-Sequence") }
+            let sequences = [0] + replies.dropLast().map { $0.number(.sequence) }
             guard let end = replies.last, end.status?.kind == .endOfBatch,
-                replies.map({ $0.number("Nats-Last-Sequence") }) == sequences
+                replies.map({ $0.number(.previousSequence) }) == sequences
             else {
                 return retry(until: deadline) {
                     self.page(
@@ -196,7 +196,7 @@ final class MQTTStore {
                     completion(.failure($0))
                 }
             }
-            completion(.success((replies.dropLast(), end.number("Nats-Num-Pending") ?? 0 > 0)))
+            completion(.success((replies.dropLast(), end.number(.pendingCount) ?? 0 > 0)))
         }
     }
 
@@ -211,8 +211,10 @@ final class MQTTStore {
         expecting sequence: UInt64?
     ) -> Message {
         var headers = "NATS/1.0\r\n"
-        if let sequence { headers += "Nats-Expected-Last-Subject-Sequence: \(sequence)\r\n" }
-        if payload.isEmpty || sequence == nil { headers += "Nats-TTL: \(markerLifetime)\r\n" }
+        if let sequence { headers += "\(Header.expectedSubjectSequence): \(sequence)\r\n" }
+        if payload.isEmpty || sequence == nil {
+            headers += "\(Header.timeToLive): \(markerLifetime)\r\n"
+        }
         let block = Array((headers + "\r\n").utf8)
         return Message(subject: subject, headers: block, payload: payload, isPrivileged: true)
     }

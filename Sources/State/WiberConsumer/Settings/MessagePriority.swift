@@ -7,9 +7,6 @@ public enum MessagePriority: UInt8, Sendable, CaseIterable {
     /// Delivered after the other levels.
     case low
 
-    /// The header with the level's ``name``.
-    public static let header: StaticString = "Wiber-Priority"
-
     /// Parses a ``name``, in any mix of upper and lower case.
     public init?(name: some Collection<UInt8>) {
         let found = Self.allCases.first { $0.name.utf8.elementsEqual(name) { $0 == $1 | 0x20 } }

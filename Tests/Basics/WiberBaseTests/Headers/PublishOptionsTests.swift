@@ -6,7 +6,7 @@ struct PublishOptionsTests {
     @Test(arguments: UInt64(1)...10)
     func `one pass finds what a search for each header finds`(seed: UInt64) {
         var random = RandomSource(seed: seed)
-        let names = PublishOptions.Header.allCases.map { "\($0.name)" }
+        let names = PublishOptions.Option.allCases.map { "\($0.header)" }
         let others = ["nats-ttl", "Nats-TTL ", "Nats-Msg-Idx", "Nats-", "traceparent", ""]
         for _ in 0..<200 {
             var block = "NATS/1.0\r\n"
@@ -17,13 +17,13 @@ struct PublishOptionsTests {
             }
             Array((block + "\r\n").utf8).withUnsafeBytes { headers in
                 let options = PublishOptions(headers)
-                for header in PublishOptions.Header.allCases {
-                    let expected = NATSHeaders.valueOrEmpty(of: header.name, in: headers)
-                    #expect(options.has(header) == (expected?.isEmpty == false))
-                    guard header.rawValue <= PublishOptions.Header.lamport.rawValue else {
+                for option in PublishOptions.Option.allCases {
+                    let expected = NATSHeaders.valueOrEmpty(of: option.header, in: headers)
+                    #expect(options.has(option) == (expected?.isEmpty == false))
+                    guard option.rawValue <= PublishOptions.Option.lamport.rawValue else {
                         continue
                     }
-                    let value = options.valueOrEmpty(of: header, in: headers)
+                    let value = options.valueOrEmpty(of: option, in: headers)
                     #expect(value.map { Array($0) } == expected.map { Array($0) })
                 }
             }

@@ -41,10 +41,10 @@ struct NATSHeadersTests {
             NATSHeaders.rewritten(
                 headers,
                 dropping: { $0.first == UInt8(ascii: "X") },
-                adding: [("N", Array("4".utf8))]
+                adding: [(.lamport, Array("4".utf8))]
             )
         }
-        #expect(String(decoding: block, as: UTF8.self) == kept + "N: 4\r\n\r\n")
+        #expect(String(decoding: block, as: UTF8.self) == kept + "Wiber-Lamport: 4\r\n\r\n")
     }
 
     @Test func `acknowledgements have JetStream's form`() {

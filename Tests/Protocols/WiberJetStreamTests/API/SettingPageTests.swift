@@ -9,56 +9,21 @@ import WiberSettings
 @Suite("The pages of consumer settings, headers and keys")
 struct SettingPageTests {
     private static let headers = """
-        # Wiber's headers and metadata keys
+        # Headers and metadata keys
 
-        This page lists all headers that start with `Wiber-`, and all keys of JetStream's `metadata` that start with `wiber.`.
+        This page lists all headers that Wiber reads or writes, and all keys of JetStream's `metadata` that start with `wiber.`.
+
+        A name that ends with `*` stands for all names with that start. The columns "Job" and "Delayed" tell what happens if a
+        client publishes the header to a job queue, or with `Wiber-Delay`. An empty cell means that no special rule applies.
 
         A duration has the same syntax here as in options and files: `250ms`, `1.5s`, `1h30m`, `3d` or `2w`. The headers of
         NATS, such as `Nats-TTL`, have no unit above `h`.
 
         The page is generated. To update it, run `WIBER_REWRITE=1 ./dev test SettingPageTests`.
 
-        ## Headers of a publish
+        """
 
-        | Header | Meaning |
-        |---|---|
-        | `Wiber-Delay` | [Delays the message](../how-to/delay-messages.md) by a duration, or until an RFC 3339 time. |
-        | `Wiber-Replaces` | With `Wiber-Delay`, the ID of the delayed message that this one replaces. |
-        | `Wiber-Priority` | `high`, `normal` or `low`, for a consumer with [priorities](../concepts/sharing-a-consumer.md#message-priorities). |
-        | `Wiber-Event-Time` | The time of the event, for [event-time order](../time.md#event-time-order). |
-        | `Wiber-After` | The hybrid logical [time](../time.md) of a cause. The message gets a later timestamp. |
-        | `Wiber-Lamport` | The Lamport value of a cause. The message gets a greater one. |
-
-        ## Headers that a node adds
-
-        | Header | Meaning |
-        |---|---|
-        | `Wiber-Job-Id` | The [ID of a job](job-ids.md) in a queue. |
-        | `Wiber-Due` | The time at which a delayed message is due. |
-        | `Wiber-Delay-Id` | The ID that a message had while it was delayed. |
-        | `Wiber-Schedule` | The name of the [schedule](schedules.md) that has added the job. |
-        | `Wiber-Late` | `true` if the message came too late for its place in event-time order. |
-        | `Wiber-Dead-Reason` | Why the message is a [dead letter](../concepts/dead-letters.md): `terminated` or `max_deliver`. |
-        | `Wiber-Dead-Detail` | The text with which the message was terminated, or the error of its last attempt. |
-        | `Wiber-Dead-Deliveries` | The number of its deliveries. |
-        | `Wiber-Dead-Topic` | The topic of the original message. |
-        | `Wiber-Dead-Consumer` | The consumer that gave up. |
-        | `Wiber-Dead-Sequence` | The sequence of the original message. |
-        | `Wiber-Dead-Subject` | The subject of the original message. |
-        | `Wiber-Dead-Time` | The time at which the original message was stored. |
-        | `Wiber-Dead-Original-NAME` | A header of the original, such as `Nats-Msg-Id`, which a redrive restores. |
-        | `Wiber-Redrive-Count` | How often the message was sent back from a dead-letter topic. |
-
-        ## Headers of the application port
-
-        | Header | Meaning |
-        |---|---|
-        | `Wiber-Header-NAME` | The message's own header `NAME`, in a publish or a pull on the [application port](app-port.md). |
-        | `Wiber-Receipt` | The [receipt](app-port.md#receipts) with which a worker answers a pulled message. |
-        | `Wiber-Subject` | The subject of a pulled message, with percent escapes. |
-        | `Wiber-Sequence` | Its sequence in its topic. |
-        | `Wiber-Time` | The time at which it was stored. |
-        | `Wiber-Deliveries` | 1 for its first delivery, 2 for the second, and so on. |
+    private static let keys = """
 
         ## Metadata keys
 
@@ -86,7 +51,7 @@ struct SettingPageTests {
         """
 
     @Test func `the page of headers and keys is current`() throws {
-        var page = Self.headers
+        var page = Self.headers + Header.sections.map(table).joined() + Self.keys
         for setting in ConsumerSetting.all {
             guard let key = setting.metadataKey else { continue }
             let link = "[`\(setting.name)`](consumer-settings.md)"
@@ -137,6 +102,25 @@ struct SettingPageTests {
             }
         }
         try expect(page, in: "consumer-settings.md")
+    }
+
+    private func table(_ section: Header.Section) -> String {
+        var text = "\n## \(section.title)\n\n\(section.introduction)\n\n"
+        text += "| Header | Written by | Job | Delayed | Meaning |\n|---|---|---|---|---|\n"
+        let families = Header.all().filter(\.isFamily)
+        for header in section.headers {
+            let rules = families.filter { header.utf8.starts(with: $0.utf8) }
+                .reduce(header.rules) { $0.union($1.rules) }
+            let removal = rules.contains(.removedInDelay) ? "Removed" : ""
+            text += row(
+                "`\(header)\(header.isFamily ? "*" : "")`",
+                header.writer == .client ? "Client" : "Server",
+                rules.contains(.refusedInJob) ? "Refused" : "",
+                rules.contains(.refusedInDelay) ? "Refused" : removal,
+                "\(header.meaning)"
+            )
+        }
+        return text
     }
 
     private func row(_ cells: String...) -> String { "| \(cells.joined(separator: " | ")) |\n" }

@@ -35,10 +35,10 @@ struct HeaderTableTests {
     }
 
     /// Returns headers whose effect can be seen, and that effect.
-    private static func sample(_ header: PublishOptions.Header) -> (lines: [String], Outcome) {
-        let name = "\(header.name)"
+    private static func sample(_ option: PublishOptions.Option) -> (lines: [String], Outcome) {
+        let name = "\(option.header)"
         let cancellation = ["Nats-Scheduler: t.other", "Nats-Schedule-Next: purge"]
-        return switch header {
+        return switch option {
         case .id: (["\(name): first"], Outcome())
         case .expectedTopic, .lastID: (["\(name): other"], .refused)
         case .lastSequence, .lastSubjectSequence: (["\(name): 9"], .refused)
@@ -59,20 +59,20 @@ struct HeaderTableTests {
     }
 
     /// The cells that differ from those of a NATS client, as docs/concepts/accounts.md lists them.
-    private static func exception(_ header: PublishOptions.Header, _ origin: Origin) -> Outcome? {
-        if origin.isMQTT, header != .id { return .refused }
-        let setsTimer = [.schedule, .scheduler, .scheduleNext, .replaces, .delay].contains(header)
+    private static func exception(_ option: PublishOptions.Option, _ origin: Origin) -> Outcome? {
+        if origin.isMQTT, option != .id { return .refused }
+        let setsTimer = [.schedule, .scheduler, .scheduleNext, .replaces, .delay].contains(option)
         if origin.account != "A", setsTimer { return .refused }
-        let isCondition = "\(header.name)".hasPrefix("Nats-Expected-")
+        let isCondition = "\(option.header)".hasPrefix("Nats-Expected-")
         return origin == .stream && isCondition ? .stored : nil
     }
 
     @Test(arguments: Origin.allCases)
     func `a header works as for a NATS client, or is refused with an error`(origin: Origin) {
-        for header in PublishOptions.Header.allCases {
-            let (lines, effect) = Self.sample(header)
-            let expected = Self.exception(header, origin) ?? effect
-            #expect(outcome(of: lines, from: origin) == expected, "\(header.name)")
+        for option in PublishOptions.Option.allCases {
+            let (lines, effect) = Self.sample(option)
+            let expected = Self.exception(option, origin) ?? effect
+            #expect(outcome(of: lines, from: origin) == expected, "\(option.header)")
         }
     }
 

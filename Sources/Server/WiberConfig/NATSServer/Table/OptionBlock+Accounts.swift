@@ -1,3 +1,5 @@
+import WiberBase
+
 /// The table of the keys below `accounts`.
 extension OptionBlock {
     static let accounts = OptionBlock([.honored(ServerOption.anyName, "An account.", .account)])
@@ -15,7 +17,10 @@ extension OptionBlock {
         .honored("jetstream", "`enabled`, `disabled` or a block of limits.", .accountJetStream),
         .honored("limits", "The limits on the account's clients.", .accountLimits),
         .ignored("nkey", "Only the name identifies an account."),
-        .ignored("msg_trace trace_dest", "Only `Nats-Trace-Dest` starts the trace of a message."),
+        .ignored(
+            "msg_trace trace_dest",
+            "Only `\(Header.traceDestination)` starts the trace of a message."
+        ),
     ])
 
     static let export = OptionBlock([

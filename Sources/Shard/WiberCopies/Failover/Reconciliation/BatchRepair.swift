@@ -38,13 +38,13 @@ struct BatchRepair {
     /// Returns the first sequence of a message's batch, unless the message is the last of it.
     private static func start(ofOpenBatch message: Message) -> Sequence? {
         let body = message.body
-        guard let number = body.sequence(in: "Nats-Batch-Sequence"), number > .zero,
+        guard let number = body.sequence(in: .batchSequence), number > .zero,
             number <= message.sequence,
-            NATSHeaders.bytes(of: "Nats-Batch-Id", in: body.headers) != nil, body.isOriginal,
-            body.headers.flatMap({ NATSHeaders.valueOrEmpty(of: "Nats-Batch-Commit", in: $0) })
+            NATSHeaders.bytes(of: .batchID, in: body.headers) != nil, body.isOriginal,
+            body.headers.flatMap({ NATSHeaders.valueOrEmpty(of: .batchCommit, in: $0) })
                 == nil,
             // The run of a schedule inherits the headers of its template.
-            NATSHeaders.bytes(of: "Nats-Scheduler", in: body.headers) == nil
+            NATSHeaders.bytes(of: .scheduler, in: body.headers) == nil
         else { return nil }
         return Sequence(message.sequence.rawValue - number.rawValue + 1)
     }

@@ -97,10 +97,7 @@ final class DeadLetterRepair {
             death.isOf(sender.consumer.definition), sender.topic.has(death.sequence),
             !sender.consumer.progress.isFinished(death.sequence)
         else { return }
-        sender.claims[death.sequence] = NATSHeaders.text(
-            of: "Wiber-Dead-Time",
-            in: letter.body.headers
-        )
+        sender.claims[death.sequence] = NATSHeaders.text(of: .deadTime, in: letter.body.headers)
     }
 
     /// Compares the timestamps, because an earlier promotion may have used a sequence again.

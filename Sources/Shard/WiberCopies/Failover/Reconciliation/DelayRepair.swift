@@ -92,7 +92,7 @@ final class DelayRepair {
     /// Only the queue's leader can have written these headers.
     private func noteQueued(_ message: Message) {
         let isDue = message.body.timer == nil
-        guard let earlier = message.body.sequence(in: isDue ? "Wiber-Delay-Id" : "Wiber-Replaces"),
+        guard let earlier = message.body.sequence(in: isDue ? .delayID : .replaces),
             earlier < message.sequence
         else { return }
         if isDue { due[earlier] = message.sequence }
@@ -100,7 +100,7 @@ final class DelayRepair {
     }
 
     private func noteArrived(_ message: Message) {
-        guard let id = message.body.sequence(in: "Wiber-Delay-Id"), message.body.isOriginal,
+        guard let id = message.body.sequence(in: .delayID), message.body.isOriginal,
             case let queued = due[id] ?? id, queue.has(queued), let target
         else { return }
         claimed.insert(queued)
@@ -110,9 +110,9 @@ final class DelayRepair {
     }
 
     private func noteDead(_ letter: Message) {
-        guard let id = letter.body.sequence(in: "Wiber-Delay-Id"),
+        guard let id = letter.body.sequence(in: .delayID),
             case let queued = due[id] ?? id, queue.has(queued),
-            let subject = NATSHeaders.bytes(of: "Wiber-Dead-Subject", in: letter.body.headers)
+            let subject = NATSHeaders.bytes(of: .deadSubject, in: letter.body.headers)
         else { return }
         claimed.insert(queued)
         claims.insert(jobDigest(of: letter.body, subject: subject[...], at: queued))
@@ -139,8 +139,8 @@ final class DelayRepair {
         var bytes = Array("job".utf8)
         bytes.appendInteger(sequence.rawValue)
         bytes.appendBlob(Array(subject))
-        bytes.appendBlob(NATSHeaders.bytes(of: "Wiber-Job-Id", in: body.headers) ?? [])
-        bytes.appendBlob(NATSHeaders.bytes(of: "Wiber-Due", in: body.headers) ?? [])
+        bytes.appendBlob(NATSHeaders.bytes(of: .jobID, in: body.headers) ?? [])
+        bytes.appendBlob(NATSHeaders.bytes(of: .due, in: body.headers) ?? [])
         bytes += body.payload
         return bytes.withUnsafeBytes(access.context.shard.digester)
     }
@@ -156,10 +156,7 @@ final class DelayRepair {
         bytes.appendBlob(
             NATSHeaders.rewritten(
                 body.headers,
-                dropping: {
-                    $0.starts(with: "Wiber-Delay-Id:".utf8)
-                        || $0.starts(with: "Wiber-Replaces:".utf8)
-                },
+                dropping: { $0.isHeader(.delayID) || $0.isHeader(.replaces) },
                 adding: []
             )
         )

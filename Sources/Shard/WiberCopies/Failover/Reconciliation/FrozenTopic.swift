@@ -84,11 +84,11 @@ extension MessageBody {
     /// Whether the message is no copy of another one, so that its headers were meant for this topic.
     var isOriginal: Bool {
         hops == 0 && internalID == nil
-            && NATSHeaders.bytes(of: "Nats-Stream-Source", in: headers) == nil
+            && NATSHeaders.bytes(of: .source, in: headers) == nil
     }
 
     /// Returns the value of a header that is a sequence.
-    func sequence(in header: StaticString) -> Sequence? {
+    func sequence(in header: Header) -> Sequence? {
         NATSHeaders.text(of: header, in: headers).flatMap { UInt64($0) }.map { Sequence($0) }
     }
 }

@@ -51,9 +51,9 @@ final class RollupRepair {
     private func note(_ message: Message) {
         let body = message.body
         if topic.settings.stream.allowsSchedules,
-            NATSHeaders.text(of: "Nats-Schedule-Next", in: body.headers) == "purge",
+            NATSHeaders.text(of: .scheduleNext, in: body.headers) == "purge",
             body.isOriginal,
-            let scheduler = NATSHeaders.bytes(of: "Nats-Scheduler", in: body.headers)
+            let scheduler = NATSHeaders.bytes(of: .scheduler, in: body.headers)
         {
             schedules[ByteString(bytes: scheduler)] = message.sequence
         }

@@ -76,6 +76,13 @@ struct HeaderTableTests {
         }
     }
 
+    /// A priority is no option of a publish, because only consumers sort by it.
+    @Test(arguments: Origin.allCases)
+    func `a priority is stored, or is refused with an error`(origin: Origin) {
+        let expected: Outcome = origin.isMQTT ? .refused : .stored
+        #expect(outcome(of: ["Wiber-Priority: high"], from: origin) == expected)
+    }
+
     private func outcome(of lines: [String], from origin: Origin) -> Outcome {
         let harness = NodeHarness.tenantsWithAllPorts { accounts in
             accounts["A"]?.mappings = [try? SubjectMapping("old", to: [.init("t.x")])].compactMap {

@@ -223,7 +223,7 @@ package final class AdminService {
     ) {
         // A page of an outline could delete the messages of a closed or a protected topic.
         if let slot = groups.slot(named: name.utf8, in: account),
-            groups[slot].configuration.standby?.remote.isEmpty == true
+            groups[slot].configuration.isDormant
         {
             return shard.refuse(token, .badState, groups[slot].configuration.inertText)
         }

@@ -189,7 +189,7 @@ package final class Broker {
             return commands.refuse(origin, .unsupported, text)
         }
         if case .importBlock(let block) = command {
-            let isStandby = groups[slot].configuration.standby != nil
+            let isStandby = groups[slot].configuration.hasStoredSettings
             return isStandby
                 ? outlines.begin(block, slot, origin) : restorer.begin(block, slot, origin)
         }

@@ -98,7 +98,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
             logged.count == 0 || context.shard.clock.isReady(electedAt: group.electedAt)
         else { return }
         let copied = copies.removeValue(forKey: slot)?.consumers ?? ConsumerState()
-        let running = group.configuration.standby == nil ? logged : ConsumerState()
+        let running = group.configuration.hasStoredSettings ? ConsumerState() : logged
         topics[slot] = TopicConsumers(context, slot, logged: running, copied: copied)
     }
 

@@ -128,9 +128,9 @@ struct TopicSettingTests {
 
     @Test func `a parked copy names the limits that its activation applies`() throws {
         var topic = Self.blank
-        #expect(try TopicReport(json: report(of: topic.inert)).activationDeletes == false)
+        #expect(try TopicReport(json: report(of: topic.parked)).activationDeletes == false)
         topic.retention.maxMessages = 7
-        let json = String(decoding: report(of: topic.inert), as: UTF8.self)
+        let json = String(decoding: report(of: topic.parked), as: UTF8.self)
         let parked = try TopicReport(json: json)
         #expect(parked.activationDeletes == true)
         #expect(parked.onActivation?.last?.hasSuffix("its limits (maximum messages 7)") == true)
@@ -138,7 +138,7 @@ struct TopicSettingTests {
         #expect(limits.first == "Limits once active")
         #expect(limits.contains("  Maximum messages      7"))
         topic.keepFrom = 1
-        #expect(try TopicReport(json: report(of: topic.inert)).activationDeletes == false)
+        #expect(try TopicReport(json: report(of: topic.parked)).activationDeletes == false)
     }
 
     @Test func `the body groups settings in blocks, and removes a setting with null`() throws {

@@ -55,7 +55,7 @@ extension TopicConfiguration {
 
     /// The origin from which the topic copies its delayed messages, if it has a queue.
     public var delayOrigin: Origin? {
-        stream.hasDelayQueue && standby == nil ? DelayQueue.origin(for: name) : nil
+        stream.hasDelayQueue && !hasStoredSettings ? DelayQueue.origin(for: name) : nil
     }
 
     /// The mirror's origin or the sources, and the delay queue.
@@ -67,7 +67,7 @@ extension TopicConfiguration {
     /// Whether the topic is the delay queue of a job queue, which also has its named schedules.
     @inlinable public var holdsSchedules: Bool {
         if let part = stream.queue?.part { return part == .delayed }
-        return isInert && standby?.settings.stream.queue?.part == .delayed
+        return isInert && storedSettings?.stream.queue?.part == .delayed
     }
 
     /// Whether the leader acts on the timers of messages.

@@ -9,7 +9,7 @@ public struct JobReader: Sendable {
 
     /// Creates the reader for a topic or its standby, or returns `nil` for an ordinary topic.
     public init?(_ topic: borrowing TopicConfiguration) {
-        guard let queue = topic.stream.queue ?? topic.standby?.settings.stream.queue else {
+        guard let queue = topic.stream.queue ?? topic.storedSettings?.stream.queue else {
             return nil
         }
         self.queue = queue

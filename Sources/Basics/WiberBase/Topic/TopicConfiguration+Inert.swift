@@ -41,76 +41,66 @@ extension TopicConfiguration {
         public init(name: ByteString) { self.name = name }
     }
 
-    /// Whether no part of a node may send, fire, consume or write for the topic.
-    ///
-    /// Except during a restore, such a topic also lacks every setting that could ask for that.
-    @inlinable public var isInert: Bool { if case .some = standby { true } else { isRestoring } }
-
-    /// Whether the topic is inert until the role of its account changes, and copies nothing.
-    public var isFrozen: Bool { standby.map { $0.history != .zero } ?? false }
-
-    /// Whether `wiber topic activate` would make the topic active.
-    public var awaitsActivation: Bool { standby?.remote.isEmpty == true && !isFrozen }
-
     /// Whether the topic is a saved delay queue, which has lost its topic and its timers.
     public var isSavedDelayQueue: Bool {
         // The name also identifies a copy in another cluster, which has no record of the saving.
         awaitsActivation && name.starts(with: "SAVED_\(DelayQueue.namePrefix)")
     }
 
-    /// The identity of the log that a frozen or a supervised topic has; `nil` for any other topic.
-    public var history: UniqueID? {
-        isFrozen ? standby?.history : isSupervised ? restoredFrom : nil
-    }
-
     /// The reason why an inert topic refuses a change, and the remedy.
     public var inertText: String {
-        if isRestoring {
-            return "Topic \(name) is being restored. Wait for `wiber restore` to finish."
-        }
-        if standby?.successor != nil {
-            return "Topic \(name) is being saved. Wait until the standby has caught up."
-        }
-        if isSavedDelayQueue {
-            return
-                "Topic \(name) has saved delayed messages, which it cannot deliver. Read them with"
+        switch phase {
+        case .restoring: "Topic \(name) is being restored. Wait for `wiber restore` to finish."
+        case .saved(_, .some):
+            "Topic \(name) is being saved. Wait until the standby has caught up."
+        case .parked where isSavedDelayQueue, .saved where isSavedDelayQueue:
+            "Topic \(name) has saved delayed messages, which it cannot deliver. Read them with"
                 + " `wiber history \(name) --all`, and publish them to the primary with --delay."
-        }
-        if awaitsActivation, saved != nil {
-            return "Topic \(name) has saved messages, and can only be read. Publish those that you"
+        case .saved:
+            "Topic \(name) has saved messages, and can only be read. Publish those that you"
                 + " need to the primary. It can be activated only while this cluster is the primary."
+        case .parked:
+            "Topic \(name) is inert. To use it, run `wiber topic activate \(owner ?? name)`."
+        case .frozen: "Topic \(name) is closed in this cluster. Connect to the primary."
+        case .active, .following, .migrating:
+            "Topic \(name) is a standby in this cluster. Connect to the primary."
         }
-        if awaitsActivation {
-            return "Topic \(name) is inert. To use it, run `wiber topic activate \(owner ?? name)`."
-        }
-        return
-            "Topic \(name) is \(isFrozen ? "closed" : "a standby") in this cluster. Connect to the primary."
     }
-
-    /// The settings that the topic has while it is active.
-    public var intended: TopicConfiguration { standby?.settings ?? self }
 
     /// The name with which the topic was created, and which its files still have.
     public var originalName: TopicName { TopicName(saved?.name ?? name, in: account) }
 
-    /// An active topic that only stores the same messages, and so can stand in for a parked one.
-    public var bare: TopicConfiguration {
-        var topic = inert
-        topic.standby = nil
-        return topic
-    }
-
-    /// The same topic with its settings stored away, and without a remote.
-    public var inert: TopicConfiguration {
-        var topic = TopicConfiguration(Standby(portable, on: ""), identity: .zero, in: account)
+    /// An active topic that only stores the same messages.
+    private var bare: TopicConfiguration {
+        var topic = TopicConfiguration(storageFor: portable(in: account))
+        topic.stream.inheritedSubjects = [">"]
         topic.keepLocalState(of: self)
         return topic
     }
 
-    /// Returns the renamed and parked form of this topic, which has the ID `group`.
+    /// The same topic while it waits for an activation: parked, or saved if it has been before.
+    public var parked: TopicConfiguration {
+        let own = portable(in: account)
+        var topic = bare
+        topic.phase = saved == nil ? .parked(own) : .saved(own, successor: nil)
+        return topic
+    }
+
+    /// Returns the frozen form of this topic, whose log has the identity `history`.
+    public func frozen(history: UniqueID) -> TopicConfiguration {
+        var topic = bare
+        topic.phase = .frozen(portable(in: account), history: history)
+        return topic
+    }
+
+    /// Returns the renamed and saved form of this topic, which has the ID `group`.
     ///
     /// The name has the epoch, because saved topics reach a cluster whose groups have the same IDs.
-    public func asSaved(_ group: GroupID, epoch: UInt64) -> TopicConfiguration {
+    public func asSaved(
+        _ group: GroupID,
+        epoch: UInt64,
+        successor: Successor? = nil
+    ) -> TopicConfiguration {
         // Even after an activation, the topic only stores its messages.
         var plain = bare
         plain.keepFrom = intended.keepFrom
@@ -120,10 +110,12 @@ extension TopicConfiguration {
         plain.name = "SAVED_\(Self.pathComponent(for: name))_\(epoch)_\(group)"
         plain.description = "Messages of topic \(name) that existed only in this cluster."
         plain.ownSubject = defaultSubject
-        plain.isParked = true
+        plain.startsParked = true
         plain.fork = nil
         plain.saved = Saved(name: saved?.name ?? name)
-        return plain.inert
+        var topic = plain.bare
+        topic.phase = .saved(plain.portable, successor: successor)
+        return topic
     }
 
     /// Copies the fields that describe the topic's data in this cluster.

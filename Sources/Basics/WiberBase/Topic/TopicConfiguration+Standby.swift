@@ -1,77 +1,85 @@
+/// Topics that mirror an origin on a remote, to take its place later (decision 94).
 extension TopicConfiguration {
-    /// The state of an inert topic, which stores its settings and consumers but does not use them.
-    ///
-    /// A *standby topic* mirrors its origin on a remote (decision 94). A *frozen* topic waits for a
-    /// change of its account's role, and a *parked* one for a user's command (decision 110).
-    public struct Standby: Equatable, Sendable {
-        /// A struct cannot contain itself, except through a list.
-        private var box: [TopicConfiguration]
-        /// The name of the remote that has the origin; empty if the topic is frozen or parked.
-        public var remote: ByteString
-        /// The topic whose leader keeps this one current; zero if `wiber migrate` does.
-        public var supervisor = GroupID.zero
-        /// The sequence before which `wiber migrate` has compared all messages with the origin's.
-        public var verifiedBefore = Sequence.zero
-        /// The identity of the log that a frozen topic has; zero in any other topic.
-        public var history = UniqueID.zero
-        /// The saved topic from which a standby topic copies what both clusters share; zero for none.
-        public var seed = GroupID.zero
-        /// The topic that takes the place of a saved one, until it has the shared messages.
-        public var successor: Successor?
-
-        /// The origin's settings.
-        public var settings: TopicConfiguration {
-            get { box[0] }
-            set { box[0] = newValue }
-        }
-
-        /// Creates the state for an origin with these settings.
-        public init(_ settings: TopicConfiguration, on remote: ByteString) {
-            (box, self.remote) = ([settings], remote)
-        }
-    }
-
     /// The name of the topic whose leader makes its account follow a primary cluster.
     public static let supervisorName: ByteString = "$STANDBY"
 
-    /// Creates the mirror that stands by for a topic, which `identity` tells from others of its name.
-    ///
-    /// It gets only the settings that are listed here, so that a new setting stays without effect
-    /// until the promotion.
-    public init(_ standby: Standby, identity: UniqueID, in account: AccountName) {
-        var standby = standby
-        var own = standby.settings.portable
-        own.account = account
-        standby.settings = own
-        self.init(own.qualifiedName, replicas: own.replicas)
-        (self.standby, restoredFrom, subjects) = (standby, identity, [])
-        (description, ownSubject) = (own.description, own.ownSubject)
-        (replicaGoal, placement) = (own.replicaGoal, own.placement)
-        (dedupKey, dedupWindow) = (own.dedupKey, own.dedupWindow)
-        (compression, localRetention) = (own.compression, own.localRetention)
-        (stream.isMemory, stream.overhead) = (own.stream.isMemory, own.stream.overhead)
-        stream.storesSubjects = own.stream.storesSubjects
-        stream.allowsDirectGet = own.stream.allowsDirectGet
-        guard !standby.remote.isEmpty else {
-            stream.inheritedSubjects = [">"]
-            return
-        }
-        var origin = Origin(name: own.name)
-        (origin.remote, origin.mode) = (standby.remote, .passive)
-        stream.copying.mirror = origin
+    /// Creates the topic that follows a primary's topic, whose log has the `identity`.
+    public init(
+        following origin: TopicConfiguration,
+        on remote: ByteString,
+        supervisor: GroupID,
+        seed: GroupID? = nil,
+        identity: UniqueID,
+        in account: AccountName
+    ) {
+        let own = origin.portable(in: account)
+        self.init(storageFor: own)
+        phase = .following(own, remote: remote, supervisor: supervisor, seed: seed)
+        mirrorOrigin(on: remote, identity: identity)
+    }
+
+    /// Creates the topic into which a stream migrates; `identity` identifies that stream.
+    public init(
+        migrating origin: TopicConfiguration,
+        on remote: ByteString,
+        verifiedBefore: Sequence,
+        identity: UniqueID,
+        in account: AccountName
+    ) {
+        let own = origin.portable(in: account)
+        self.init(storageFor: own)
+        phase = .migrating(own, remote: remote, verifiedBefore: verifiedBefore)
+        mirrorOrigin(on: remote, identity: identity)
         // A supervisor repeats every deletion. A migration does so only while its command runs.
-        guard standby.supervisor == .zero else { return }
-        (retention.maxAge, allowsTimeToLive) = (own.retention.maxAge, own.allowsTimeToLive)
-        (timeToLiveDefault, allowsRollup) = (own.timeToLiveDefault, own.allowsRollup)
+        retention.maxAge = own.retention.maxAge
+        allowsTimeToLive = own.allowsTimeToLive
+        timeToLiveDefault = own.timeToLiveDefault
+        allowsRollup = own.allowsRollup
         keepFrom = own.keepFrom
         if own.stream.retentionPolicy == .limits, !own.stream.discardsNewPerSubject {
             retention.maxPerSubject = own.retention.maxPerSubject
         }
     }
 
+    /// Creates a topic that only stores the messages of a topic with the settings `own`.
+    ///
+    /// It gets only the settings that are listed here, so that a new setting stays without effect
+    /// while a topic is inert.
+    init(storageFor own: TopicConfiguration) {
+        self.init(own.qualifiedName, replicas: own.replicas)
+        subjects = []
+        description = own.description
+        ownSubject = own.ownSubject
+        replicaGoal = own.replicaGoal
+        placement = own.placement
+        dedupKey = own.dedupKey
+        dedupWindow = own.dedupWindow
+        compression = own.compression
+        localRetention = own.localRetention
+        stream.isMemory = own.stream.isMemory
+        stream.overhead = own.stream.overhead
+        stream.storesSubjects = own.stream.storesSubjects
+        stream.allowsDirectGet = own.stream.allowsDirectGet
+    }
+
+    private mutating func mirrorOrigin(on remote: ByteString, identity: UniqueID) {
+        var origin = Origin(name: name)
+        origin.remote = remote
+        origin.mode = .passive
+        stream.copying.mirror = origin
+        restoredFrom = identity
+    }
+
+    /// Returns the ``portable`` settings for a topic of `account`.
+    func portable(in account: AccountName) -> TopicConfiguration {
+        var topic = portable
+        topic.account = account
+        return topic
+    }
+
     /// The settings that a backup or a standby gets, without those that hold only in this cluster.
     public var portable: TopicConfiguration {
-        var topic = standby?.settings ?? self
+        var topic = intended
         (topic.restoredFrom, topic.borrowed) = (nil, BorrowedArchive())
         topic.fork = nil
         topic.saved = nil
@@ -81,16 +89,10 @@ extension TopicConfiguration {
 
     /// The settings after a promotion, or `nil` if the topic is not inert or is being restored.
     public var promoted: TopicConfiguration? {
-        guard var topic = standby?.settings else { return nil }
+        guard var topic = storedSettings else { return nil }
         topic.keepLocalState(of: self)
-        return topic.isParked ? topic.inert : topic
+        return topic.startsParked ? topic.parked : topic
     }
-
-    /// Whether the topic repeats a topic of a primary cluster exactly, and deletes nothing itself.
-    public var isSupervised: Bool { standby.map { $0.supervisor != .zero } ?? false }
-
-    /// Whether the topic takes no writes yet, so that its deletion loses nothing of its own.
-    public var isProvisional: Bool { isRestoring || standby?.remote.isEmpty == false }
 
     /// The primary cluster's remote, if this is the topic that supervises an account's standby.
     public var primary: ByteString? {
@@ -114,13 +116,11 @@ extension TopicConfiguration {
 
     /// The lowest feature level that can store these settings.
     public var level: FeatureLevel {
-        if let standby, standby.settings.isParked || standby.remote.isEmpty || standby.seed != .zero
-        {
-            return .third
-        }
-        if isParked || fork != nil || saved != nil || intended.stream.queue != nil { return .third }
+        if isDormant || intended.startsParked { return .third }
+        if case .following(_, _, _, .some) = phase { return .third }
+        if fork != nil || saved != nil || intended.stream.queue != nil { return .third }
         let isNew =
-            standby != nil || primary != nil || !borrowed.folders.isEmpty
+            isStandby || primary != nil || !borrowed.folders.isEmpty
             || stream.raisedMaxBytes > 0
         return isNew ? .second : stream.copying.level
     }

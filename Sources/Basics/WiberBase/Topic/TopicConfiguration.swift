@@ -87,14 +87,8 @@ public struct TopicConfiguration: Equatable, Sendable {
     public var ownSubject: ByteString?
     /// The backup that the topic was restored from, or the origin for which it was a standby.
     public var restoredFrom: UniqueID?
-    /// Whether the restore is still in progress.
-    ///
-    /// Until it ends, the topic accepts no publishes and deletes no messages.
-    public var isRestoring = false
-    /// The node that receives a restore which cannot be resumed, until that restore ends.
-    ///
-    /// The topic is deleted if the node stops receiving it (decision 65).
-    public var restoringNode: NodeID?
+    /// The step of its life that the topic is in.
+    public var phase = Phase.active
     /// The constraints on which nodes may have a replica.
     public var placement = Placement()
     /// The limits beyond which publishes are refused.
@@ -112,13 +106,13 @@ public struct TopicConfiguration: Equatable, Sendable {
     public var localRetention = LocalRetention()
     /// The objects of other topics in the archive that have the oldest messages.
     public var borrowed = BorrowedArchive()
-    /// The settings that an inert topic gets when it becomes active.
-    public var standby: Standby?
-    /// Whether the topic stays inert after a restore or a promotion, until a user activates it.
-    public var isParked = false
+    /// Whether the topic is parked after a restore or a promotion, until a user activates it.
+    ///
+    /// This is a setting, which backups and standby topics keep.
+    public var startsParked = false
     /// The log that this topic has continued since its promotion.
     public var fork: Fork?
-    /// The former name, if a standby has renamed the topic to keep its messages.
+    /// The former name, if the topic has ever been saved; it stays in later phases.
     public var saved: Saved?
     /// The settings of the JetStream API.
     public var stream = Stream()
@@ -151,9 +145,6 @@ public struct TopicConfiguration: Equatable, Sendable {
         guard let ownSubject, Self.isValidName(ownSubject.utf8) else { return name }
         return ownSubject
     }
-
-    /// Clears the settings that hold only while a restore is in progress.
-    public mutating func endRestore() { (isRestoring, restoringNode) = (false, nil) }
 
     /// The number of replicas that the topic should have; never fewer than it has.
     public func wantedReplicas(default count: Int) -> Int {

@@ -5,22 +5,25 @@ import WiberSettings
 extension TopicStatus {
     /// Writes why the topic does nothing, if it is inert or will be after its restore.
     func writeInertness(into json: inout JSONWriter) {
-        guard let standby = configuration.standby else {
-            if configuration.isParked { json.field("inert", "parked") }
+        guard let settings = configuration.storedSettings else {
+            if configuration.startsParked { json.field("inert", "parked") }
             return
         }
         // The commands of release 0.2 leave a topic alone only if it has this field.
-        json.field("standby_of", standby.remote)
+        json.field("standby_of", configuration.standbyRemote ?? "")
         json.field("inert_reason", configuration.inertText)
-        guard configuration.awaitsActivation else {
-            return json.field("inert", configuration.isFrozen ? "closed" : "standby")
+        switch configuration.phase {
+        case .active, .restoring: return
+        case .following, .migrating: return json.field("inert", "standby")
+        case .frozen: return json.field("inert", "closed")
+        case .parked: json.field("inert", "parked")
+        case .saved: json.field("inert", "saved")
         }
-        json.field("inert", configuration.saved == nil ? "parked" : "saved")
         guard !configuration.isSavedDelayQueue else { return }
-        json.array("on_activation", Self.activities(of: standby.settings)) { $0.string($1) }
-        json.field("activation_deletes", Self.deletesMessages(standby.settings))
+        json.array("on_activation", Self.activities(of: settings)) { $0.string($1) }
+        json.field("activation_deletes", Self.deletesMessages(settings))
         json.object("active_settings") {
-            TopicSetting.report(standby.settings, general: false, into: &$0)
+            TopicSetting.report(settings, general: false, into: &$0)
         }
     }
 

@@ -127,13 +127,12 @@ public struct StandbyOrigin: Equatable, Sendable {
 
     /// Describes a topic, or returns `nil` unless it came from somewhere else.
     public init?(_ topic: TopicConfiguration) {
-        guard let identity = topic.restoredFrom,
-            topic.standby?.remote.isEmpty == false || identity.low == 0
-        else {
+        guard let identity = topic.restoredFrom, topic.isStandby || identity.low == 0 else {
             return nil
         }
-        (remote, created) = (topic.standby?.remote ?? "", identity.high)
-        verifiedBefore = topic.standby?.verifiedBefore.rawValue ?? 0
+        remote = topic.standbyRemote ?? ""
+        created = identity.high
+        if case .migrating(_, _, let verified) = topic.phase { verifiedBefore = verified.rawValue }
         isSupervised = topic.isSupervised
     }
 
@@ -174,8 +173,12 @@ public struct StandbyOrigin: Equatable, Sendable {
             topic.retention.maxBytes = topic.retention.maxBytes.map { _ in neededBytes }
             topic.quota.bytes = topic.quota.bytes.map { _ in neededBytes }
         }
-        var standby = TopicConfiguration.Standby(topic, on: remote)
-        standby.verifiedBefore = Sequence(verifiedBefore)
-        return TopicConfiguration(standby, identity: identity, in: account)
+        return TopicConfiguration(
+            migrating: topic,
+            on: remote,
+            verifiedBefore: Sequence(verifiedBefore),
+            identity: identity,
+            in: account
+        )
     }
 }

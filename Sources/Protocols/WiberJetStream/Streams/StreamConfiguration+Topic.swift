@@ -116,8 +116,8 @@ extension StreamConfiguration {
                 "a delay queue follows the settings of its stream, and cannot be updated"
             )
         }
-        if topic.standby?.remote.isEmpty == true { throw .invalidStream(topic.inertText) }
-        guard topic.standby == nil else {
+        if topic.isDormant { throw .invalidStream(topic.inertText) }
+        guard !topic.hasStoredSettings else {
             throw .invalidStream(
                 "a standby follows the settings of its origin, and cannot be updated before its promotion"
             )

@@ -228,7 +228,7 @@ package struct RestoreOperation {
     private func requireSameMode(as existing: TopicReport, _ settings: TopicConfiguration) throws {
         let wasParked = existing.inert == "parked"
         guard existing.restoring == true || isPart,
-            wasParked != (changes.parks || settings.isParked)
+            wasParked != (changes.parks || settings.startsParked)
         else { return }
         throw ClientError.failed(
             .badState,

@@ -25,7 +25,7 @@ struct ActivationRoutes: Sendable {
         }
         if topic.isInert {
             // The same request would promote a standby.
-            guard topic.awaitsActivation, topic.standby?.successor == nil else {
+            guard topic.awaitsActivation, topic.successor == nil else {
                 throw APIFailure(.badState, topic.inertText)
             }
             _ = try await api.call(Endpoint.streamPromote.path(name.name), [])

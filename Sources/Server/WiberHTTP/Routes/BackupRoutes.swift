@@ -174,7 +174,7 @@ struct BackupRoutes: Sendable {
             switch key {
             case "subject": subjects = (subjects ?? []) + [ByteString(bytes: value.utf8)]
             case "no_subjects": subjects = subjects ?? []
-            case "inert": topic.isParked = true
+            case "inert": topic.startsParked = true
             case "no_tiering": topic.localRetention = TopicConfiguration.LocalRetention()
             case "borrow", "borrowed_before": try borrow(String(key), String(value), for: &topic)
             case "replicas":

@@ -101,7 +101,7 @@ final class KeyCall {
             settings.allowsDirectGet
             && (exchange.mayPublish(readSubject(isDirect: true))
                 || !exchange.mayPublish(readSubject(isDirect: false)))
-        if route != .getKey, exchange.context.groups[slot].configuration.standby != nil {
+        if route != .getKey, exchange.context.groups[slot].configuration.hasStoredSettings {
             throw Problem(.copy, exchange.context.groups[slot].configuration.inertText)
         }
         guard let origin = settings.copying.mirror else { return }

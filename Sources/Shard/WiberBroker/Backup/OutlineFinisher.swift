@@ -55,7 +55,7 @@ final class OutlineFinisher {
     /// - Returns: `false` if erasures are left, for which a later turn must call it again.
     func finish(_ page: OutlineBlock, _ slot: GroupSlot) -> Bool {
         // The primary's erasures never reach a saved topic, so no shared message may stay in its files.
-        if let end = groups[slot].configuration.standby?.successor?.fork.end,
+        if let end = groups[slot].configuration.successor?.fork.end,
             end == page.sequences.lowerBound
         {
             var walk = ErasureWalk([end.previous..<end])
@@ -86,7 +86,7 @@ final class OutlineFinisher {
 
     /// Returns whether a promotion reads the topic's last messages.
     private func needsMark(_ slot: GroupSlot) -> Bool {
-        guard let topic = groups[slot].configuration.standby?.settings else { return false }
+        guard let topic = groups[slot].configuration.storedSettings else { return false }
         return topic.copiesMessages && !topic.isMirror || topic.firesTimers || topic.allowsRollup
             || topic.stream.allowsAtomicBatches
             || consumerLog.consumers(slot)?.hasDeadLetterTopics == true

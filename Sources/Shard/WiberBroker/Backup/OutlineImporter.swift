@@ -106,7 +106,7 @@ final class OutlineImporter: TopicComponent {
     func advance(_ slot: GroupSlot) {
         guard isImporting(slot), groups[slot].isLeader, var task = tasks.removeValue(forKey: slot)
         else { return }
-        guard groups[slot].configuration.standby != nil else {
+        guard groups[slot].configuration.hasStoredSettings else {
             return commands.refuse(task.origin, .badState, "The topic has been promoted.")
         }
         if consumerLog.mayAppend(slot) {

@@ -318,7 +318,7 @@ package final class ConsumerLog: TopicComponent {
         let replayed = states[slot].replayed
         let (count, positions) = (replayed.consumers.count, replayed.consumers.positions.count)
         guard replayed.lastEntry.stateFrom > .zero,
-            positions > 0 && count == 0 || groups[slot].configuration.standby != nil,
+            positions > 0 && count == 0 || groups[slot].configuration.hasStoredSettings,
             replayed.growth >= Self.growthPerPosition * (positions + count), isSettled(slot),
             mayAppend(slot)
         else { return }
@@ -340,7 +340,7 @@ package final class ConsumerLog: TopicComponent {
     private func continueCheckpoint(_ slot: GroupSlot) {
         let state = states[slot]
         // After a promotion, the running consumers write their own checkpoint.
-        if groups[slot].configuration.standby == nil { state.deferred = nil }
+        if !groups[slot].configuration.hasStoredSettings { state.deferred = nil }
         guard var rest = state.deferred, rest.after <= groups[slot].applied, isSettled(slot),
             mayAppend(slot)
         else { return }

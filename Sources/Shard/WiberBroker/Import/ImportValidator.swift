@@ -83,7 +83,7 @@ package final class ImportValidator {
             // The check compares each transform with all others.
             let size = min(MetaCommand.encode(topic).count, 96 << 10)
             shard.work.charge(bytes: size * min(size / 8, 256))
-            return StreamConfiguration.refusal(ofImported: topic.standby?.settings ?? topic)
+            return StreamConfiguration.refusal(ofImported: topic.intended)
         }
         guard let remote = topic.primary else { return nil }
         guard topic.stream.copying.sources.count == 1 else {
@@ -99,7 +99,7 @@ package final class ImportValidator {
 
     /// The sequence below which the promotion of a standby would hide its messages.
     private static func start(of topic: TopicConfiguration) -> Sequence {
-        Sequence(topic.standby?.settings.stream.firstSequence ?? 0)
+        Sequence(topic.storedSettings?.stream.firstSequence ?? 0)
     }
 
     // MARK: Messages
@@ -165,7 +165,7 @@ package final class ImportValidator {
         _ slot: GroupSlot,
         _ store: (Validated<Message>) -> CopyWriter.Outcome
     ) -> CopyWriter.Outcome {
-        let start = groups[slot].configuration.standby?.settings.stream.firstSequence ?? 0
+        let start = groups[slot].configuration.storedSettings?.stream.firstSequence ?? 0
         guard Self.fault(in: copy.body) == nil, copy.sequence.rawValue >= start else {
             return .refused(.tooLarge)
         }

@@ -23,8 +23,7 @@ struct PublishRules {
     private let timeToLiveDefault: UInt64?
 
     init(_ topic: borrowing TopicConfiguration) {
-        // The comparison with `nil` copies the standby, so it comes last.
-        let isCopy = topic.isMirror || topic.isInert && topic.standby != nil
+        let isCopy = topic.isMirror || topic.hasStoredSettings
         refusal =
             isCopy
             ? .mirror : topic.isRestoring ? .restoring : topic.stream.isSealed ? .sealed : nil

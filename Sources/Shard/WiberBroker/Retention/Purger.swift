@@ -111,8 +111,7 @@ package final class Purger: TopicComponent {
             return CommandRefusal(protected.stream.isSealed ? .sealed : .badState, text)
         }
         // The state of a parked topic does not know its retention hold.
-        if topic.isFrozen || topic.standby?.successor != nil || protected.keepFrom != topic.keepFrom
-        {
+        if topic.isFrozen || topic.successor != nil || protected.keepFrom != topic.keepFrom {
             return .badState(topic.inertText)
         }
         if groups[slot].configuration.isSupervised {

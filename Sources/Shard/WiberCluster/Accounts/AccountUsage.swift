@@ -51,7 +51,7 @@ extension TopicConfiguration {
     ///
     /// A parked or frozen topic keeps its reservation, because nothing checks it at the activation.
     var reservedBytes: UInt64? {
-        if let standby, standby.remote.isEmpty { return standby.settings.reservedBytes }
+        if isDormant { return intended.reservedBytes }
         return stream.discardsNew ? quota.bytes : retention.maxBytes
     }
 }

@@ -180,9 +180,8 @@ package final class TopicSync {
             expected.stream.hasDelayQueue = actual.stream.hasDelayQueue
             expected.borrowed = actual.borrowed
             expected.fork = actual.fork
-            expected.isRestoring = actual.isRestoring
-            expected.restoringNode = actual.restoringNode
-            guard expected != actual, actual.standby == nil else { continue }
+            expected.phase = actual.phase
+            guard expected != actual, !actual.hasStoredSettings else { continue }
             shard.trace(
                 .warning,
                 """

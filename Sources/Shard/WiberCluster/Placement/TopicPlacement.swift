@@ -84,7 +84,7 @@ package final class TopicPlacement {
         var alternative = "leave out local_max_age and local_max_bytes"
         switch command {
         case .createTopic(let topic, _) where topic.isTiered:
-            if topic.isRestoring, topic.restoringNode == nil {
+            if topic.phase == .restoring(receiver: nil) {
                 alternative = "restore all its messages to disk with `wiber restore --no-tiering`"
             }
         case .updateTopic(_, let old, let new) where new.isTiered && !old.isTiered: break

@@ -33,11 +33,11 @@ final class Failback {
 
     private var role: AccountRole { context.lower.cluster.meta.state.role(of: account) }
 
-    /// Returns the saved topic from which a new standby topic can copy; zero if there is none.
-    func seed(for name: ByteString, history: UniqueID) -> GroupID {
+    /// Returns the saved topic from which a new standby topic can copy, if there is one.
+    func seed(for name: ByteString, history: UniqueID) -> GroupID? {
         seeds[name].flatMap {
-            $0.configuration.standby?.successor?.fork.history == history ? $0.id : nil
-        } ?? .zero
+            $0.configuration.successor?.fork.history == history ? $0.id : nil
+        }
     }
 
     /// Returns whether a topic of this cluster may give way to the primary's without an operator.
@@ -125,7 +125,7 @@ final class Failback {
         var steps: [StepQueue.Step] = []
         for group in inert {
             let topic = group.configuration
-            if let successor = topic.standby?.successor {
+            if let successor = topic.successor {
                 seeds[successor.name] = group
                 steps.append { [unowned self] in
                     trim(group, for: successor, isListed: listed.contains(successor.name), $0)
@@ -144,7 +144,7 @@ final class Failback {
     /// The saved topics that are not counted yet.
     var uncounted: [Group] {
         context.lower.cluster.meta.state.topics(of: account)
-            .filter { $0.configuration.standby?.successor != nil }
+            .filter { $0.configuration.successor != nil }
             .compactMap { groups.slotOfGroup[$0.group].map { groups[$0] } }
     }
 

@@ -65,7 +65,7 @@ final class CopyOrder {
     }
 
     private func followSettings() {
-        guard let new = groups[slot].configuration.standby?.settings.stream.copying, new != copying
+        guard let new = groups[slot].configuration.storedSettings?.stream.copying, new != copying
         else { return }
         copying = new
         origins = Set(new.localOrigins.map(\.name))
@@ -138,7 +138,7 @@ final class CopyOrder {
         var unvisited = [slot]
         while let next = unvisited.popLast() {
             let origins =
-                groups[next].configuration.standby?.settings.stream.copying.localOrigins ?? []
+                groups[next].configuration.storedSettings?.stream.copying.localOrigins ?? []
             context.scheduler.charge(steps: 4 * origins.count)
             unvisited += origins.compactMap { standby($0.name) }.filter {
                 reached.insert($0).inserted

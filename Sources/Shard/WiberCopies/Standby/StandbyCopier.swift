@@ -180,8 +180,9 @@ final class StandbyCopier: Job, OriginCopier {
     /// The saved topic that has the next messages, and the sequence before which it has all.
     private var seed: (name: ByteString, end: Sequence)? {
         let topic = groups[target.slot].configuration
-        guard let group = topic.standby?.seed, group != .zero, let slot = groups.slotOfGroup[group],
-            let successor = groups[slot].configuration.standby?.successor,
+        guard case .following(_, _, _, let group?) = topic.phase,
+            let slot = groups.slotOfGroup[group],
+            let successor = groups[slot].configuration.successor,
             successor.fork.history == topic.history,
             let range = successor.ranges.first(where: { [next] in $0.contains(next) })
         else { return nil }

@@ -312,12 +312,21 @@ final class StandbyTopics {
         _ identity: UniqueID,
         of name: ByteString
     ) -> MetaCommand? {
-        var state = TopicConfiguration.Standby(settings, on: remote)
-        (state.supervisor, state.settings.name) = (supervisor, name)
-        state.seed =
-            standby(name)?.configuration.standby?.seed
-            ?? failback.seed(for: name, history: identity)
-        var wanted = TopicConfiguration(state, identity: identity, in: account)
+        var origin = settings
+        origin.name = name
+        let seed: GroupID?
+        switch standby(name)?.configuration.phase {
+        case .following(_, _, _, let known): seed = known
+        case _: seed = failback.seed(for: name, history: identity)
+        }
+        var wanted = TopicConfiguration(
+            following: origin,
+            on: remote,
+            supervisor: supervisor,
+            seed: seed,
+            identity: identity,
+            in: account
+        )
         // The primary may itself have been a standby with too few nodes.
         var goal = settings.replicas
         if case .count(let count) = settings.replicaGoal { goal = max(goal, count) }
@@ -330,7 +339,7 @@ final class StandbyTopics {
 
         guard old.restoredFrom == identity else { return .abandonRestore(group) }
         // The operator of the standby may choose another number, until the primary's changes.
-        guard old.standby?.settings.replicas == settings.replicas || old.replicas == wanted.replicas
+        guard old.storedSettings?.replicas == settings.replicas || old.replicas == wanted.replicas
         else { return .resize(group, to: Array(repeating: .zero, count: wanted.replicas)) }
         wanted.keepLocalState(of: old)
         return wanted == old ? nil : .updateTopic(group, from: old, to: wanted)

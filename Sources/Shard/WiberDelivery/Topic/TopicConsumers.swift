@@ -56,7 +56,7 @@ package final class TopicConsumers {
         account = context.lower.replicas.groups[slot].account
         memory = TopicMemory(context, account)
         groups = context.lower.replicas.groups
-        isStandby = groups[slot].configuration.standby != nil
+        isStandby = groups[slot].configuration.hasStoredSettings
         flow = TopicFlow(groups, slot)
         let last = context.lower.broker.consumerLog.lastEntry(slot)
         let isHandover = last?.isHandover(at: context.shard.clock.estimate) == true

@@ -113,7 +113,7 @@ extension TopicAccess {
             try require(.streamPurge, name)
         case .remove(let name, _), .erase(let name, _): try require(.messageDelete, name)
         case .importBlock(let name, let block):
-            if configuration(of: ByteString(name))?.standby != nil { try checkStandby() }
+            if configuration(of: ByteString(name))?.hasStoredSettings == true { try checkStandby() }
             try require(.streamRestore, name)
             try checkDelayedMessages(in: block, of: ByteString(name))
             for consumer in Self.consumers(in: block) {

@@ -66,8 +66,9 @@ package struct TopicAccess {
         guard !patterns.isEmpty else { return [] }
         groups.work.charge(steps: groups.count)
         func rule(of topic: TopicConfiguration) -> (ByteString, TopicConfiguration.Transform)? {
-            (topic.standby?.settings.stream.copying.republish ?? topic.stream.copying.republish).map
-            { (topic.name, $0.transform) }
+            (topic.storedSettings?.stream.copying.republish ?? topic.stream.copying.republish).map {
+                (topic.name, $0.transform)
+            }
         }
         var republishers =
             planned?.topics(of: account).compactMap { rule(of: $0.configuration) }

@@ -51,8 +51,8 @@ struct QueueRestorer {
             return completion("The stream was deleted.")
         }
         var settings = DelayQueue.configuration(for: topic)
-        (settings.restoredFrom, settings.isRestoring) = (session.id, true)
-        settings.restoringNode = topic.restoringNode
+        settings.restoredFrom = session.id
+        settings.phase = topic.isRestoring ? topic.phase : .restoring(receiver: nil)
         commands.run(.createTopic(settings, replicas: []), for: session) { failure in
             session.isQueueOpen = queue(of: session) != nil
             completion(session.isQueueOpen ? nil : failure ?? "The stream was deleted.")

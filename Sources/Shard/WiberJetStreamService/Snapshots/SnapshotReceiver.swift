@@ -112,8 +112,9 @@ final class SnapshotReceiver: TopicComponent {
     private func create(_ session: RestoreSession, _ request: APIRequest, _ wanted: RestoreRequest)
     {
         var topic = wanted.topic
-        (topic.restoredFrom, topic.isRestoring) = (session.id, true)
-        (topic.account, topic.restoringNode) = (request.account, shard.selfID)
+        topic.account = request.account
+        topic.restoredFrom = session.id
+        topic.phase = .restoring(receiver: shard.selfID)
         let command: MetaCommand
         do { command = try plan(topic) } catch { return refuse(session, request, error) }
         commands.run(command, for: session) { [unowned self, topic] failure in
@@ -403,7 +404,7 @@ final class SnapshotReceiver: TopicComponent {
     ///
     /// The metadata here may be stale, but the command never deletes a topic that is complete.
     func sweep(_ slot: GroupSlot) {
-        guard let node = groups[slot].configuration.restoringNode else { return }
+        guard case .restoring(let node?) = groups[slot].configuration.phase else { return }
         groups.requestSweep(of: slot)
         let id = groups[slot].configuration.restoredFrom
         let isAbandoned =

@@ -119,7 +119,7 @@ final class SnapshotSender {
             return "A snapshot cannot carry the three topics of a job queue. Use `wiber backup`."
         }
         if let owner = topic.owner { return "The snapshot of \(owner) has its delayed messages." }
-        if topic.standby != nil {
+        if topic.hasStoredSettings {
             return "The topic is a standby, closed or inert. Use `wiber backup`."
         }
         return nil

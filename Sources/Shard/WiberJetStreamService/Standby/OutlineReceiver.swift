@@ -18,9 +18,7 @@ struct OutlineReceiver {
     }
 
     func begin(_ request: APIRequest, _ block: [UInt8], _ slot: GroupSlot) throws(APIError) {
-        guard groups[slot].configuration.standby?.supervisor == .zero,
-            groups[slot].configuration.isProvisional
-        else {
+        guard case .migrating = groups[slot].configuration.phase else {
             throw .invalidStream("the stream is not being migrated")
         }
         let (command, group) = (TopicCommand.importBlock(block).encoded, groups[slot].id)

@@ -95,8 +95,10 @@ struct RoleAPI {
         for topic in meta.state.topics(of: account).lazy.map(\.configuration) {
             report.topicCount += 1
             if topic.history != nil { report.copyCount += 1 }
-            if topic.isFrozen || topic.standby?.successor != nil { report.unsettledCount += 1 }
-            guard let saved = topic.saved, saved.count > 0, topic.awaitsActivation else { continue }
+            if topic.isFrozen || topic.successor != nil { report.unsettledCount += 1 }
+            guard case .saved = topic.phase, let saved = topic.saved, saved.count > 0 else {
+                continue
+            }
             report.savedCount += saved.count
             guard report.saved.count < Self.savedMax else { continue }
             report.saved.append(

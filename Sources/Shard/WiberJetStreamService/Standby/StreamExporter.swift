@@ -62,7 +62,7 @@ final class StreamExporter {
         let group = groups[slot]
         let role = meta.state.role(of: group.account)
         groups.retryLater(slot)
-        guard role.version >= query.frozenSince, group.configuration.standby?.remote.isEmpty == true
+        guard role.version >= query.frozenSince, group.configuration.isDormant
         else { return false }
         // A standby's copier confirms its metadata, so it needs no fence.
         guard role.state == .promoting, !role.isDemoted else { return fences.settle(slot) }

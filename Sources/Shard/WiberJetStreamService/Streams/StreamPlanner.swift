@@ -58,7 +58,7 @@ struct StreamPlanner {
         case (.resize(let count), let record?): return resize(record, to: count)
         case (.restate(var new), let record?):
             let old = record.configuration
-            guard old.standby != nil, old.isProvisional, old.restoredFrom == new.restoredFrom else {
+            guard old.isStandby, old.restoredFrom == new.restoredFrom else {
                 throw .invalidStream("the stream is not a standby for that origin")
             }
             (new.replicas, new.replicaGoal) = (old.replicas, old.replicaGoal)
@@ -98,7 +98,7 @@ struct StreamPlanner {
         var topic = try checkOrigins(of: requested, replacing: record?.configuration)
         if let record {
             guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
-            if record.configuration.isJobQueue, topic.standby == nil, let sent {
+            if record.configuration.isJobQueue, !topic.hasStoredSettings, let sent {
                 guard topic.isJobQueue else {
                     try QueueRules(record.configuration).checkDeclaration(sent)
                     return nil
@@ -161,11 +161,11 @@ struct StreamPlanner {
                 throw .streamNotFound
             }
             let topic = groups[slot].configuration
-            let supervisor = topic.standby.flatMap { meta.state.topic($0.supervisor) }
+            let supervisor = topic.supervisor.flatMap { meta.state.topic($0) }
             guard topic.primary == nil, supervisor == nil else {
                 throw .invalidStream("its account follows a primary. Run `wiber standby promote`")
             }
-            guard topic.standby != nil else { continue }
+            guard topic.hasStoredSettings else { continue }
             // Only the promotion of an account makes a topic agree with those that it copies.
             if topic.isFrozen || topic.intended.stream.queue != nil
                 || topic.isSupervised && topic.portable.copiesMessages
@@ -175,7 +175,7 @@ struct StreamPlanner {
             let queue = groups.slot(named: DelayQueue.name(for: name).utf8, in: account)
             let parts = [slot, queue].compactMap { $0 }.map { groups[$0] }
             promoted += parts.filter {
-                $0.id == groups[slot].id || $0.configuration.standby?.settings.delayTarget == name
+                $0.id == groups[slot].id || $0.configuration.storedSettings?.delayTarget == name
             }.map(\.id)
         }
         return promoted.isEmpty ? nil : Step(command: .promote(promoted))
@@ -209,7 +209,7 @@ struct StreamPlanner {
         of requested: TopicConfiguration,
         replacing old: TopicConfiguration?
     ) throws(APIError) -> TopicConfiguration {
-        guard requested.standby == nil else { return requested }
+        guard !requested.hasStoredSettings else { return requested }
         var topic = requested
         if let old { topic.stream.copying.inheritModes(of: old.stream.copying) }
         for origin in topic.stream.copying.origins where !origin.deliverPrefix.isEmpty {

@@ -56,7 +56,7 @@ public struct ClusterRebuild {
         }
         // A standby is left stopped, because its supervisor's progress may be ahead of these replicas.
         for var topic in salvage.lostTopics.map({ detached($0) }) where topic.primary == nil {
-            if topic.standby == nil { topic.restoredFrom = nil }
+            if !topic.hasStoredSettings { topic.restoredFrom = nil }
             topic.endRestore()
             topic.replicaGoal = .current
             try appendMeta(.lostTopic(topic))
@@ -110,8 +110,9 @@ public struct ClusterRebuild {
     /// Returns settings without the old cluster's groups, and without a claim about the log's length.
     private func detached(_ old: TopicConfiguration) -> TopicConfiguration {
         var topic = old
-        if topic.isSupervised { topic.standby?.supervisor = supervisor }
-        topic.standby?.seed = .zero
+        if case .following(let settings, let remote, _, _) = topic.phase {
+            topic.phase = .following(settings, remote: remote, supervisor: supervisor, seed: nil)
+        }
         topic.fork = nil
         return topic
     }

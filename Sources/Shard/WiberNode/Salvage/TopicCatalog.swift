@@ -147,8 +147,8 @@ struct TopicCatalog {
         case .updateTopic(let updated, _, let topic): configurations[updated] = topic
         case .restored(let restored):
             configurations[restored]?.endRestore()
-            if let topic = configurations[restored], topic.isParked {
-                configurations[restored] = topic.inert
+            if let topic = configurations[restored], topic.startsParked {
+                configurations[restored] = topic.parked
             }
         case .failover(let command):
             if case .setRole(let role) = command.action { lateRoles[command.account] = role }

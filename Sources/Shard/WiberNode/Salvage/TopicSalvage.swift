@@ -217,7 +217,7 @@ extension TopicState {
     static func offline(_ configuration: TopicConfiguration) -> TopicState {
         var configuration = configuration
         configuration.dedupKey = .none
-        configuration.isRestoring = true
+        configuration.phase = .restoring(receiver: nil)
         return TopicState(configuration: configuration)
     }
 

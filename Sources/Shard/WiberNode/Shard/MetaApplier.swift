@@ -147,7 +147,7 @@ final class MetaApplier {
             broker.idle.markUsed(slot)
             shard.trace(.info, "topic restored", [("topic", record.configuration.qualifiedName)])
         }
-        if before.standby?.settings.subjects != record.configuration.standby?.settings.subjects {
+        if before.storedSettings?.subjects != record.configuration.storedSettings?.subjects {
             replicas.groups.invalidateNameCaches()
         }
         if before.subjects != record.configuration.subjects {

@@ -66,13 +66,13 @@ struct TopicHealth {
 
     private func standbyRole(of settings: TopicConfiguration) -> HealthSnapshot.StandbyRole {
         if settings.primary != nil { return .supervisor }
-        if settings.awaitsActivation, settings.standby?.successor == nil {
-            return settings.saved == nil ? .parked : .saved
+        switch settings.phase {
+        case .parked: return .parked
+        case .saved(_, .none): return .saved
+        case .following(_, _, let supervisor, _):
+            return meta.state.topic(supervisor) == nil ? .orphan : .follower
+        case .active, .restoring, .migrating, .frozen, .saved: return .none
         }
-        guard settings.isSupervised, let supervisor = settings.standby?.supervisor else {
-            return .none
-        }
-        return meta.state.topic(supervisor) == nil ? .orphan : .follower
     }
 
     private func criticalZone(of record: TopicRecord) -> String? {

@@ -99,7 +99,9 @@ package final class Eraser: TopicComponent {
     }
 
     /// The log time of an inert topic stands still, so its last IDs would never leave the window.
-    private func awaitsIDs(_ slot: GroupSlot) -> Bool { groups[slot].configuration.standby == nil }
+    private func awaitsIDs(_ slot: GroupSlot) -> Bool {
+        !groups[slot].configuration.hasStoredSettings
+    }
 
     /// The closed segments that may hold the messages of an erasure, or relocated copies of them.
     func segments(holding erasure: Erasure, _ slot: GroupSlot) -> [SegmentSummary] {

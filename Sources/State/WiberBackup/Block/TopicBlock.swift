@@ -52,7 +52,7 @@ public struct TopicBlock: Equatable, Sendable {
         topic.ownSubject = own == name ? nil : own
         topic.name = name
         topic.restoredFrom = backup
-        topic.isRestoring = true
+        topic.phase = .restoring(receiver: nil)
         return topic
     }
 

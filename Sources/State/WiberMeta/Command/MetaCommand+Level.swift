@@ -23,7 +23,7 @@ extension MetaCommand {
     /// The command as release 0.1 would have made it, as far as that keeps its explicit settings.
     public var atBaseLevel: MetaCommand {
         switch self {
-        case .createTopic(var topic, let replicas) where topic.standby == nil:
+        case .createTopic(var topic, let replicas) where !topic.hasStoredSettings:
             topic.stream.copying.fallBackToBaseLevel()
             return .createTopic(topic, replicas: replicas)
         case .updateTopic(let group, let old, var new):

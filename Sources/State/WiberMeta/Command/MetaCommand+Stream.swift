@@ -46,8 +46,8 @@ extension MetaCommand {
     private static let accountTag: UInt8 = 132
     /// The tag of the modes of external origins, which follows the origins.
     private static let originModesTag: UInt8 = 133
-    /// The tag of a standby: its remote, its supervisor, the verified sequence and its settings.
-    private static let standbyTag: UInt8 = 134
+    /// The tag of a phase that has stored settings.
+    private static let phaseTag: UInt8 = 134
     /// The tag of the borrowed archive: its end, and then the folders as strings.
     private static let borrowedTag: UInt8 = 135
     /// The tags of level 3: the flag of a parked topic, a fork, and a saved topic's name and count.
@@ -90,7 +90,7 @@ extension MetaCommand {
         }
         settings += stream.inheritedSubjects.map { (inheritedTag, Array($0.utf8)) }
         if !topic.account.isGlobal { settings.append((accountTag, Array(topic.account.utf8))) }
-        if let standby = topic.standby { settings.append((standbyTag, encode(standby))) }
+        if let value = encode(topic.phase) { settings.append((phaseTag, value)) }
         if !topic.borrowed.folders.isEmpty {
             var value: [UInt8] = []
             value.appendInteger(topic.borrowed.end.rawValue)
@@ -118,6 +118,7 @@ extension MetaCommand {
         _ reader: inout ByteReader
     ) throws(CodecError) {
         var stream = Stream()
+        var phase: ByteReader?
         for _ in 0..<(try reader.integer(UInt32.self)) {
             let tag = try reader.integer(UInt8.self)
             var value = ByteReader(try reader.slice(Int(try reader.integer(UInt32.self))))
@@ -141,8 +142,8 @@ extension MetaCommand {
                     throw .invalid(field: "account", value: 0)
                 }
                 topic.account = name
-            } else if tag == standbyTag, !isNested {
-                topic.standby = try standby(&value)
+            } else if tag == phaseTag, !isNested {
+                phase = ByteReader(try value.slice(value.remaining))
             } else if tag == borrowedTag {
                 topic.borrowed.end = try value.identifier()
                 while value.remaining > 0 {
@@ -171,6 +172,10 @@ extension MetaCommand {
             throw .invalid(field: "overhead", value: stream.overhead)
         }
         topic.stream = stream
+        // The record of a saved topic follows the phase.
+        guard var phase else { return }
+        guard !topic.isRestoring else { throw .invalid(field: "phase", value: 0) }
+        topic.phase = try decodePhase(&phase, wasSaved: topic.saved != nil)
     }
 
     private static func queue(_ reader: inout ByteReader) throws(CodecError) -> JobQueue {
@@ -189,7 +194,7 @@ extension MetaCommand {
     private static func failoverSettings(
         of topic: TopicConfiguration
     ) -> [(tag: UInt8, value: [UInt8])] {
-        var settings: [(tag: UInt8, value: [UInt8])] = topic.isParked ? [(parkedTag, [])] : []
+        var settings: [(tag: UInt8, value: [UInt8])] = topic.startsParked ? [(parkedTag, [])] : []
         if let fork = topic.fork {
             var value: [UInt8] = []
             fork.encode(into: &value)
@@ -210,47 +215,12 @@ extension MetaCommand {
         _ value: inout ByteReader
     ) throws(CodecError) {
         switch tag {
-        case parkedTag: topic.isParked = true
+        case parkedTag: topic.startsParked = true
         case forkTag: topic.fork = try TopicConfiguration.Fork(&value)
         case savedTag:
             topic.saved = TopicConfiguration.Saved(name: try value.byteString(limit: 255))
             topic.saved?.count = try value.integer()
         default: throw .invalid(field: "setting", value: UInt64(tag))
         }
-    }
-
-    /// The history, the seed and the successor follow the settings only if one of them is set.
-    private static func encode(_ standby: TopicConfiguration.Standby) -> [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.appendString(standby.remote)
-        bytes.appendInteger(standby.supervisor.rawValue)
-        bytes.appendInteger(standby.verifiedBefore.rawValue)
-        bytes += encode(standby.settings)
-        guard standby.history != .zero || standby.seed != .zero || standby.successor != nil else {
-            return bytes
-        }
-        standby.history.encode(into: &bytes)
-        bytes.appendInteger(standby.seed.rawValue)
-        standby.successor?.encode(into: &bytes)
-        return bytes
-    }
-
-    private static func standby(
-        _ reader: inout ByteReader
-    ) throws(CodecError) -> TopicConfiguration.Standby {
-        let remote = try reader.byteString(limit: 255)
-        let (supervisor, verified): (GroupID, Sequence) = (
-            try reader.identifier(), try reader.identifier()
-        )
-        var standby = TopicConfiguration.Standby(
-            try decodeTopic(&reader, isNested: true),
-            on: remote
-        )
-        (standby.supervisor, standby.verifiedBefore) = (supervisor, verified)
-        guard reader.remaining > 0 else { return standby }
-        standby.history = try UniqueID.decode(&reader)
-        standby.seed = try reader.identifier()
-        if reader.remaining > 0 { standby.successor = try TopicConfiguration.Successor(&reader) }
-        return standby
     }
 }

@@ -10,7 +10,7 @@ public import WiberBase
 ///     deleteAfterIdle, maxPerSubject  64 bits each
 ///     flags                           8 bits, see the constants below
 ///     restoredFrom                    128 bits, only with its flag
-///     restoringNode                   64 bits, only while restoring; 0 for none
+///     receiver                        64 bits, only while restoring; 0 for none
 ///     ownSubject                      a string, only with its flag
 ///     timeToLiveDefault, keepFrom     64 bits each
 ///     placement, quota                see `encode(_:_:into:)`
@@ -55,8 +55,8 @@ extension MetaCommand {
         if topic.replicaGoal != .current { flags |= Self.replicaGoalFlag }
         bytes.append(flags)
         topic.restoredFrom?.encode(into: &bytes)
-        if topic.restoredFrom != nil, topic.isRestoring {
-            bytes.appendInteger((topic.restoringNode ?? .zero).rawValue)
+        if topic.restoredFrom != nil, case .restoring(let receiver) = topic.phase {
+            bytes.appendInteger((receiver ?? .zero).rawValue)
         }
         if let own = topic.ownSubject { bytes.appendString(own) }
         bytes.appendInteger(topic.timeToLiveDefault ?? .max)
@@ -152,9 +152,9 @@ extension MetaCommand {
         _ reader: inout ByteReader
     ) throws(CodecError) {
         if flags & restoredFromFlag != 0 { topic.restoredFrom = try UniqueID.decode(&reader) }
-        topic.isRestoring = topic.restoredFrom != nil && flags & isRestoringFlag != 0
-        if topic.isRestoring, case let node = try reader.identifier(NodeID.self), node != .zero {
-            topic.restoringNode = node
+        if topic.restoredFrom != nil, flags & isRestoringFlag != 0 {
+            let node = try reader.identifier(NodeID.self)
+            topic.phase = .restoring(receiver: node == .zero ? nil : node)
         }
         if flags & ownSubjectFlag != 0 { topic.ownSubject = try reader.byteString(limit: 255) }
     }

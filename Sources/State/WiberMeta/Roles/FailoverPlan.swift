@@ -83,8 +83,7 @@ struct FailoverPlan {
 
     private mutating func freeze(_ record: TopicRecord, keepsFork: Bool = true) {
         var new = record
-        new.configuration = record.configuration.inert
-        new.configuration.standby?.history = state.identity(of: record)
+        new.configuration = record.configuration.frozen(history: state.identity(of: record))
         if !keepsFork { new.configuration.fork = nil }
         changed.append(new)
     }
@@ -104,8 +103,8 @@ struct FailoverPlan {
 
     private mutating func note(_ ends: [GroupID: Sequence]) {
         for (group, end) in ends.sorted(by: { $0.key < $1.key }) {
-            guard var record = try? topic(group), record.configuration.isFrozen,
-                let history = record.configuration.history
+            guard var record = try? topic(group),
+                case .frozen(_, let history) = record.configuration.phase
             else { continue }
             record.configuration.fork = TopicConfiguration.Fork(history: history, end: end)
             changed.append(record)
@@ -118,10 +117,14 @@ struct FailoverPlan {
         guard old.isFollowing, history.low == old.followed, record.configuration.isFrozen,
             let supervisor = state.supervisor(of: account)
         else { throw Self.outdated }
-        var standby = TopicConfiguration.Standby(record.configuration.portable, on: old.remote)
-        standby.supervisor = supervisor
         var new = record
-        new.configuration = TopicConfiguration(standby, identity: history, in: account)
+        new.configuration = TopicConfiguration(
+            following: record.configuration,
+            on: old.remote,
+            supervisor: supervisor,
+            identity: history,
+            in: account
+        )
         new.configuration.keepLocalState(of: record.configuration)
         new.configuration.restoredFrom = history
         new.configuration.fork = nil
@@ -139,13 +142,12 @@ struct FailoverPlan {
                 "It is being restored in this cluster. Finish that, or delete it here."
             )
         }
-        let plain = topic.asSaved(record.group, epoch: old.epoch)
+        let plain = topic.asSaved(record.group, epoch: old.epoch, successor: successor)
         guard state.group(named: plain.qualifiedName) == nil else {
             throw RoleRefusal("Its messages cannot be saved, because topic \(plain.name) exists.")
         }
         var new = record
         new.configuration = plain
-        new.configuration.standby?.successor = successor
         changed.append(new)
         // An active queue would otherwise release its messages into the successor.
         guard topic.history == nil else { return }
@@ -155,10 +157,12 @@ struct FailoverPlan {
     }
 
     private mutating func finishSaving(_ record: TopicRecord, count: UInt64) throws(RoleRefusal) {
-        guard record.configuration.standby?.successor != nil else { throw Self.outdated }
+        guard case .saved(let settings, .some) = record.configuration.phase else {
+            throw Self.outdated
+        }
         guard count > 0 else { return deleted.append(record.group) }
         var new = record
-        new.configuration.standby?.successor = nil
+        new.configuration.phase = .saved(settings, successor: nil)
         new.configuration.saved?.count = count
         changed = [new]
     }
@@ -178,7 +182,7 @@ struct FailoverPlan {
         }
         for var part in [record] + state.parts(of: topic)
         where part.configuration.awaitsActivation {
-            part.configuration.standby?.settings.isParked = false
+            part.configuration.changeStoredSettings { $0.startsParked = false }
             try checkSubjects(of: part)
             part.configuration = part.configuration.promoted ?? part.configuration
             if let text = state.refusal(ofCopying: part.configuration) { throw RoleRefusal(text) }

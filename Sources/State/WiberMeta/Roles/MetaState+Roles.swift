@@ -92,7 +92,7 @@ extension MetaState {
             return role.isFollowing && new.history?.low == role.followed
                 ? nil : "This account no longer follows that primary."
         }
-        let isHarmless = new.primary != nil || new.isParked && role.state == .standby
+        let isHarmless = new.primary != nil || new.startsParked && role.state == .standby
         return role.refusesTopics && !isHarmless ? Self.closedText : nil
     }
 

@@ -17,22 +17,21 @@ extension MetaState {
     }
 
     func activeParts(of owner: TopicConfiguration) -> [TopicRecord] {
-        parts(of: owner).filter { $0.configuration.standby == nil }
+        parts(of: owner).filter { !$0.configuration.hasStoredSettings }
     }
 
     /// The parked or frozen parts of a topic that is in the same state.
     func inertParts(of owner: TopicConfiguration) -> [TopicRecord] {
         guard !owner.isSupervised else { return [] }
         return parts(of: owner).filter {
-            $0.configuration.standby?.remote.isEmpty == true
-                && $0.configuration.isFrozen == owner.isFrozen
+            $0.configuration.isDormant && $0.configuration.isFrozen == owner.isFrozen
         }
     }
 
     /// Refuses a new topic that would mix the parts of a job queue with other topics.
     public func refusal(byQueuesOf new: TopicConfiguration) -> String? {
         // A standby replaces the topics one at a time.
-        guard new.standby == nil else { return nil }
+        guard !new.hasStoredSettings else { return nil }
         func existing(_ name: ByteString) -> TopicConfiguration? {
             record(named: TopicName(name, in: new.account))?.configuration.intended
         }

@@ -4,7 +4,7 @@ public import WiberBase
 extension MetaState {
     /// Returns the name of a topic that captures a subject which a standby needs at its promotion.
     public func rival(ofStandby group: GroupID) -> ByteString? {
-        guard let settings = topic(group)?.configuration.standby?.settings,
+        guard let settings = topic(group)?.configuration.storedSettings,
             case .found(_, let other) = overlap(
                 of: settings.subjects,
                 in: settings.account,
@@ -16,7 +16,7 @@ extension MetaState {
 
     /// Keeps a device on a standby from taking the names that the primary's MQTT will need.
     func refusal(ofInternal new: TopicConfiguration) -> String? {
-        guard new.isInternal, !new.isHidden, new.standby == nil,
+        guard new.isInternal, !new.isHidden, !new.hasStoredSettings,
             group(named: TopicName(TopicConfiguration.supervisorName, in: new.account)) != nil
         else { return nil }
         return "This account is a standby, and takes MQTT clients only after its promotion."
@@ -24,7 +24,7 @@ extension MetaState {
 
     /// Whether a standby topic comes from a supervisor that a promotion has ended meanwhile.
     func hasLostSupervisor(_ new: TopicConfiguration) -> Bool {
-        new.isSupervised && new.standby.flatMap { topic($0.supervisor) } == nil
+        new.supervisor.map { topic($0) == nil } ?? false
     }
 
     func refusal(ofPromoting groups: [GroupID]) -> CommandRefusal? {
@@ -62,17 +62,42 @@ extension MetaState {
         guard before.primary == topic.primary else {
             return "Topic \(topic.name) belongs to `wiber standby`. Use that command."
         }
-        guard let standby = topic.standby ?? before.standby else { return nil }
-        if before.standby?.remote.isEmpty == true { return before.inertText }
-        var expected = TopicConfiguration(
-            standby,
-            identity: before.restoredFrom ?? .zero,
-            in: before.account
-        )
-        expected.keepLocalState(of: before)
-        (expected.replicas, expected.replicaGoal) = (topic.replicas, topic.replicaGoal)
-        guard before.standby == nil || topic != expected else { return nil }
+        guard before.hasStoredSettings || topic.hasStoredSettings else { return nil }
+        if before.isDormant { return before.inertText }
+        if before.isStandby, var expected = topic.standby(replacing: before) {
+            expected.keepLocalState(of: before)
+            expected.replicas = topic.replicas
+            expected.replicaGoal = topic.replicaGoal
+            if topic == expected { return nil }
+        }
         return "Topic \(topic.name) follows the settings of its origin. Change them there, or"
             + " promote it first."
+    }
+}
+
+extension TopicConfiguration {
+    /// Returns the standby topic that results from the phase alone, in the place of `old`.
+    fileprivate func standby(replacing old: TopicConfiguration) -> TopicConfiguration? {
+        let identity = old.restoredFrom ?? .zero
+        switch phase {
+        case .following(let origin, let remote, let supervisor, let seed):
+            return TopicConfiguration(
+                following: origin,
+                on: remote,
+                supervisor: supervisor,
+                seed: seed,
+                identity: identity,
+                in: old.account
+            )
+        case .migrating(let origin, let remote, let verified):
+            return TopicConfiguration(
+                migrating: origin,
+                on: remote,
+                verifiedBefore: verified,
+                identity: identity,
+                in: old.account
+            )
+        case .active, .restoring, .frozen, .parked, .saved: return nil
+        }
     }
 }

@@ -189,7 +189,7 @@ public struct MetaState: Equatable, Sendable {
             refusal(byRoleOf: configuration) == nil
         else { return [] }
         // A restore may bring a part before its owner.
-        if configuration.standby == nil, let target = configuration.owner,
+        if !configuration.hasStoredSettings, let target = configuration.owner,
             groupOfName[TopicName(target, in: configuration.account)] == nil,
             !configuration.isRestoring
         {
@@ -236,9 +236,9 @@ public struct MetaState: Equatable, Sendable {
             let before = topics[group]?.configuration
         else { return [] }
         if before.awaitsActivation {
-            topics[group]?.configuration.standby?.settings.stream.hasDelayQueue = exists
+            topics[group]?.configuration.changeStoredSettings { $0.stream.hasDelayQueue = exists }
         } else {
-            guard queue.standby == nil else { return [] }
+            guard !queue.hasStoredSettings else { return [] }
             topics[group]?.configuration.stream.hasDelayQueue = exists
         }
         return [.topicUpdated(group, before: before)]
@@ -271,7 +271,7 @@ public struct MetaState: Equatable, Sendable {
         for subject in topic.subjects {
             subjects[topic.account, default: SubjectIndex()].insert(subject, group)
         }
-        for subject in topic.standby?.settings.subjects ?? [] where !topic.awaitsActivation {
+        for subject in topic.storedSettings?.subjects ?? [] where !topic.awaitsActivation {
             inertSubjects[topic.account, default: SubjectIndex()].insert(subject, group)
         }
     }
@@ -279,7 +279,7 @@ public struct MetaState: Equatable, Sendable {
     private mutating func unindex(subjectsOf topic: TopicConfiguration, _ group: GroupID) {
         for subject in topic.subjects { subjects[topic.account]?.remove(subject, group) }
         if subjects[topic.account]?.isEmpty == true { subjects[topic.account] = nil }
-        guard let inert = topic.standby?.settings.subjects else { return }
+        guard let inert = topic.storedSettings?.subjects else { return }
         for subject in inert { inertSubjects[topic.account]?.remove(subject, group) }
         if inertSubjects[topic.account]?.isEmpty == true { inertSubjects[topic.account] = nil }
     }
@@ -347,7 +347,7 @@ public struct MetaState: Equatable, Sendable {
             changes.append(.topicUpdated(record.group, before: old))
         }
         // A topic and its delay queue find each other only once both are active.
-        for record in records where record.configuration.standby == nil {
+        for record in records where !record.configuration.hasStoredSettings {
             let hasQueue = delayQueue(of: record.configuration) != nil
             topics[record.group]?.configuration.stream.hasDelayQueue = hasQueue
         }
@@ -361,7 +361,7 @@ public struct MetaState: Equatable, Sendable {
     }
 
     private mutating func expire(_ group: GroupID, _ claim: TopicClaim) -> [MetaChange] {
-        topics[group]?.claim == claim && topics[group]?.configuration.standby == nil
+        topics[group]?.claim == claim && topics[group]?.configuration.hasStoredSettings == false
             ? delete(group) : []
     }
 
@@ -369,15 +369,15 @@ public struct MetaState: Equatable, Sendable {
         guard var record = topics[group], record.configuration.isRestoring else { return [] }
         record.configuration.endRestore()
         if roles[record.configuration.account]?.isDemoted == true {
-            record.configuration.isParked = true
+            record.configuration.startsParked = true
         }
-        if record.configuration.isParked {
+        if record.configuration.startsParked {
             // A backup of the parked topic must say that it needs its queue.
             if inertParts(of: record.configuration).map(\.configuration.kind).contains(.delayQueue)
             {
                 record.configuration.stream.hasDelayQueue = true
             }
-            record.configuration = record.configuration.inert
+            record.configuration = record.configuration.parked
         }
         return replace([record])
     }

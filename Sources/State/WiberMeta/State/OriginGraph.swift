@@ -92,7 +92,7 @@ extension MetaState {
 
     /// Refuses origins that form a cycle, and the settings that a mirror cannot have.
     func refusal(ofCopying topic: TopicConfiguration) -> String? {
-        if topic.isMirror, topic.standby == nil,
+        if topic.isMirror, !topic.hasStoredSettings,
             !topic.subjects.isEmpty || topic.dedupKey == .content
         {
             return "Topic \(topic.name) is a mirror, so it cannot have subjects or deduplicate by"

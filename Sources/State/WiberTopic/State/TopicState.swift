@@ -72,14 +72,14 @@ public struct TopicState {
         guard new.dedupKey == configuration.dedupKey else { return }
         // A standby that has copied nothing gets its origin's first sequence with the promotion.
         let start = Sequence(new.stream.firstSequence)
-        if configuration.standby != nil, openChunk.isEmpty, tail.skip(to: start) {
+        if configuration.hasStoredSettings, openChunk.isEmpty, tail.skip(to: start) {
             committed.skip(to: start)
             subjects.index?.skip(to: start)
             deadlines.skip(to: start)
             resetOpen()
         }
         // The primary has run the repeating schedules since this node was elected.
-        if configuration.standby != nil { deadlines.skipSchedules(to: tail.lastTime) }
+        if configuration.hasStoredSettings { deadlines.skipSchedules(to: tail.lastTime) }
         configuration = new
         // These messages expire again, with their markers, once the topic is active.
         if new.isInert { markers = MarkerChecks() }

@@ -451,4 +451,4 @@ class Sessions(Feature):
 
 
 # These settings are the state of the moves themselves, which the columns test.
-MOVES = "restoredFrom isRestoring restoringNode localRetention borrowed standby isParked fork saved"
+MOVES = "restoredFrom phase localRetention borrowed startsParked fork saved"

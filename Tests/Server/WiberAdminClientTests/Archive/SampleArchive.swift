@@ -97,7 +97,7 @@ struct SampleArchive {
 
     private func log(without deleted: Set<UInt64>) throws -> ([Chunk], TopicContents) {
         var configuration = manifest.configuration
-        configuration.isRestoring = true
+        configuration.phase = .restoring(receiver: nil)
         var state = TopicState(configuration: configuration)
         var rest = (1...100).filter { !deleted.contains($0) }.map(Self.message)[...]
         var chunks: [Chunk] = []

@@ -20,7 +20,7 @@ struct InertTopicTests {
         var topic = ForgedTopic()
         topic.add()
         topic.add()
-        topic.settings.isParked = true
+        topic.settings.startsParked = true
         change(&topic.settings)
         #expect(try harness.bringIn(topic, by: .restore) == "")
     }

@@ -49,7 +49,7 @@ struct QueueOwnershipTests {
         let harness = NodeHarness.stream()
         let blocks = NodeHarness.queue().backUp("mail", at: 0)
         var topic = try NodeHarness.topic(blocks).restored(as: "mail")
-        topic.isParked = true
+        topic.startsParked = true
         #expect(harness.administer(at: 0, .createTopic(topic)) == .done)
         for block in blocks.dropFirst() { harness.importBlock(block, to: "mail", at: 0) }
         #expect(harness.administer(at: 0, .finishRestore(topic: "mail")) == .done)

@@ -24,7 +24,24 @@ struct FrozenMetaTests {
             sample[keyPath: flag] = true
             return sample
         }
-        return single + [numbered, mirror, withModes, standby, inert, queue]
+        return single + [numbered, mirror, withModes, standby, inert, queue] + otherPhases
+    }
+
+    private static var otherPhases: [TopicConfiguration] {
+        let settings = topic("t", ["s"])
+        let phases: [TopicConfiguration.Phase] = [
+            .following(settings, remote: "east", supervisor: GroupID(3), seed: GroupID(5)),
+            .migrating(settings, remote: "east", verifiedBefore: Sequence(4)),
+            .parked(settings),
+            .saved(settings, successor: nil),
+            .saved(settings, successor: MetaCommandTests.successor),
+        ]
+        return phases.map { phase in
+            var sample = topic("t", [])
+            sample.phase = phase
+            if case .saved = phase { sample.saved = .init(name: "old") }
+            return sample
+        }
     }
 
     private static var queue: TopicConfiguration {
@@ -38,11 +55,8 @@ struct FrozenMetaTests {
     /// The settings of feature level 3.
     private static var inert: TopicConfiguration {
         var sample = topic("t", [])
-        sample.standby = .init(topic("t", ["s"]), on: "")
-        sample.standby?.history = UniqueID(high: 3, low: 4)
-        sample.standby?.seed = GroupID(5)
-        sample.standby?.successor = MetaCommandTests.successor
-        sample.isParked = true
+        sample.phase = .frozen(topic("t", ["s"]), history: UniqueID(high: 3, low: 4))
+        sample.startsParked = true
         sample.fork = .init(history: UniqueID(high: 6, low: 7), end: Sequence(8))
         sample.saved = .init(name: "old")
         sample.saved?.count = 9
@@ -52,9 +66,12 @@ struct FrozenMetaTests {
     /// The other settings of feature level 2.
     private static var standby: TopicConfiguration {
         var sample = topic("t", [])
-        sample.standby = .init(topic("t", ["s"]), on: "east")
-        sample.standby?.supervisor = GroupID(3)
-        sample.standby?.verifiedBefore = Sequence(4)
+        sample.phase = .following(
+            topic("t", ["s"]),
+            remote: "east",
+            supervisor: GroupID(3),
+            seed: nil
+        )
         (sample.borrowed.folders, sample.borrowed.end) = (["a/1-t", "b/2-t"], Sequence(5))
         (sample.stream.raisedMaxBytes, sample.stream.statedMaxBytes) = (7, 6)
         return sample
@@ -62,7 +79,9 @@ struct FrozenMetaTests {
 
     private static var numbered: TopicConfiguration {
         var sample = MetaCommandTests.restored
-        (sample.account, sample.replicaGoal, sample.restoringNode) = (.system, .count(5), NodeID(2))
+        sample.account = .system
+        sample.replicaGoal = .count(5)
+        sample.phase = .restoring(receiver: NodeID(2))
         (sample.stream.messageSizeMax, sample.stream.firstSequence, sample.stream.overhead) = (
             1, 2, 3
         )

@@ -105,7 +105,7 @@ struct MetaCommandTests {
         var topic = full
         topic.ownSubject = "shop"
         topic.restoredFrom = UniqueID(high: 6, low: 7)
-        topic.isRestoring = true
+        topic.phase = .restoring(receiver: nil)
         return topic
     }
 

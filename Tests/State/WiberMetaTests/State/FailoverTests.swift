@@ -67,11 +67,11 @@ struct FailoverTests {
 
         func copyTopics(of primary: Site) {
             for record in primary.state.topics(of: .global) {
-                var standby = TopicConfiguration.Standby(record.configuration, on: "other")
-                standby.supervisor = state.supervisor(of: .global) ?? .zero
                 create(
                     TopicConfiguration(
-                        standby,
+                        following: record.configuration,
+                        on: "other",
+                        supervisor: state.supervisor(of: .global) ?? .zero,
                         identity: primary.state.identity(of: record),
                         in: .global
                     )
@@ -166,7 +166,7 @@ struct FailoverTests {
 
     @Test func `a primary with an unfinished restore is not closed for a switchover`() throws {
         var restoring = topic("old")
-        restoring.isRestoring = true
+        restoring.phase = .restoring(receiver: nil)
         east.create(restoring)
         try west.change { try $0.beginSwitchover() }
         var role = east.role
@@ -326,8 +326,8 @@ struct FailoverTests {
 
     @Test func `the backup of a parked topic says whether it has a delay queue`() throws {
         for var part in [DelayQueue.configuration(for: topic("trial")), topic("trial")] {
-            part.isRestoring = true
-            part.isParked = true
+            part.phase = .restoring(receiver: nil)
+            part.startsParked = true
             east.create(part)
             east.apply(.restored(try east.record(part.name).group))
         }

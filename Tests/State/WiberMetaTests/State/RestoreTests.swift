@@ -7,7 +7,7 @@ struct RestoreTests {
     private func restored(_ name: String, backup: UInt64 = 1) -> TopicConfiguration {
         var topic = topic(name)
         topic.restoredFrom = UniqueID(high: 0, low: backup)
-        topic.isRestoring = true
+        topic.phase = .restoring(receiver: nil)
         return topic
     }
 
@@ -17,12 +17,12 @@ struct RestoreTests {
 
     @Test func `only an unfinished restore can be abandoned`() {
         var (state, topic) = (MetaState.formed(), restored("orders"))
-        topic.restoringNode = NodeID(2)
+        topic.phase = .restoring(receiver: NodeID(2))
         _ = state.apply(create(topic), at: LogIndex(5))
         var finished = state
         _ = finished.apply(.restored(GroupID(5)), at: LogIndex(6))
         #expect(finished.apply(.abandonRestore(GroupID(5)), at: LogIndex(7)) == [])
-        #expect(finished.topic(GroupID(5))?.configuration.restoringNode == nil)
+        #expect(finished.topic(GroupID(5))?.configuration.phase == .active)
         _ = state.apply(.abandonRestore(GroupID(5)), at: LogIndex(6))
         #expect(state.topic(GroupID(5)) == nil && finished.topic(GroupID(5)) != nil)
     }
@@ -35,7 +35,7 @@ struct RestoreTests {
         let changes = state.apply(.restored(GroupID(5)), at: LogIndex(6))
         #expect(changes == [.topicUpdated(GroupID(5), before: restored("orders"))])
         var after = restored("orders")
-        after.isRestoring = false
+        after.phase = .active
         #expect(state.topic(GroupID(5))?.configuration == after)
         #expect(state.apply(.restored(GroupID(5)), at: LogIndex(7)) == [])
         #expect(
@@ -70,7 +70,7 @@ struct RestoreTests {
         )
         var same = topic("other", ["other"])
         same.restoredFrom = sampleCluster
-        same.isRestoring = true
+        same.phase = .restoring(receiver: nil)
         let begin = MetaCommand.updateTopic(
             GroupID(6),
             from: topic("other", ["other"]),

@@ -38,7 +38,7 @@ struct JobIdentityTests {
     ) {
         let topic = settings(part)
         #expect(withBody(subject) { JobIdentity($0, in: topic) } == job)
-        #expect(withBody(subject) { JobIdentity($0, in: topic.inert) } == job)
+        #expect(withBody(subject) { JobIdentity($0, in: topic.parked) } == job)
         for (key, expected) in [("acme", 1), ("mail", 0), ("", 1)] {
             let filters = JobQueue(part: part, keyToken: 2).filters(forKey: key.utf8)
             let count = filters.count { Subject.overlaps($0, Array(subject.utf8)) }

@@ -295,7 +295,7 @@ struct ExpiryTests {
         var active = configuration
         active.stream.deleteMarkerTimeToLive = 1_000_000_000
         var standby = active
-        standby.standby = .init(active, on: "east")
+        standby.phase = .migrating(active, remote: "east", verifiedBefore: .zero)
         var topic = TopicState(configuration: active)
         _ = topic.publish("x", timeToLive: 1, wall: 10)
         topic.applied(topic.finished(at: 1))

@@ -8,7 +8,7 @@ struct ImportTests {
     private func topic(_ change: (inout TopicConfiguration) -> Void = { _ in }) -> TopicState {
         var topic = configuration(.init(maxAge: 1, maxBytes: 1, maxMessages: 1))
         topic.restoredFrom = UniqueID(high: 1, low: 2)
-        topic.isRestoring = true
+        topic.phase = .restoring(receiver: nil)
         change(&topic)
         return TopicState(configuration: topic)
     }
@@ -145,7 +145,7 @@ struct ImportTests {
         _ = try restore(messages([1, 2, 3]), &topic)
         #expect(!topic.mayTrim && topic.headNeeds == nil)
         var free = topic.configuration
-        free.isRestoring = false
+        free.phase = .active
         topic.configure(free)
         #expect(topic.mayTrim && topic.headNeeds == Sequence(1))
         #expect(
@@ -162,7 +162,7 @@ struct ImportTests {
         let sequences: [UInt64] = [5, 6, 10, 20, 21, 30]
         var chunks = try restore(messages(sequences), to: 40, &topic)
         var free = topic.configuration
-        free.isRestoring = false
+        free.phase = .active
         topic.configure(free)
         var needed: [UInt64] = []
         while let next = topic.headNeeds {
@@ -200,7 +200,7 @@ struct ImportTests {
         )
         _ = try restore([message], &topic)
         var free = topic.configuration
-        free.isRestoring = false
+        free.phase = .active
         topic.configure(free)
         #expect(
             topic.publish("y", id: "i", wall: 10_500)

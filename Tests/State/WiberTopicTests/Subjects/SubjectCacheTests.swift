@@ -67,7 +67,7 @@ struct SubjectCacheTests {
     @Test func `a bucket keeps its index files while it is closed or a standby`() {
         let leader = evicted(1, limit: 1)
         let settings = leader.topic.configuration
-        leader.topic.configure(settings.inert)
+        leader.topic.configure(settings.parked)
         #expect(leader.topic.storedRows === leader.files)
     }
 

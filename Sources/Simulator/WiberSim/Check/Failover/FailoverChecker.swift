@@ -211,7 +211,7 @@ final class FailoverChecker {
         site.topics[record.group] = topic
         topic.configuration = new
         if old.name != new.name {
-            let end = new.standby?.successor?.fork.end ?? .zero
+            let end = new.successor?.fork.end ?? .zero
             note("saves \(new.name), shared before \(end)", at: site)
             site.withdrawClaim()
         }

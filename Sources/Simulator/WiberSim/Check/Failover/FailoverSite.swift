@@ -72,7 +72,7 @@ final class FailoverSite {
     var isComplete: Bool {
         claim != nil
             && !topics.values.contains {
-                $0.configuration.isFrozen || $0.configuration.standby?.successor != nil
+                $0.configuration.isFrozen || $0.configuration.successor != nil
             }
     }
 
@@ -110,7 +110,7 @@ final class FailoverSite {
             let settings = topic.configuration
             var state = settings.isFrozen ? "frozen" : settings.isInert ? "inert" : "active"
             if settings.isSupervised { state = "standby" }
-            if settings.standby?.successor != nil { state = "uncounted" }
+            if settings.successor != nil { state = "uncounted" }
             return "\(topic.name) \(state) \(topic.live.count)"
         }
         return "\(name) is \(roleText) [\(parts.joined(separator: ", "))]"

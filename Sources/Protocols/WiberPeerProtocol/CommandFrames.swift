@@ -55,7 +55,7 @@ public struct CommandReply: Sendable, Equatable {
     public var index: LogIndex
     /// An explanation for the operator.
     public var text: String
-    /// The raw `ErrorCode` of a refusal, which must be `nil` below feature level 3.
+    /// The raw `ErrorCode` of a refusal.
     public var code: String?
 
     /// The status byte of a refusal whose text is followed by its code.

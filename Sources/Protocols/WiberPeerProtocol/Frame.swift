@@ -69,11 +69,11 @@ public enum Frame: Sendable, Equatable {
     case part(FramePart)
     /// Acknowledges all parts up to this ``FramePart/position``.
     case partsReceived(UInt64)
-    /// Asks for the ends of an account's logs, unless they have the `known` digest; needs level 3.
+    /// Asks for the ends of an account's logs, unless they have the `known` digest.
     case logEndsRequest(request: UInt64, AccountName, known: UInt64)
     /// The ends of the sender's logs.
     indirect case logEndsReply(request: UInt64, LogEnds)
-    /// Tells the leader of a standby topic that its origin has changed; needs level 3.
+    /// Tells the leader of a standby topic that its origin has changed.
     case originChanged(GroupID)
 }
 
@@ -129,7 +129,7 @@ public struct Heartbeat: Sendable, Equatable {
     public var certificate: CertificateExpiry?
     /// The budgets that the sender reports as exhausted.
     public var exhaustedBudgets = BudgetSet()
-    /// Whether the sender is about to stop; release 0.1 ignores this flag.
+    /// Whether the sender is about to stop.
     public var isLameDuck = false
     /// Creates a heartbeat.
     public init(

@@ -24,8 +24,6 @@ public struct OriginRequest: Sendable, Equatable {
     public var consumer: ByteString = ""
 
     /// The ``copy`` of a reader that is no topic, and for which the origin keeps no messages.
-    ///
-    /// A leader of release 0.1 refuses such a request if the origin has consumers.
     public static let noCopy = GroupID(.max)
     /// The longest time for which the leader holds a request.
     public static let waitMax = Instant.Span.seconds(5)

@@ -50,11 +50,8 @@ public struct OriginStatus: Sendable, Equatable {
         case incomplete
         /// The primary of a standby is another cluster or account than before.
         case replaced
-        /// The log of a former primary cannot take the next message; only from feature level 3 on.
+        /// The log of a former primary cannot take the next message.
         case diverged
-
-        /// The problem that stands for this one at feature level 1, whose nodes know no later ones.
-        public var atBaseLevel: Problem { rawValue > Self.notImported.rawValue ? .denied : self }
 
         /// An explanation that says what to do.
         public var text: String {
@@ -111,8 +108,7 @@ public struct OriginStatus: Sendable, Equatable {
                 "The origin gets no acknowledgements. Permit or import `$JS.FC.>` on the way to it."
             case .outdated:
                 "The origin's server is too old for this copy. A work queue or an interest stream"
-                    + " needs nats-server 2.14. Before 2.15, STREAM.INFO must also be permitted. A"
-                    + " standby needs Wiber 0.2."
+                    + " needs nats-server 2.14. Before 2.15, STREAM.INFO must also be permitted."
             case .incomplete:
                 "The standby lacks data of the primary. `wiber standby status` names the topics or users."
             case .diverged: "The topic has diverged from its primary, and is being rebuilt."

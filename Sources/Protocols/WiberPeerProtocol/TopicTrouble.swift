@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The faults of a topic that only its leader sees, which reports carry from feature level 2 on.
+/// The faults of a topic that only its leader sees, and that its reports carry.
 ///
 ///     field           encoding
 ///     refused         64 bits

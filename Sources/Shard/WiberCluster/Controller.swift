@@ -160,7 +160,7 @@ package final class Controller {
     ///
     /// A configured topic of the same name overrides the requested settings.
     ///
-    /// - Returns: `false` if the topic cannot be placed yet, or waits for a level or a promotion.
+    /// - Returns: `false` if the topic cannot be placed yet, or waits for a promotion.
     @discardableResult
     private func create(_ requested: TopicConfiguration) -> Bool {
         var topic =
@@ -184,13 +184,7 @@ package final class Controller {
             )
         }
         topic.replicas = replicas.count
-        let command = levels.adapted(.createTopic(topic, replicas: replicas))
-        guard command.level <= meta.state.level else {
-            if !levels.isAboutToReach(command.level) {
-                placement.noteUnplaced(topic, "Its settings need feature level \(command.level).")
-            }
-            return false
-        }
+        let command = MetaCommand.createTopic(topic, replicas: replicas)
         placement.notePlaced(topic)
         meta.propose(command)
         _ = placement.plannedMeta?.apply(command, at: groups.meta.raft?.lastIndex ?? .zero)

@@ -39,7 +39,7 @@ package final class TopicReports: TopicComponent {
     }
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore, _ leadership: Leadership) {
-        troubles = TopicTroubles(lower, meta)
+        troubles = TopicTroubles(lower)
         shard = lower.shard
         peers = lower.transport.peers
         links = lower.transport.links
@@ -227,7 +227,7 @@ package final class TopicReports: TopicComponent {
         report.consumers = states[slot].consumerCount
         report.origins = describeOrigins(slot)
         report.archive = describeArchive(slot)
-        if troubles.isShared { report.trouble = troubles.trouble(slot) }
+        report.trouble = troubles.trouble(slot)
         return report
     }
 }

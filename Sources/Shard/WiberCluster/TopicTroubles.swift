@@ -10,7 +10,6 @@ package final class TopicTroubles {
     private let shard: ShardContext
     private let groups: GroupTable
     private let diskReads: DiskReads
-    private let meta: MetaStore
 
     /// Returns the number of messages of a work queue that no consumer wants, and the first one.
     package var findUnmatched: (GroupSlot) -> (count: UInt64, first: Sequence)? = { _ in nil }
@@ -28,15 +27,11 @@ package final class TopicTroubles {
 
     private var refusals: [GroupSlot: Refusals] = [:]
 
-    init(_ lower: ClusterDependencies, _ meta: MetaStore) {
+    init(_ lower: ClusterDependencies) {
         shard = lower.shard
         groups = lower.replicas.groups
         diskReads = lower.storage.diskReads
-        self.meta = meta
     }
-
-    /// Whether all nodes can decode a report with trouble.
-    var isShared: Bool { meta.level >= .second }
 
     /// Counts a refused publish, unless its publisher has set a condition that did not hold.
     package func noteRefusal(_ outcome: PublishOutcome, _ slot: GroupSlot) {

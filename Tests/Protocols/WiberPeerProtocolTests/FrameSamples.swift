@@ -95,7 +95,7 @@ enum FrameSamples {
 
     private static var fullHello: Hello {
         var hello = hello
-        (hello.wire, hello.levels, hello.software) = (WireVersions(13, 14), levels, "0.1.0")
+        (hello.wire, hello.levels, hello.software) = (WireVersions(14, 15), levels, "1.0.0")
         (hello.host, hello.port, hello.rpcPort, hello.httpPort) = ("h", 5, 6, 7)
         (hello.number, hello.receiver, hello.wantsNodes) = (NodeID(8), NodeID(9), true)
         hello.advertised = AdvertisedAddresses(
@@ -221,7 +221,7 @@ enum FrameSamples {
             incarnation: 4,
             nodes: [5, 6]
         )
-        (reply.wire, reply.levels, reply.software) = (WireVersions(13, 14), levels, "0.1.0")
+        (reply.wire, reply.levels, reply.software) = (WireVersions(14, 15), levels, "1.0.0")
         return reply
     }
 

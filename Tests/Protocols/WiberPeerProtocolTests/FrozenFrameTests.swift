@@ -7,7 +7,7 @@ import WiberBase
 
 @Suite("Frozen formats: the peer protocol")
 struct FrozenFrameTests {
-    private static let version: UInt8 = 13
+    private static let version: UInt8 = 14
 
     @Test func `every kind of frame has its recorded bytes`() throws {
         let stamp = LogicalTime(hlc: Timestamp(2), lamport: 3)

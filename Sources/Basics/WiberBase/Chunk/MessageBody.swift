@@ -99,8 +99,8 @@ public struct MessageBody {
 
     /// Decodes the body of a stored message, and replaces an invalid subject with underscores.
     ///
-    /// Releases before 0.3 could import any bytes as a subject. The replacement has the same length,
-    /// so the sizes that the log and a backup have recorded stay true.
+    /// Archives and backups of commit c7260db3 can have any bytes as a subject. The replacement has
+    /// the same length, so the sizes that the log and a backup have recorded stay true.
     @inline(__always)
     public static func decode(stored bytes: UnsafeRawBufferPointer) -> MessageBody? {
         guard var body = try? decode(bytes) else { return nil }

@@ -1,4 +1,4 @@
-/// Validates the release names that nodes exchange, such as `0.1.0`.
+/// Validates the release names that nodes exchange, such as `1.2.0`.
 public enum SoftwareName {
     /// The maximum length of a name, in bytes.
     public static let lengthMax = 63

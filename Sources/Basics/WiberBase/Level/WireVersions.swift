@@ -8,7 +8,7 @@ public struct WireVersions: Hashable, Sendable, CustomStringConvertible {
     public let highest: UInt8
 
     /// The versions that this release supports.
-    public static let supported = WireVersions(13, 13)
+    public static let supported = WireVersions(14, 14)
     /// The version in the header of handshake frames.
     ///
     /// It never changes, so that any two releases can negotiate. Later releases may only append

@@ -80,7 +80,7 @@ public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
     /// Returns the description, with any detail after it; nats-server has the same where it can.
     public func text(_ detail: String) -> String {
         guard !detail.isEmpty else { return summary }
-        // A node of release 0.1 uses this code only for delays, and does not say so in the detail.
+        // The summary is about delays, so it does not fit the other headers that use this code.
         if self == .headerRefused, detail.utf8.starts(with: "Invalid ".utf8) { return detail }
         return summary + (self == .rollupInBatch ? " " : ": ") + detail
     }

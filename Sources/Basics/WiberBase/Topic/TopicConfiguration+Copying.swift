@@ -50,8 +50,6 @@ extension TopicConfiguration {
             case consuming = 1
             /// It does not, and the origin keeps no messages for it.
             case passive = 2
-            /// It was created at feature level 1, and is passive unless the origin is in this cluster.
-            case legacy = 3
 
             /// Creates the mode that a user has chosen; `nil` is no choice.
             public init(consumes: Bool?) {
@@ -87,7 +85,7 @@ extension TopicConfiguration {
         public var isRemote: Bool { !remote.isEmpty || !importPrefix.isEmpty }
 
         /// Whether the settings forbid the copy to change an origin in another cluster.
-        public var isPassive: Bool { mode == .passive || mode == .legacy }
+        public var isPassive: Bool { mode == .passive }
 
         /// The deliver prefix with one dot at its end, or `$JS.` if there is none.
         public var deliverStart: ByteString {
@@ -164,11 +162,6 @@ extension TopicConfiguration {
             if case .some = mirror { true } else { !sources.isEmpty }
         }
 
-        /// The lowest feature level that can store these settings.
-        public var level: FeatureLevel {
-            origins.contains { $0.isRemote && $0.mode != .legacy } ? .second : .base
-        }
-
         /// Changes the mirror's origin, or each source.
         public mutating func updateOrigins(_ change: (inout Origin) -> Void) {
             if var origin = mirror {
@@ -182,19 +175,10 @@ extension TopicConfiguration {
         public mutating func inheritModes(of old: Copying) {
             let modes = Dictionary(old.origins.map { ($0.key, $0.mode) }) { first, _ in first }
             updateOrigins { origin in
-                guard origin.isRemote, let mode = modes[origin.key] else { return }
-                if origin.mode == .standard || origin.mode == .passive && mode == .legacy {
-                    origin.mode = mode
+                guard origin.isRemote, origin.mode == .standard, let mode = modes[origin.key] else {
+                    return
                 }
-                if origin.mode == .legacy { origin.deliverPrefix = "" }
-            }
-        }
-
-        /// Gives the external origins the behavior of release 0.1, unless they must consume.
-        public mutating func fallBackToBaseLevel() {
-            updateOrigins { origin in
-                guard origin.isRemote, origin.mode != .consuming else { return }
-                (origin.mode, origin.deliverPrefix) = (.legacy, "")
+                origin.mode = mode
             }
         }
     }

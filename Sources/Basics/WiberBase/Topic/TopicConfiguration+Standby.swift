@@ -113,15 +113,4 @@ extension TopicConfiguration {
 
     /// Whether the lists of the JetStream API omit the topic, because no tool may copy it alone.
     public var isHidden: Bool { owner != nil || primary != nil }
-
-    /// The lowest feature level that can store these settings.
-    public var level: FeatureLevel {
-        if isDormant || intended.startsParked { return .third }
-        if case .following(_, _, _, .some) = phase { return .third }
-        if fork != nil || saved != nil || intended.stream.queue != nil { return .third }
-        let isNew =
-            isStandby || primary != nil || !borrowed.folders.isEmpty
-            || stream.raisedMaxBytes > 0
-        return isNew ? .second : stream.copying.level
-    }
 }

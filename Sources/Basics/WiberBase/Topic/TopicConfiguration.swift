@@ -140,7 +140,7 @@ public struct TopicConfiguration: Equatable, Sendable {
 
     /// The subject that readers see for a message that is stored without one.
     ///
-    /// It ignores an invalid ``ownSubject``, which releases before 0.3 could import.
+    /// It ignores an invalid ``ownSubject``, which backups of commit c7260db3 can have.
     public var defaultSubject: ByteString {
         guard let ownSubject, Self.isValidName(ownSubject.utf8) else { return name }
         return ownSubject

@@ -21,7 +21,7 @@ extension TopicStatus {
                 if !origin.remote.isEmpty { json.field("remote", origin.remote) }
                 if !origin.importPrefix.isEmpty { json.field("api", origin.importPrefix) }
                 if !origin.deliverPrefix.isEmpty { json.field("deliver", origin.deliverPrefix) }
-                if origin.isPassive, origin.importPrefix.isEmpty || origin.mode == .passive {
+                if origin.isPassive {
                     json.field("consume", false)
                 } else if origin.mode == .consuming {
                     json.field("consume", true)

@@ -32,7 +32,6 @@ package final class CommandRouter {
     let reports: TopicReports
     let quotas: AccountQuotas
     private let barrier: ApplyBarrier
-    private let levels: FeatureLevels
     package let rules: MetaRules
     unowned var delegate: (any ClusterDelegate)?
 
@@ -90,7 +89,6 @@ package final class CommandRouter {
         self.reports = reports
         self.quotas = quotas
         self.barrier = barrier
-        self.levels = levels
         rules = MetaRules(
             meta,
             placement,
@@ -110,7 +108,7 @@ package final class CommandRouter {
             return shard.finishCommand(token, AdminOutcome(cause))
         }
         adminTasks[token] = AdminTask(
-            work: .command(.meta, levels.adapted(command).encoded),
+            work: .command(.meta, command.encoded),
             deadline: shard.now + Self.commandTimeout,
             awaitsAllNodes: command.changesOnlyTopic,
             nextAttempt: shard.now
@@ -359,7 +357,6 @@ package final class CommandRouter {
             guard let peerIndex = peers.index(of: node) else { return }
             var reply = reply
             reply.request = request
-            if meta.state.level < .third { reply.code = nil }
             links.send(.commandReply(reply), to: peerIndex)
         }
     }

@@ -32,11 +32,9 @@ package final class MetaRules {
 
     /// Returns a command as the leader would propose it, after all checks on its way there.
     package func proposal(for requested: MetaCommand) throws(CommandRefusal) -> MetaCommand {
-        let sent = levels.adapted(requested)
-        if let cause = refusal(bySender: requested) ?? Self.refusal(ofSize: sent.encoded.count) {
-            throw cause
-        }
-        let command = resolve(sent) ?? sent
+        let size = requested.encoded.count
+        if let cause = refusal(bySender: requested) ?? Self.refusal(ofSize: size) { throw cause }
+        let command = resolve(requested) ?? requested
         if let cause = refusal(byLeader: command, noting: { _, _ in }) { throw cause }
         return command
     }

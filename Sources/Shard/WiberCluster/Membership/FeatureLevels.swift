@@ -85,17 +85,6 @@ package final class FeatureLevels {
             && (!meta.state.isFormed || obstacle(to: level, needsRecords: false) == nil)
     }
 
-    /// Returns a command in the form of release 0.1 if a node is known to lack its level.
-    ///
-    /// That form is permanent, so a node that is merely down must not cause it.
-    func adapted(_ command: MetaCommand) -> MetaCommand {
-        let level = command.level
-        guard level > meta.level, !isAboutToReach(level) else { return command }
-        let known = meta.state.nodes.compactMap { announced(by: $0)?.levels ?? $0.levels }
-        let isHeld = (known + [shard.configuration.formats.levels]).contains { $0.max < level }
-        return isHeld ? command.atBaseLevel : command
-    }
-
     /// The reason why this node cannot run at `level`, or `nil` if it can.
     func ownConflict(with level: FeatureLevel) -> LevelConflict? {
         let isHeld =

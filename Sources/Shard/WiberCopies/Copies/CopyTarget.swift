@@ -96,8 +96,7 @@ final class CopyTarget {
     }
 
     /// Shows a problem in the topic's status, or that there is none.
-    func report(_ given: OriginStatus.Problem?) {
-        let problem = context.lower.cluster.meta.level > .base ? given : given?.atBaseLevel
+    func report(_ problem: OriginStatus.Problem?) {
         guard problem != status.problem else { return }
         status.problem = problem
         groups.markActive(slot)  // The next report of the topic has the news.

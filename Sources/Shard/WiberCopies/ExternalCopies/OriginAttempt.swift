@@ -243,12 +243,9 @@ final class OriginAttempt {
     private func create() {
         let (target, token) = (context.target, context.links.randomToken())
         let mayBeDurable = origin?.removesAcknowledged ?? true
-        // A copy of release 0.1 may be permitted nothing but its reply subjects.
         let start =
             channel.route.remote.map { "\($0.inboxPrefix)." }
-            ?? (target.origin.mode == .legacy
-                ? Sourcing.replyStart
-                : "\(target.origin.deliverStart)\(target.isMirror ? "M" : "S").")
+            ?? "\(target.origin.deliverStart)\(target.isMirror ? "M" : "S")."
         var request = SourcingRequest(
             stream: stream,
             name: mayBeDurable ? context.durableName : "JS_READ_\(token)",

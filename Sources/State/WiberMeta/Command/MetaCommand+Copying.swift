@@ -11,10 +11,15 @@ import WiberBase
 ///
 /// The prefix of an imported API takes the place of the remote, and is followed by a dot.
 ///
-/// Feature level 2 adds a second setting, which has the mode (8 bits) and the deliver prefix of each
-/// external origin. Without it, these origins have the mode `legacy`.
+/// A second setting has the mode (8 bits) and the deliver prefix of each external origin.
 extension TopicConfiguration.Copying {
     private typealias Transform = TopicConfiguration.Transform
+
+    /// The mode of an origin that has none, which occurs only in backups of commit c7260db3.
+    ///
+    /// Those backups may also lack the second setting. Such a copy consumed an origin in another
+    /// account, but not one in another cluster.
+    private static let unsetMode: UInt8 = 3
 
     var encoded: [UInt8] {
         let flags = [
@@ -57,10 +62,11 @@ extension TopicConfiguration.Copying {
         var all = origins
         for index in all.indices where all[index].isRemote {
             let number = try reader.integer(UInt8.self)
-            guard let mode = TopicConfiguration.Origin.Mode(rawValue: number) else {
+            if let mode = TopicConfiguration.Origin.Mode(rawValue: number) {
+                all[index].mode = mode
+            } else if number != Self.unsetMode {
                 throw .invalid(field: "mode", value: UInt64(number))
             }
-            all[index].mode = mode
             all[index].deliverPrefix = try reader.byteString(limit: 255)
         }
         if mirror == nil { sources = all } else { mirror = all.first }
@@ -83,7 +89,7 @@ extension TopicConfiguration.Copying {
             } else {
                 origin.remote = place
             }
-            if origin.isRemote { origin.mode = .legacy }
+            if !origin.remote.isEmpty { origin.mode = .passive }  // See `unsetMode`.
             origin.startSequence = try reader.integer()
             origin.startTime = try reader.identifier()
             origin.filter = try reader.byteString(limit: 4_096)

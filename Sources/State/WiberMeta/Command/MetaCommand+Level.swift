@@ -8,28 +8,12 @@ extension MetaCommand {
     /// still be able to read that it is now too old.
     public var level: FeatureLevel {
         switch self {
-        case .form, .bindStore, .deleteTopic, .move, .resize, .settled, .drain, .addNode,
-            .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic, .expireTopic,
-            .announce, .raise, .recovered, .abandonRestore, .storeAccount:
+        case .form, .bindStore, .createTopic, .updateTopic, .deleteTopic, .move, .resize, .settled,
+            .drain, .addNode, .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic,
+            .expireTopic, .announce, .raise, .recovered, .lostTopic, .abandonRestore, .storeAccount,
+            .promote, .note, .failover, .changeUsers:
             .base
-        case .createTopic(let topic, _), .updateTopic(_, _, let topic), .lostTopic(let topic):
-            topic.level
-        case .promote, .note: .second
-        case .failover, .changeUsers: .third
         case .markTestLevel: .test
-        }
-    }
-
-    /// The command as release 0.1 would have made it, as far as that keeps its explicit settings.
-    public var atBaseLevel: MetaCommand {
-        switch self {
-        case .createTopic(var topic, let replicas) where !topic.hasStoredSettings:
-            topic.stream.copying.fallBackToBaseLevel()
-            return .createTopic(topic, replicas: replicas)
-        case .updateTopic(let group, let old, var new):
-            new.stream.copying.fallBackToBaseLevel()
-            return .updateTopic(group, from: old, to: new)
-        default: return self
         }
     }
 

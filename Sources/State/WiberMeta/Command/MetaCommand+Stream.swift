@@ -50,11 +50,11 @@ extension MetaCommand {
     private static let phaseTag: UInt8 = 134
     /// The tag of the borrowed archive: its end, and then the folders as strings.
     private static let borrowedTag: UInt8 = 135
-    /// The tags of level 3: the flag of a parked topic, a fork, and a saved topic's name and count.
+    /// The tags of the flag of a parked topic, a fork, and a saved topic's name and count.
     private static let parkedTag: UInt8 = 136
     private static let forkTag: UInt8 = 137
     private static let savedTag: UInt8 = 138
-    /// The tag of a job queue, at level 3: the part, the key's token and the age of dead jobs.
+    /// The tag of a job queue: the part, the key's token and the age of dead jobs.
     private static let queueTag: UInt8 = 139
     private static let overheadMax: UInt64 = 1 << 10
 
@@ -79,7 +79,7 @@ extension MetaCommand {
         if stream.copying != TopicConfiguration.Copying() {
             settings.append((copyingTag, stream.copying.encoded))
         }
-        if stream.copying.level > .base {
+        if stream.copying.origins.contains(where: \.isRemote) {
             settings.append((originModesTag, stream.copying.encodedModes))
         }
         for (key, text) in stream.metadata.sorted(by: { $0.key < $1.key }) {

@@ -37,7 +37,7 @@ public struct Silence: Equatable, Sendable {
     }
 }
 
-/// A fact that the doctor needs on every node, from feature level 2 on (decision 96).
+/// A fact that the doctor needs on every node (decision 96).
 ///
 ///     note     fields
 ///     silence  1, the five strings of the scope, the reason, created u64, until u64

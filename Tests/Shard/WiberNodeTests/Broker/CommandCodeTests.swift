@@ -1,6 +1,5 @@
 import Testing
 import WiberBase
-import WiberJetStream
 import WiberMeta
 import WiberShardContext
 
@@ -21,11 +20,7 @@ struct CommandCodeTests {
     @Test func `a refusal has the same code on every node`() {
         let harness = NodeHarness(NodeHarness.Options())
         #expect(harness.publish(node: 0, "news", "first") == 1)
-        #expect(
-            harness.run {
-                harness.machines.allSatisfy { $0.core?.cluster.meta.state.level == .third }
-            }
-        )
+        #expect(harness.run { harness.isSettled("news") })
         var rival = TopicConfiguration(name: "rival", replicas: 1)
         rival.subjects = ["news"]
         let cases: [(AdminCommand, ErrorCode)] = [
@@ -40,23 +35,5 @@ struct CommandCodeTests {
         for (command, code) in cases {
             #expect(codes(of: command, harness) == [code, code, code], "\(command)")
         }
-    }
-
-    @Test func `a queue that needs an upgrade is not refused for its placement`() throws {
-        var options = NodeHarness.Options()
-        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
-        let harness = NodeHarness(options)
-        #expect(harness.publish(node: 0, "news", "first") == 1)
-        let response = harness.response(to: try QueuePlan("mail").requests[0])
-        #expect(response.contains("needs feature level 3") && !response.contains("placement"))
-    }
-
-    @Test func `a leader sends no code while a node of an earlier release may receive it`() {
-        var options = NodeHarness.Options()
-        options.release = Release(name: "0.2", levels: LevelRange(.base, .second))
-        let harness = NodeHarness(options)
-        #expect(harness.publish(node: 0, "news", "first") == 1)
-        let found = codes(of: .remove(topic: "news", Sequence(9)), harness)
-        #expect(found.map(\.rawValue).sorted() == ["BAD_STATE", "BAD_STATE", "NO_MESSAGE"])
     }
 }

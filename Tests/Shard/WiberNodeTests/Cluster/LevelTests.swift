@@ -201,20 +201,20 @@ struct LevelTests {
     @Test func `nodes use the highest protocol version that both support`() throws {
         let harness = harness(.new)
         var next = Release.new
-        next.wire = WireVersions(13, 14)
+        next.wire = WireVersions(14, 15)
         change(harness, 0, to: next)
         #expect(harness.run { isReady(harness) })
         change(harness, 1, to: next)
         #expect(harness.run { isReady(harness) })
         let core = try #require(harness.machines[0].core)
-        #expect(core.peers.dropFirst().map(\.wireVersion) == [14, 13])
+        #expect(core.peers.dropFirst().map(\.wireVersion) == [15, 14])
         #expect(harness.publish(node: 0, "news", "b") != nil)
         #expect(harness.run { harness.isSettled("news") })
 
-        next.wire = WireVersions(14, 14)
+        next.wire = WireVersions(15, 15)
         change(harness, 0, to: next)
         harness.run(for: .seconds(5))
-        let expected = "Node n1 supports peer protocol version 14, but node n3 supports version 13"
+        let expected = "Node n1 supports peer protocol version 15, but node n3 supports version 14"
         #expect(
             harness.logLines.contains {
                 $0.contains("n3: peer handshake rejected") && $0.contains(expected)

@@ -8,14 +8,11 @@ import WiberShardContext
 /// The origins are in the cluster's own domain, which a copy reads like any other.
 @Suite("Mirrors and sources of a JetStream domain")
 struct ExternalCopyTests {
-    private func cluster(
-        _ settings: String,
-        release: Release = .current,
-        seed: UInt64 = 1
-    ) -> NodeHarness {
+    private func cluster(_ settings: String, seed: UInt64 = 1) -> NodeHarness {
         var options = NodeHarness.Options()
         options.seed = seed
-        (options.nodes, options.release, options.jetStream.domain) = (1, release, "home")
+        options.nodes = 1
+        options.jetStream.domain = "home"
         let harness = NodeHarness(options)
         #expect(harness.becomesReady(0))
         harness.stream("S", #""subjects":["s.>"],\#(settings)"#)
@@ -71,18 +68,15 @@ struct ExternalCopyTests {
         #expect(harness.reaches("S", 0) && harness.originSequences("A") == [1, 2, 3, 4, 5])
     }
 
-    @Test func `a copy of release 0.1 consumes its origin only when it is told to`() {
-        let harness = cluster(#""retention":"workqueue""#, release: .old)
-        let settings = #""sources":[\#(origin(#","deliver":"up""#))]"#
-        harness.stream("A", settings)
+    @Test func `a passive copy consumes its origin only when it is told to`() {
+        let harness = cluster(#""retention":"workqueue""#)
+        harness.stream("A", #""sources":[\#(origin(#","wiber_consume":false"#))]"#)
         harness.store(letters: "ab")
         #expect(harness.reaches("A", 2))
-        harness.kill(0)
-        harness.machines[0].release = .current
-        harness.start(0)
-        #expect(harness.becomesReady(0))
-        // An application declares its streams at each start.
-        for verb in ["CREATE", "UPDATE"] { harness.stream("A", settings, verb: verb) }
+        // An application declares its streams at each start, and may not know the mode.
+        for verb in ["CREATE", "UPDATE"] {
+            harness.stream("A", #""sources":[\#(origin())]"#, verb: verb)
+        }
         harness.store(letters: "c")
         #expect(harness.reaches("A", 3))
         harness.run(for: .seconds(5))
@@ -93,7 +87,7 @@ struct ExternalCopyTests {
     }
 
     @Test(arguments: [false, true])
-    func `a topic of the configuration file waits for the feature level`(nodeFails: Bool) {
+    func `a copy in the configuration file consumes its origin`(nodeFails: Bool) {
         var options = NodeHarness.Options()
         var (queue, copy) = (
             TopicConfiguration(name: "s", replicas: 3), TopicConfiguration(name: "a", replicas: 3)
@@ -107,7 +101,6 @@ struct ExternalCopyTests {
             #expect(harness.run { harness.machines[0].core?.meta.isFormed == true })
             harness.kill(2)
             harness.run(for: .seconds(10))
-            #expect(harness.machines[0].core?.meta.level == .base)
             harness.start(2)
         }
         #expect(harness.becomesReady(0) && harness.shows("s", #""consumer_count":1"#))

@@ -52,7 +52,7 @@ struct FrozenMetaTests {
         return sample
     }
 
-    /// The settings of feature level 3.
+    /// The settings of a failover.
     private static var inert: TopicConfiguration {
         var sample = topic("t", [])
         sample.phase = .frozen(topic("t", ["s"]), history: UniqueID(high: 3, low: 4))
@@ -63,7 +63,7 @@ struct FrozenMetaTests {
         return sample
     }
 
-    /// The other settings of feature level 2.
+    /// The settings of a standby, a borrowed archive and a raised limit.
     private static var standby: TopicConfiguration {
         var sample = topic("t", [])
         sample.phase = .following(
@@ -90,7 +90,7 @@ struct FrozenMetaTests {
         (sample.stream.metadata, sample.stream.inheritedSubjects) = (["k": "v", "a": ""], ["i"])
         sample.stream.retentionPolicy = .workQueue
         var imported = TopicConfiguration.Origin(name: "other")
-        (imported.importPrefix, imported.mode) = ("JS.shop", .legacy)
+        imported.importPrefix = "JS.shop"
         sample.stream.copying.sources = [origin, imported]
         sample.stream.copying.transform = .init(source: "a.*", destination: "b.*")
         sample.stream.copying.republish = .init(.init(source: "c", destination: "d"))
@@ -105,10 +105,10 @@ struct FrozenMetaTests {
         return sample
     }
 
-    /// The sources of feature level 2, with each mode and a local one between them.
+    /// A source with each mode, and a local one between them.
     private static var withModes: TopicConfiguration {
         var sample = topic("t", [])
-        let modes: [TopicConfiguration.Origin.Mode] = [.standard, .consuming, .passive, .legacy]
+        let modes: [TopicConfiguration.Origin.Mode] = [.standard, .consuming, .passive]
         sample.stream.copying.sources = modes.map { mode in
             var source = TopicConfiguration.Origin(name: "s\(mode.rawValue)")
             (source.remote, source.mode) = ("east", mode)
@@ -124,7 +124,7 @@ struct FrozenMetaTests {
         (origin.remote, origin.startSequence, origin.startTime) = ("east", 8, Timestamp(9))
         (origin.filter, origin.transforms) = ("f", [.init(source: "g", destination: "h")])
         origin.consumer = .init(name: "c", deliverSubject: "to")
-        origin.mode = .legacy
+        origin.mode = .passive
         return origin
     }
 
@@ -242,6 +242,20 @@ struct FrozenMetaTests {
         #expect(differences == [])
     }
 
+    @Test func `an origin without a mode in a backup of commit c7260db3 keeps its behavior`() throws
+    {
+        let copying = Self.numbered.stream.copying
+        #expect(copying.sources.map(\.mode) == [.passive, .standard])
+        let unset: [UInt8] = [3, 0, 0, 0, 0]
+        try (copying.encoded + unset + unset).withUnsafeBytes { bytes in
+            var reader = ByteReader(bytes)
+            var decoded = try TopicConfiguration.Copying(&reader)
+            #expect(decoded == copying, "without the setting for modes")
+            try decoded.decodeModes(&reader)
+            #expect(decoded == copying && reader.remaining == 0)
+        }
+    }
+
     /// The log stores the position of a mirror or a source under this key.
     @Test func `the key of an origin does not change`() {
         #expect(Self.origin.key == 3_235_528_991_414_812_891)
@@ -251,7 +265,7 @@ struct FrozenMetaTests {
         var state = MetaState.formed(nodes: 4)
         let commands: [MetaCommand] = [
             .bindStore(node: NodeID(1), storeID: UniqueID(high: 4, low: 5)),
-            .announce(NodeID(1), LevelRange(.base, .base), software: "0.1.0"),
+            .announce(NodeID(1), LevelRange(.base, .base), software: "1.0.0"),
             .tagNode(NodeID(2), tags: ["ssd"]), .createTopic(topic("t"), replicas: [NodeID(1)]),
             .claimTopic(GroupID(5), TopicClaim(term: Term(3), round: 2)),
             .move(GroupID(5), to: [NodeID(2)]),

@@ -24,7 +24,7 @@ struct MetaCommandTests {
         .tagNode(NodeID(2), tags: ["ssd", "zone:a"]), .tagNode(NodeID(2), tags: []),
         .createTopic(limited, replicas: [NodeID(1)]),
         .announce(NodeID(2), LevelRange(.base, FeatureLevel(rawValue: 2)), software: nil),
-        .announce(NodeID(2), LevelRange(.base, .base), software: "0.2.0-rc.1"),
+        .announce(NodeID(2), LevelRange(.base, .base), software: "1.1.0-rc.1"),
         .raise(FeatureLevel(rawValue: 2)), .recovered(from: sampleCluster), .lostTopic(full),
         .markTestLevel,
         .storeAccount(AccountRecord(name: .system, issuedAt: 5, token: "jwt")),

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberConfig
+import WiberNIO
 import WiberShardContext
 import WiberTerminal
 
@@ -63,6 +64,7 @@ struct ClusterCommand: AsyncParsableCommand {
                 }
                 cluster = try readConfiguration(config)
                 path = config
+                try requireKnownFormats(in: data ?? cluster.dataDirectory)
                 let existing = nodes(in: data ?? cluster.dataDirectory)
                 if !existing.isSubset(of: cluster.nodes.map(\.name)) {
                     Terminal.printError(
@@ -104,6 +106,7 @@ struct ClusterCommand: AsyncParsableCommand {
             }
             let new = ClusterConfiguration.local(nodes: nodes ?? 3)
             let folder = data ?? new.dataDirectory
+            try requireKnownFormats(in: folder)
             let path = folder + "/cluster.yaml"
             if FileManager.default.fileExists(atPath: path) {
                 let found = try readConfiguration(path)
@@ -123,6 +126,18 @@ struct ClusterCommand: AsyncParsableCommand {
                 throw ValidationError(difference(new, existing, in: folder))
             }
             return (new, try write(new, into: folder))
+        }
+
+        /// Refuses the data of another format, before a file is written or a node is started.
+        private func requireKnownFormats(in folder: String) throws {
+            do {
+                for node in nodes(in: folder).sorted() {
+                    try DataDirectory.requireKnownFormat(at: folder + "/" + node)
+                }
+            } catch {
+                Terminal.printError("wiber: \(error)")
+                throw ExitCode(1)
+            }
         }
 
         /// The nodes that have data in a folder.

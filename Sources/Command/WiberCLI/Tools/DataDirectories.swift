@@ -12,16 +12,23 @@ import WiberTerminal
 /// Finds and locks the directories for the `wiber data` commands.
 enum DataDirectories {
     /// The directory itself if it is a node's, and otherwise the node directories inside it.
+    ///
+    /// A directory of another format is refused here, so that no command takes it for damaged.
     static func find(_ directory: String, _ output: OutputFormat) throws -> [String] {
         let manager = FileManager.default
-        if isNode(directory) { return [directory] }
         let names = (try? manager.contentsOfDirectory(atPath: directory)) ?? []
-        let nodes = names.sorted().map { directory + "/" + $0 }.filter(isNode)
+        let inner = names.sorted().map { directory + "/" + $0 }
+        let nodes = isNode(directory) ? [directory] : inner.filter(isNode)
         guard !nodes.isEmpty else {
             throw output.failure(
                 .badArguments,
                 "\(directory) is not a data directory. Pass a path such as wiber-data/n1."
             )
+        }
+        do {
+            for node in nodes { try DataDirectory.requireKnownFormat(at: node) }
+        } catch {
+            throw output.failure(.badState, "\(error)")
         }
         return nodes
     }

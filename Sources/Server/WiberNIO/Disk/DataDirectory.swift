@@ -3,12 +3,14 @@ import CoreFoundation
 import Glibc
 public import WiberLog
 
-/// A failure to create or lock a data directory.
+/// A failure to create, lock or accept a data directory.
 public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
     /// Another process holds the lock.
     case inUse(path: String, processID: Int?)
     /// A system call failed.
     case disk(DiskError)
+    /// The directory has a format that this release cannot read.
+    case format(path: String, LogError)
 
     /// The cause, with advice for the operator.
     public var description: String {
@@ -22,6 +24,7 @@ public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
                 + " For a volume on Kubernetes, set `fsGroup: \(getegid())` in the pod's"
                 + " securityContext."
         case .disk(let error): "\(error)"
+        case .format(let path, let error): "Cannot use \(path). \(error)"
         }
     }
 }
@@ -42,8 +45,10 @@ public final class DataDirectory: Sendable {
 
     /// Creates the directory and its parents if needed, locks it, and writes `wiber.pid`.
     ///
-    /// - Throws: ``DataDirectoryError`` if another process holds the lock or a system call fails.
+    /// - Throws: ``DataDirectoryError`` if the directory has another format, another process holds
+    ///   the lock, or a system call fails.
     public init(path: String) throws(DataDirectoryError) {
+        try Self.requireKnownFormat(at: path)
         self.path = path
         try Self.makeAll(path)
         disk = PosixDisk(root: path)
@@ -71,6 +76,15 @@ public final class DataDirectory: Sendable {
     }
 
     deinit { close(lock) }
+
+    /// Refuses a directory of another format, and leaves it unchanged for the build that wrote it.
+    ///
+    /// - Throws: ``DataDirectoryError/format(path:_:)``.
+    public static func requireKnownFormat(at path: String) throws(DataDirectoryError) {
+        if let error = Superblock.formatRefusal(on: PosixDisk(root: path)) {
+            throw .format(path: path, error)
+        }
+    }
 
     /// Deletes `wiber.pid`, as the last step of an orderly shutdown.
     public func removeProcessID() { unlink(path + "/wiber.pid") }

@@ -46,6 +46,14 @@ public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
         \(RecoveryAdvice.page).
         """
 
+    /// The way out for earlier data, which relies on the readers for backups of commit c7260db3.
+    private static let bridgeAdvice = """
+        To keep the data, start the build of commit c7260db3 on it, and run that build's \
+        `wiber backup --all-accounts --to BACKUP`. Then start this binary with an empty data \
+        directory, and run `wiber restore BACKUP --all-accounts`. To restore the stored users \
+        too, add --users --admins.
+        """
+
     /// The cause, with advice for the operator.
     public var description: String {
         switch self {
@@ -66,9 +74,8 @@ public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
             "The data directory belongs to node \(found), not to \(expected). Use the"
                 + " directory of \(expected), or start node \(found)."
         case .unknownFormat(let version, _) where version < Superblock.formatVersion:
-            "The data directory has format \(version), which was never released. This binary"
-                + " needs format \(Superblock.formatVersion). Start with an empty directory. To"
-                + " keep the messages, run `wiber backup` with the old binary first."
+            "The data directory was written by an earlier build of Wiber, whose format"
+                + " \(version) this binary cannot read. Nothing was changed. \(Self.bridgeAdvice)"
         case .unknownFormat(let version, let writer):
             "The data directory has format \(version), but this binary supports formats only"
                 + " up to \(Superblock.formatVersion). Use the release that wrote it"

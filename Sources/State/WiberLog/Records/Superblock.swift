@@ -20,7 +20,7 @@ public import WiberBase
 /// needed.
 public struct Superblock: Equatable, Sendable {
     /// The only format version that this release reads and writes.
-    public static let formatVersion: UInt64 = 7
+    public static let formatVersion: UInt64 = 8
     /// The file, relative to the data directory.
     package static let path = "super"
 
@@ -44,6 +44,23 @@ public struct Superblock: Equatable, Sendable {
     public internal(set) var level = FeatureLevel.base
     /// The release that last opened the directory, or empty if it is unknown.
     public internal(set) var software = ""
+}
+
+extension Superblock {
+    /// Returns the error for a directory of a format that this release cannot read, or `nil`.
+    ///
+    /// It writes nothing, so it can run before the directory is locked. A missing, unreadable or
+    /// damaged superblock gives `nil`, and is reported when the log is opened.
+    public static func formatRefusal(on disk: any Disk) -> LogError? {
+        var records = RecordRecovery(disk)
+        do throws(LogError) {
+            _ = try records.superblock()
+            return nil
+        } catch {
+            guard case .unknownFormat = error else { return nil }
+            return error
+        }
+    }
 }
 
 extension Superblock: TwoCopyRecord {

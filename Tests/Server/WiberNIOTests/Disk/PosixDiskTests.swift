@@ -128,6 +128,22 @@ struct PosixDiskTests {
         #expect(DataDirectory.processID(in: root) == nil)
     }
 
+    @Test func `a directory of an earlier build is refused before anything is written`() throws {
+        let disk = PosixDisk(root: makeRoot())
+        var record = Array("WSB1".utf8) + [UInt8](repeating: 0, count: 4_092)
+        record.setInteger(UInt64(1), at: 8)
+        record.setInteger(UInt64(7), at: 16)
+        record.setInteger(CRC32C.checksum(record, in: 8..<record.count), at: 4)
+        try disk.create("super")
+        try disk.write("super", at: 0, record + record)
+        let error = #expect(throws: DataDirectoryError.self) {
+            _ = try DataDirectory(path: disk.root)
+        }
+        #expect(error?.description.contains("earlier build") == true)
+        #expect(try disk.list("") == ["super"])
+        #expect(try disk.read("super", at: 0, count: 1 << 14) == record + record)
+    }
+
     @Test func `a log can be written and opened again`() throws {
         let disk = PosixDisk(root: makeRoot())
         let identity = LogIdentity(

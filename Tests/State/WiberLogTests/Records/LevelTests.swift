@@ -55,14 +55,42 @@ struct LevelTests {
         #expect(try LogCheck.run(disk, levels: new.levels).findings.isEmpty)
     }
 
-    @Test func `a directory of an unreleased format is refused`() throws {
+    @Test(arguments: [3, 7] as [UInt64], [false, true])
+    func `a directory of an earlier build is refused, and the error names the way out`(
+        format: UInt64,
+        isFirstCopyDamaged: Bool
+    ) throws {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: new)
-        var bytes = Array(disk.bytes(Superblock.path).prefix(Superblock.recordSize))
-        bytes.setInteger(UInt64(3), at: 16)
-        bytes.setInteger(CRC32C.checksum(bytes, in: 8..<bytes.count), at: 4)
-        disk.set(Superblock.path, bytes + bytes)
-        #expect(refusal(disk, new).contains("has format 3, which was never released"))
+        #expect(Superblock.formatRefusal(on: disk) == nil)
+        var copy = Array(disk.bytes(Superblock.path).prefix(Superblock.recordSize))
+        copy.setInteger(format, at: 16)
+        copy.setInteger(CRC32C.checksum(copy, in: 8..<copy.count), at: 4)
+        var bytes = disk.bytes(Superblock.path)
+        for which in RecordCopy.allCases {
+            let start = Superblock.offset(of: 0, which)
+            bytes.replaceSubrange(start..<start + copy.count, with: copy)
+        }
+        if isFirstCopyDamaged { bytes[100] ^= 1 }
+        disk.set(Superblock.path, bytes)
+
+        let text = refusal(disk, new)
+        for words in ["earlier build", "c7260db3", "wiber backup", "wiber restore"] {
+            #expect(text.contains(words), "\(text)")
+        }
+        #expect(!text.contains("damage") && !text.contains("recover"), "\(text)")
+        #expect(Superblock.formatRefusal(on: disk)?.description == text)
+        #expect(throws: LogError.self) { _ = try LogSalvage(disk) }
+        #expect(try LogRepair.run(disk).repaired.isEmpty)
+        #expect(disk.bytes(Superblock.path) == bytes)
+    }
+
+    @Test func `a missing or damaged superblock is not taken for another format`() throws {
+        let disk = MemoryDisk()
+        #expect(Superblock.formatRefusal(on: disk) == nil)
+        try disk.create(Superblock.path)
+        disk.set(Superblock.path, [UInt8](repeating: 7, count: 2 * Superblock.recordSize))
+        #expect(Superblock.formatRefusal(on: disk) == nil)
     }
 
     private func findings(_ disk: MemoryDisk) -> [String] {

@@ -14,16 +14,12 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     /// Orders by number.
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 
-    /// The level at which every cluster starts, and the only one that release 0.1 supports.
+    /// The level at which every cluster starts, with the formats of the first release (decision 136).
     public static let base = FeatureLevel(rawValue: 1)
-    /// The level of the formats that release 0.2 adds (decision 93).
-    public static let second = FeatureLevel(rawValue: 2)
-    /// The level of the formats that release 0.3 adds (decision 110).
-    public static let third = FeatureLevel(rawValue: 3)
     /// A level that only tests enable, so that upgrades stay tested (docs/testing.md).
     ///
     /// It gates one meta command, `markTestLevel`. Keep it one above the highest supported level.
-    public static let test = FeatureLevel(rawValue: 4)
+    public static let test = FeatureLevel(rawValue: 2)
 }
 
 /// The range of feature levels that a node supports.
@@ -34,9 +30,7 @@ public struct LevelRange: Hashable, Sendable, CustomStringConvertible {
     public let max: FeatureLevel
 
     /// The levels that this release supports.
-    public static let supported = LevelRange(.base, .third)
-    /// The levels that release 0.1 supports.
-    public static let firstRelease = LevelRange(.base, .base)
+    public static let supported = LevelRange(.base, .base)
     /// The supported levels and ``FeatureLevel/test``.
     public static let testing = LevelRange(.base, .test)
 

@@ -9,7 +9,7 @@ extension TopicStatus {
             if configuration.startsParked { json.field("inert", "parked") }
             return
         }
-        // The commands of release 0.2 leave a topic alone only if it has this field.
+        // `wiber apply` leaves a topic with this field alone, even if the field is empty.
         json.field("standby_of", configuration.standbyRemote ?? "")
         json.field("inert_reason", configuration.inertText)
         switch configuration.phase {

@@ -86,7 +86,7 @@ public struct NodeConfiguration: Sendable {
         nodes: [NodeAddress],
         topics: [TopicConfiguration] = [],
         autoCreateTopics: Bool = true,
-        version: String = "0.1.0",
+        version: String = "1.0.0",
         lameDuck: LameDuckConfiguration = LameDuckConfiguration()
     ) {
         self.cluster = cluster

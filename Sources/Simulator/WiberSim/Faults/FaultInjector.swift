@@ -79,7 +79,7 @@ struct FaultInjector {
         case .addNode, .removeNode, .replaceNode, .loseNode:
             NodeFaults(world: world).changeNodes(fault, machineIndex, &random)
         case .upgrade: world.changeRelease(world.machines[machineIndex], to: .testing)
-        case .downgrade: world.changeRelease(world.machines[machineIndex], to: .firstRelease)
+        case .downgrade: world.changeRelease(world.machines[machineIndex], to: .supported)
         case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe:
             DamageFaults(world: world).damage(fault, world.machines[machineIndex], &random)
         case .lostPromise:

@@ -15,7 +15,7 @@ extension World {
         }
         guard settings.levelsVary else { return }
         for machine in machines {
-            machine.levels = random.chance(perMille: 600) ? .firstRelease : .testing
+            machine.levels = random.chance(perMille: 600) ? .supported : .testing
         }
     }
 

@@ -77,7 +77,7 @@ package final class Machine {
     ///
     /// `levelKnown` is the highest level of any release that has run here, and `levelSeen` is the
     /// last active level of this process.
-    var levels = LevelRange.firstRelease
+    var levels = LevelRange.supported
     var levelKnown = FeatureLevel.base
     var levelSeen = FeatureLevel.base
     /// Whether the release is too old for the cluster.

@@ -46,10 +46,10 @@ struct LevelTests {
         let text = WireVersions.conflict("n1", WireVersions(6, 7), "n2", WireVersions(5, 5))
         #expect(text.contains("Node n1 supports peer protocol version 6 to 7"))
         #expect(text.contains("node n2 supports version 5. Start n2 with a newer release"))
-        let conflict = LevelConflict(node: "n3", software: "0.1", levels: one, at: .second)
+        let conflict = LevelConflict(node: "n3", software: "1.0", levels: one, at: .test)
         #expect(
             conflict?.description
-                == "The cluster is at feature level 2, but node n3 (wiber 0.1) supports"
+                == "The cluster is at feature level 2, but node n3 (wiber 1.0) supports"
                 + " only 1. The level cannot be lowered. Start n3 with a release that"
                 + " supports level 2."
         )
@@ -70,7 +70,7 @@ struct LevelTests {
     }
 
     @Test func `a release name is short and printable`() {
-        #expect(SoftwareName.isValid("0.1.0-rc.1+linux"))
+        #expect(SoftwareName.isValid("1.2.0-rc.1+linux"))
         for text in ["", "a b", "a\n", "ä", "a\"b", String(repeating: "x", count: 64)] {
             #expect(!SoftwareName.isValid(text))
         }

@@ -19,7 +19,7 @@ struct ServerInfoTests {
         var info = ServerInfo()
         info.serverID = "abc"
         info.serverName = "n\"1"
-        info.version = "0.1.0"
+        info.version = "1.0.0"
         info.clientID = 5
         info.clientAddress = "[::1]:4222"
         info.urls = ["a:1", "b:2"]
@@ -27,7 +27,7 @@ struct ServerInfoTests {
         #expect(fields["server_id"] as? String == "abc")
         #expect(fields["server_name"] as? String == "n\"1")
         #expect(fields["version"] as? String == ServerInfo.protocolVersion)
-        #expect(fields["wiber_version"] as? String == "0.1.0")
+        #expect(fields["wiber_version"] as? String == "1.0.0")
         #expect(fields["go"] is String, "the Python client nats-core requires it")
         #expect(fields["proto"] as? Int == 1)
         #expect(fields["headers"] as? Bool == true)

@@ -124,7 +124,7 @@ struct StatusTests {
                 + #""tags":["ssd","zone:a"],"replicas":4,"leaders":2,"#
                 + #""since":"2026-11-23T00:36:04.000000001Z","rtt_ms":1.250,"#
                 + #""clock":"unsynchronized","clock_offset_ms":null,"#
-                + #""version":"0.1.0","feature_level_min":1,"feature_level_max":1,"#
+                + #""version":"1.0.0","feature_level_min":1,"feature_level_max":1,"#
                 + #""wire_version_min":5,"wire_version_max":5}]}"#
         )
     }
@@ -151,7 +151,7 @@ struct StatusTests {
             roundTrip: roundTrip,
             levels: levels,
             wire: levels == nil ? nil : WireVersions(5, 5),
-            software: levels == nil ? nil : "0.1.0"
+            software: levels == nil ? nil : "1.0.0"
         )
     }
 }

@@ -13,8 +13,11 @@ import WiberTopic
 
 @Suite("Nodes of different releases in one cluster")
 struct LevelTests {
-    private func harness(_ release: Release = .old, nodes: Int = 3, seed: UInt64 = 1) -> NodeHarness
-    {
+    private func harness(
+        _ release: Release = .current,
+        nodes: Int = 3,
+        seed: UInt64 = 1
+    ) -> NodeHarness {
         var options = NodeHarness.Options()
         options.nodes = nodes
         options.seed = seed
@@ -58,7 +61,7 @@ struct LevelTests {
             #expect(harness.history("news", nodeIndex) == history)
             #expect(harness.machines[nodeIndex].disk.bytes(paths[0]) == before)
         }
-        #expect(harness.run { levels(harness) == [4, 4, 4] })
+        #expect(harness.run { levels(harness) == [2, 2, 2] })
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
@@ -73,9 +76,9 @@ struct LevelTests {
         #expect(
             cluster(harness, 1).contains(#""feature_level_waits_for":"n1 supports only level 1""#)
         )
-        #expect(cluster(harness, 1).contains(#""version":"0.1","feature_level_min":1"#))
+        #expect(cluster(harness, 1).contains(#""version":"1.0","feature_level_min":1"#))
         change(harness, 0, to: .new)
-        #expect(harness.run { levels(harness) == [4, 4, 4] })
+        #expect(harness.run { levels(harness) == [2, 2, 2] })
         #expect(harness.run { isReady(harness) })
         #expect(
             harness.run { harness.machines.allSatisfy { $0.core?.meta.isTestLevelMarked == true } }
@@ -89,7 +92,7 @@ struct LevelTests {
         )
         for nodeIndex in harness.machines.indices { harness.kill(nodeIndex) }
         for nodeIndex in harness.machines.indices { harness.start(nodeIndex) }
-        #expect(harness.run { levels(harness) == [4, 4, 4] })
+        #expect(harness.run { levels(harness) == [2, 2, 2] })
         #expect(harness.publish(node: 1, "news", "b") != nil)
     }
 
@@ -103,8 +106,8 @@ struct LevelTests {
         for nodeIndex in [0, 1] { change(harness, nodeIndex, to: .new) }
         harness.run(for: .seconds(5))
         let nodes = try #require(harness.machines[0].core?.meta.nodes)
-        #expect(nodes.map(\.levels?.max.rawValue) == [4, 4, 1])
-        #expect(nodes.map(\.software) == ["0.2", "0.2", "0.1"])
+        #expect(nodes.map(\.levels?.max.rawValue) == [2, 2, 1])
+        #expect(nodes.map(\.software) == ["1.1", "1.1", "1.0"])
         #expect(harness.machines[0].core?.meta.isTestLevelMarked == false)
         let nodeIndex = try #require(harness.machines.firstIndex { $0.core?.decidesMeta == true })
         let core = try #require(harness.machines[nodeIndex].core)
@@ -121,17 +124,17 @@ struct LevelTests {
         #expect(levels(harness) == [1, 1, 1])
         #expect(cluster(harness, 0).contains(#""feature_level_waits_for":"n4 is down""#))
         #expect(harness.administer(at: 0, .removeNode("n4")) == .done)
-        #expect(harness.run { levels(harness) == [4, 4, 4] })
+        #expect(harness.run { levels(harness) == [2, 2, 2] })
     }
 
     @Test func `a node whose release is too old is refused, and both sides say why`() throws {
         let harness = harness(.new)
-        #expect(harness.run { levels(harness) == [4, 4, 4] })
+        #expect(harness.run { levels(harness) == [2, 2, 2] })
         harness.run(for: .seconds(1))
         // The node's own data directory requires the newer release.
-        change(harness, 1, to: .old)
+        change(harness, 1, to: .current)
         let failure = try #require(harness.machines[1].failure)
-        #expect(failure.contains("The data directory of n2 was written by wiber 0.2"), "\(failure)")
+        #expect(failure.contains("The data directory of n2 was written by wiber 1.1"), "\(failure)")
         #expect(harness.run { harness.publish(node: 0, "news", "b") != nil })
         change(harness, 1, to: .new)
         #expect(harness.run { isReady(harness) })
@@ -139,13 +142,13 @@ struct LevelTests {
 
         // With an empty disk, the node starts, and its peers reject it.
         harness.wipe(2)
-        harness.machines[2].release = .old
+        harness.machines[2].release = .current
         #expect(harness.run { harness.machines.contains { $0.core?.decidesMeta == true } })
         #expect(harness.run { harness.administer(at: 0, .replaceNode("n3", by: nil)) == .done })
         harness.start(2)
         harness.run(for: .seconds(5))
         let core = try #require(harness.machines[2].core)
-        let expected = "The cluster is at feature level 4, but node n3 (wiber 0.1) supports only 1"
+        let expected = "The cluster is at feature level 2, but node n3 (wiber 1.0) supports only 1"
         #expect(core.readiness()?.contains(expected) == true, "\(core.readiness() ?? "")")
         #expect(
             harness.logLines.contains {
@@ -168,16 +171,16 @@ struct LevelTests {
     ) throws {
         let harness = harness(.new, seed: seed)
         // If the superblock does not have the new level yet, the peers reject the node.
-        #expect(harness.run { levels(harness).contains(4) })
+        #expect(harness.run { levels(harness).contains(2) })
         let nodeIndex = Int(seed % 3)
         harness.cutPower(nodeIndex)
-        harness.machines[nodeIndex].release = .old
+        harness.machines[nodeIndex].release = .current
         harness.start(nodeIndex)
         harness.run(for: .seconds(5))
         let text =
             harness.machines[nodeIndex].failure ?? harness.machines[nodeIndex].core?.readiness()
             ?? ""
-        #expect(text.contains("feature level 4"), "\(text)")
+        #expect(text.contains("feature level 2"), "\(text)")
         let others = harness.machines.indices.filter { $0 != nodeIndex }
         #expect(
             harness.run { others.allSatisfy { harness.machines[$0].core?.meta.level == .test } }
@@ -189,10 +192,10 @@ struct LevelTests {
 
     @Test func `a node that is a release ahead works at the cluster's level, or waits`() throws {
         let harness = harness()
-        var ahead = Release(name: "0.3", levels: LevelRange(.base, FeatureLevel(rawValue: 5)))
+        var ahead = Release(name: "1.2", levels: LevelRange(.base, FeatureLevel(rawValue: 3)))
         change(harness, 2, to: ahead)
         #expect(harness.run { isReady(harness) })
-        ahead.levels = LevelRange(.test, FeatureLevel(rawValue: 5))
+        ahead.levels = LevelRange(.test, FeatureLevel(rawValue: 3))
         change(harness, 2, to: ahead)
         let failure = try #require(harness.machines[2].failure)
         #expect(failure.contains("run a release that supports level 1"), "\(failure)")

@@ -9,10 +9,9 @@ import WiberMeta
 
 @Suite("Changes of stored users, and their confirmation")
 struct UserConfirmationTests {
-    private func started(nodes: Int = 3, release: Release = .current) -> NodeHarness {
+    private func started(nodes: Int = 3) -> NodeHarness {
         var options = NodeHarness.Options()
         options.nodes = nodes
-        options.release = release
         options.cleanup.checkpointBytes = 2 << 10
         let harness = NodeHarness(options)
         for index in harness.machines.indices { #expect(harness.becomesReady(index)) }
@@ -97,11 +96,6 @@ struct UserConfirmationTests {
         }
         harness.handle(0, .admin(300, .createTopic(TopicConfiguration(name: "own", replicas: 1))))
         #expect(harness.run { harness.leader("own") != nil })
-    }
-
-    @Test func `a cluster below level 3 stores no users`() {
-        let harness = started(nodes: 1, release: .old)
-        #expect(code(harness.administer(at: 0, add("ann"))) == .unsupported)
     }
 
     @Test func `a user can be removed while the disk is too full for publishes`() {

@@ -521,9 +521,9 @@ struct Release: Equatable {
     var levels: LevelRange
     var wire = WireVersions.supported
 
-    static let old = Release(name: "0.1", levels: .firstRelease)
-    static let new = Release(name: "0.2", levels: .testing)
-    static let current = Release(name: "0.2", levels: .supported)
+    static let current = Release(name: "1.0", levels: .supported)
+    /// A later release, which adds the test level.
+    static let new = Release(name: "1.1", levels: .testing)
 }
 
 /// A simulated machine: a persistent disk, and a process while the node is up.

@@ -8,7 +8,7 @@ import WiberTopic
 
 @testable import WiberNode
 
-@Suite("Forged data that release 0.2 has already stored")
+@Suite("Forged data from archives and backups of commit c7260db3")
 struct EarlierImportTests {
     private let harness = NodeHarness.stream(#""allow_direct":true"#)
 

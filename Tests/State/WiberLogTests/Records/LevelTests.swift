@@ -14,8 +14,8 @@ struct LevelTests {
         return identity
     }
 
-    private let new = Self.identity(LevelRange(.base, .test), "0.2")
-    private let old = Self.identity(LevelRange(.base, .base), "0.1")
+    private let new = Self.identity(LevelRange(.base, .test), "1.1")
+    private let old = Self.identity(LevelRange(.base, .base), "1.0")
 
     private func format(of disk: MemoryDisk) -> UInt64 {
         disk.bytes(Superblock.path).withUnsafeBytes { bytes in
@@ -47,9 +47,9 @@ struct LevelTests {
         #expect(format(of: disk) == Superblock.formatVersion)
 
         let text = refusal(disk, old)
-        #expect(text.contains("was written by wiber 0.2 at feature level 4"), "\(text)")
-        #expect(text.contains("(0.1) supports only 1 because of its configuration"), "\(text)")
-        #expect(text.contains("feature_level_max to 4 or higher"), "\(text)")
+        #expect(text.contains("was written by wiber 1.1 at feature level 2"), "\(text)")
+        #expect(text.contains("(1.0) supports only 1 because of its configuration"), "\(text)")
+        #expect(text.contains("feature_level_max to 2 or higher"), "\(text)")
         let (again, _) = try LogStore.open(disk, identity: new)
         #expect(again.writer.superblock.level == .test)
         #expect(try LogCheck.run(disk, levels: new.levels).findings.isEmpty)
@@ -107,15 +107,15 @@ struct LevelTests {
         let job = try #require(next)
         try job.run(on: disk)
         let text = refusal(disk, new)
-        #expect(text.contains("level 7, but this binary (0.2) supports only 1 to 4"), "\(text)")
-        #expect(text.contains("Use wiber 0.2 or a newer release"), "\(text)")
+        #expect(text.contains("level 7, but this binary (1.1) supports only 1 to 2"), "\(text)")
+        #expect(text.contains("Use wiber 1.1 or a newer release"), "\(text)")
         #expect(findings(disk).first?.contains("feature level 7") == true)
     }
 
     @Test func `a level below all supported ones is refused`() throws {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: old)
-        let next = Self.identity(LevelRange(.test, .test), "0.9")
+        let next = Self.identity(LevelRange(.test, .test), "1.9")
         #expect(refusal(disk, next).contains("run a release that supports level 1"))
     }
 

@@ -63,7 +63,7 @@ struct CheckpointTests {
     func `a checkpoint restates every part of the state`(size: Int) {
         var log = formed()
         for node in (1...4).map({ NodeID($0) }) {
-            log.append(.announce(node, .testing, software: node == NodeID(1) ? "0.2" : nil))
+            log.append(.announce(node, .testing, software: node == NodeID(1) ? "1.1" : nil))
         }
         let (moving, claimed) = (log.create("a"), log.create("b"))
         let commands: [MetaCommand] = [
@@ -94,10 +94,6 @@ struct CheckpointTests {
     @Test(arguments: [1, 1 << 20])
     func `a checkpoint restates the roles and the frozen topics`(size: Int) {
         var log = formed()
-        for node in (1...4).map({ NodeID($0) }) {
-            log.append(.announce(node, .supported, software: nil))
-        }
-        log.append(.raise(.third))
         let group = log.create("a")
         var stale = log
         for account in [AccountName.global, .system] {

@@ -46,7 +46,7 @@ struct LevelStateTests {
         #expect(raise(&state) == [])
         #expect(announce(&state, 3, new).count == 1)
         #expect(state.levelOfAll == .test)
-        #expect(raise(&state, FeatureLevel(rawValue: 5)) == [], "no node supports that level")
+        #expect(raise(&state, FeatureLevel(rawValue: 3)) == [], "no node supports that level")
         #expect(raise(&state) == [.levelRaised(.test)])
         #expect(raise(&state) == [], "it was raised")
         #expect(raise(&state, .base) == [], "it never falls")
@@ -81,12 +81,12 @@ struct LevelStateTests {
 
     @Test func `an announcement records the node's release`() {
         var state = bound
-        _ = announce(&state, 1, new, "0.2")
-        #expect(state.node(NodeID(1))?.software == "0.2")
+        _ = announce(&state, 1, new, "1.1")
+        #expect(state.node(NodeID(1))?.software == "1.1")
     }
 
     @Test func `an invalid release name and unknown flags are refused`() {
-        var bytes = MetaCommand.announce(NodeID(1), new, software: "0.2").encoded
+        var bytes = MetaCommand.announce(NodeID(1), new, software: "1.1").encoded
         func decode() throws -> MetaCommand {
             try bytes.withUnsafeBytes { raw in
                 var reader = ByteReader(raw)

@@ -39,7 +39,7 @@ extension TopicReport {
         case .underReplicated: (["UNDER-REPLICATED"] + problems).joined(separator: ", ")
         case .healthy where !problems.isEmpty: problems.joined(separator: ", ")
         case .healthy where restoring == true: "restoring"
-        case .healthy: movingTo != nil ? "moving" : inert ?? (standbyOf == nil ? "ok" : "standby")
+        case .healthy: movingTo != nil ? "moving" : inert ?? "ok"
         }
     }
 }

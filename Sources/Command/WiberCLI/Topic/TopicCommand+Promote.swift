@@ -36,7 +36,7 @@ extension TopicCommand {
             try await client.guarded {
                 // The promotion itself reports a failure to connect, or a missing topic.
                 if let found = try? TopicClient(servers: client.server).findTopic(topic.text),
-                    found.standbyOf == "", let reason = found.inertReason
+                    found.standbyOf == nil, let reason = found.inertReason
                 {
                     throw ClientError.failed(.badState, reason)
                 }

@@ -9,8 +9,7 @@ extension TopicStatus {
             if configuration.startsParked { json.field("inert", "parked") }
             return
         }
-        // `wiber apply` leaves a topic with this field alone, even if the field is empty.
-        json.field("standby_of", configuration.standbyRemote ?? "")
+        if let remote = configuration.standbyRemote { json.field("standby_of", remote) }
         json.field("inert_reason", configuration.inertText)
         switch configuration.phase {
         case .active, .restoring: return

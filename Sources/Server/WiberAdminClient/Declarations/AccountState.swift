@@ -60,7 +60,7 @@ package struct AccountState {
             ]
             var topic = Topic(settings: settings)
             topic.obstacle = obstacles.first { report[$0.0] != nil }?.1
-            if report.text("standby_of") == "" {
+            if report["inert_reason"] != nil, report["standby_of"] == nil {
                 topic.obstacle =
                     report.text("inert") == "closed"
                     ? "its account is closed" : "it is not activated"

@@ -69,7 +69,7 @@ package struct TopicReport: Document {
     package let partOf: String?
     /// `nil` unless the topic is an active job queue.
     package let queue: TopicQueueSettings?
-    /// The remote that has the origin, if this is a standby topic; empty in other inert topics.
+    /// The remote that has the origin, if this is a standby topic.
     package let standbyOf: String?
     /// `standby`, `closed`, `parked` or `saved` if the topic is inert, and the remedy.
     package let inert, inertReason: String?

@@ -56,6 +56,7 @@ public struct StreamNames: Equatable, Sendable {
     ///
     /// A primary ignores the fields of a request that it does not know. So a standby follows only a
     /// primary with its own version, because another one could leave out state without saying so.
+    /// Raise it only for a change that a standby cannot detect in any other way.
     public static let currentProtocol: UInt64 = 1
 
     /// The names, sorted.

@@ -10,7 +10,9 @@ extension Settings {
     /// The local limits of the tiered topics.
     var localRetention: TopicConfiguration.LocalRetention {
         guard archives else { return .init() }
-        return seed % 5 == 2 ? .init(maxAge: 2_000_000_000) : .init(maxBytes: seed % 5 * 2_048)
+        guard seed % 5 != 2 else { return .init(maxAge: 2_000_000_000) }
+        // No interface accepts a size of 0, so a restore would refuse it.
+        return .init(maxBytes: max(1, seed % 5 * 2_048))
     }
 
     mutating func drawForArchive() {

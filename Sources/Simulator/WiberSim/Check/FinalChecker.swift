@@ -30,7 +30,7 @@ extension World {
             }
             guard ends.count <= 1 else { return false }
         }
-        return unkeptLimit == nil && restoresInProgress == 0
+        return unkeptLimit == nil && restoresInProgress.isEmpty
             && healthyMachines.allSatisfy { $0.core?.inspector.erasures ?? 0 == 0 }
     }
 

@@ -346,7 +346,10 @@ final class SafetyChecker {
             mqtt.committed(chunk, in: view.name, world)
             return checkRelocation(chunk, view, world)
         } else if let team = Team(owning: view.name) {
-            return isolation.committed(chunk, in: view.name, of: team, world)
+            isolation.committed(chunk, in: view.name, of: team, world)
+            guard world.settings.scenario.hasApps else { return }
+            AppChecker.checkRemovals(chunk, in: view.name, world)
+            return checkRelocation(chunk, view, world)
         } else if copies.committed(chunk, in: view.name, world) {
             return  // No client has published to this topic.
         } else if world.history.restores[view.name] != nil {

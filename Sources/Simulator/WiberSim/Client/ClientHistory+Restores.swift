@@ -11,6 +11,11 @@ struct BackedUp: Equatable {
             (try? MessageBody.decode(body)).map { Array($0.payload) } ?? []
         }
     }
+
+    /// Whether this is only the ID of a deleted message.
+    var isRemnant: Bool {
+        body.withUnsafeBytes { (try? MessageBody.decode($0))?.isRemnant ?? false }
+    }
 }
 
 /// Checks that a restored topic contains exactly the messages of its backup.
@@ -20,6 +25,7 @@ extension ClientHistory {
         applied += 1
         let topic = self.topic(name)
         var problem: String?
+        var remnants: [UInt64] = []
         chunk.forEachMessage { message in
             let sequence = message.sequence.rawValue
             var found = BackedUp(time: message.time.rawValue, body: [])
@@ -28,6 +34,7 @@ extension ClientHistory {
                 problem = "message \(sequence) of \(name) differs from the backup"
                 return false
             }
+            if message.body.isRemnant { remnants.append(sequence) }
             topic.texts[sequence] = found.text
             topic.live[sequence] = (name, UInt64(message.length), nil)
             topic.liveBytes += UInt64(message.length)
@@ -43,8 +50,11 @@ extension ClientHistory {
             }
         }
         left += advanceHead(topic, chunk)
+        if let kept = remnants.first(where: { topic.live[$0] != nil }) {
+            problem = "the remnant \(kept) has become a message of \(name)"
+        }
         // Retention limits apply only after the restore has finished.
-        if let lost = left.first, unfinishedRestores.contains(name) {
+        if let lost = Set(left).subtracting(remnants).min(), unfinishedRestores.contains(name) {
             problem = "message \(lost) is removed from \(name) before its restore has finished"
         }
         return problem ?? statisticsProblem(name, topic, chunk)

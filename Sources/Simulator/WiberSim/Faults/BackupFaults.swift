@@ -64,7 +64,7 @@ struct BackupFaults {
             var topic = backup.contents?.restored(as: name)
         else { return }
         topic.subjects = []
-        world.restoresInProgress += 1
+        world.restoresInProgress[name] = "none"
         world.history.restores[name] = backup.messages
         world.history.unfinishedRestores.insert(name)
         var commands: [AdminCommand] = [.createTopic(topic)]
@@ -94,6 +94,8 @@ struct BackupFaults {
 
     /// Checks that the backup has every message that existed when it was requested, and none that
     /// was already deleted.
+    ///
+    /// A remnant does not count as its message, so it may only stand for a deleted one.
     private func problem(with backup: SimBackup) -> String? {
         guard let next = backup.contents?.nextSequence.rawValue else {
             return "the backup has no header"
@@ -105,7 +107,7 @@ struct BackupFaults {
         let topic = world.history.topic(backup.topic)
         for sequence in 1..<next {
             let removal = topic.deleted[sequence]
-            if let message = backup.messages[sequence] {
+            if let message = backup.messages[sequence], !message.isRemnant {
                 guard message.text == topic.texts[sequence] else {
                     return "the backup has a different message \(sequence)"
                 }
@@ -126,15 +128,17 @@ struct BackupFaults {
         guard let command = commands.first else { return restored(name) }
         if commands.count == 1 { world.history.unfinishedRestores.remove(name) }
         world.ask(world.random.index(below: world.settings.nodes), command) { world, outcome in
+            world.restoresInProgress[name] = "\(outcome)"
             switch outcome {
             case .done:
                 return BackupFaults(world: world).restore(Array(commands.dropFirst()), as: name)
-            case .failed(_, let text) where outcome.refusal != nil:
+            case .failed(let code, let text) where outcome.refusal != nil:
                 if text.contains("not being restored"), commands.count == 1 {
                     // An earlier attempt succeeded.
                     return BackupFaults(world: world).restored(name)
                 }
-                if case .createTopic = command { break }  // Too few nodes are up.
+                // Too few nodes may be up for a new topic.
+                if case .createTopic = command, code == .badState { break }
                 world.checker.require(false, "restore", "\(name): \(text)")
             default: break
             }
@@ -145,7 +149,7 @@ struct BackupFaults {
     }
 
     private func restored(_ name: String) {
-        world.restoresInProgress -= 1
+        world.restoresInProgress[name] = nil
         world.statistics.restores += 1
         let missing = world.history.missing(in: name)
         world.checker.require(missing == nil, "restore", "\(name) lacks \(missing ?? 0)")

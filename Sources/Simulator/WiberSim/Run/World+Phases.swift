@@ -257,7 +257,9 @@ extension World {
     private var unsettled: String {
         var parts: [String] = []
         if let unkeptLimit { parts.append("keys has not applied \(unkeptLimit)") }
-        if restoresInProgress > 0 { parts.append("a restore has not ended") }
+        for (name, answer) in restoresInProgress.sorted(by: <) {
+            parts.append("the restore of \(name) has not ended, and its last answer was \(answer)")
+        }
         for machine in machines {
             guard let core = machine.core else {
                 parts.append("\(machine.name) is down: \(machine.refusal ?? "")")

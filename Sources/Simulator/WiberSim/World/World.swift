@@ -47,8 +47,8 @@ package final class World {
     /// The callbacks of pending admin requests, by token.
     var pendingRequests: [UInt64: (World, AdminOutcome) -> Void] = [:]
     var requestCount: UInt64 = 0
-    /// The number of restores in progress.
-    var restoresInProgress = 0
+    /// The last answer to each restore that has not ended, by the name of its topic.
+    var restoresInProgress: [String: String] = [:]
     /// An empty buffer that each turn reuses for its effects.
     var usedEffects: [ShardEffect] = []
     /// Watches the run for an interactive guide, and never changes it.

@@ -17,6 +17,21 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 2005,
+            scenario: .operations,
+            name: "the simulator gave a topic a local limit of 0, which a restore refuses"
+        ),
+        Regression(
+            seed: 2010,
+            scenario: .operations,
+            name: "the checker took the remnant in a backup for its message"
+        ),
+        Regression(
+            seed: 6_601_006,
+            scenario: .http,
+            name: "the checker did not record the deletions in the topic of an account"
+        ),
+        Regression(
             seed: 1,
             scenario: .users,
             name: "a client whose socket was full during its login was closed as a slow reader"

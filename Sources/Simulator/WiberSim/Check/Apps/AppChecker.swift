@@ -27,6 +27,12 @@ final class AppChecker {
         }
     }
 
+    /// Records the deletions of a committed chunk, which only the limit per subject may cause.
+    static func checkRemovals(_ chunk: Chunk, in topic: String, _ world: World) {
+        let problem = world.history.counted(topic, chunk, limit: UInt64(keptPerKey))
+        world.checker.require(problem == nil, "statistics", problem ?? "")
+    }
+
     private func log(of team: Team?, _ world: World) -> [UInt64: [UInt8]] {
         let topic = team.map { "\($0.name)/\(Team.main)" } ?? MQTTChecker.Channel.readings.rawValue
         return world.history.topics[topic]?.texts ?? [:]

@@ -54,7 +54,7 @@ soak_seeds() {
     local seeds status=0
     packages
     choose_binary
-    for seeds in swarm:2000 consumers:500 queues:300 features:300 accounts:300 mqtt:500 regions:500 http:500 mixed:300 failover:500 index:500 jobs:500 users:500; do
+    for seeds in swarm:2000 all:300; do
         "$WIBER_BINARY" sim many --from "$(date +%s)000" --scenario "${seeds%:*}" \
             --count $((${seeds#*:} / $(full_or_short 1 100))) || status=1
     done

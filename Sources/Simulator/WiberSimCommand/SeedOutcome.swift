@@ -1,5 +1,6 @@
 /// The result of one seed, which a worker process prints as one line of JSON.
 struct SeedOutcome: Codable, Sendable {
+    var scenario: String
     var seed: UInt64
     /// A hash of everything that happened, in hexadecimal.
     var traceHash: String
@@ -16,7 +17,8 @@ struct SeedOutcome: Codable, Sendable {
     var membershipChanges: Int
 
     enum CodingKeys: String, CodingKey {
-        case seed, violations, simulated, operations, acknowledged, faults, refusals, snapshots
+        case scenario, seed, violations, simulated, operations, acknowledged, faults, refusals
+        case snapshots
         case traceHash = "trace_hash"
         case leaderChanges = "leader_changes"
         case membershipChanges = "membership_changes"

@@ -102,12 +102,13 @@ final class SeedPool: Sendable {
         }
         worker.wait()
         guard next < seeds.upperBound else { return next }
-        note(Self.trap(next, trap ?? "no error message; replay the seed to find the cause"))
+        note(trapped(next, trap ?? "no error message; replay the seed to find the cause"))
         return next + 1
     }
 
-    private static func trap(_ seed: UInt64, _ errorText: String) -> SeedOutcome {
+    private func trapped(_ seed: UInt64, _ errorText: String) -> SeedOutcome {
         SeedOutcome(
+            scenario: scenario.rawValue,
             seed: seed,
             traceHash: "",
             violations: ["trap: \(errorText)"],

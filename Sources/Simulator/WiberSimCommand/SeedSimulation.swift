@@ -10,6 +10,7 @@ enum SeedSimulation {
     /// Summarizes the report of one seed.
     static func outcome(_ report: SimulationReport) -> SeedOutcome {
         SeedOutcome(
+            scenario: report.scenario.rawValue,
             seed: report.seed,
             traceHash: hexadecimal(report.traceHash),
             violations: report.violation.map { ["\($0.check): \($0.text)"] } ?? [],

@@ -14,11 +14,13 @@ extension SimCommand {
 
                 Examples:
                   wiber sim many --from 1 --count 2000
+                  wiber sim many --scenario all --count 10
                 """
         )
         @Option(help: "The first seed.") var from: UInt64 = 1
-        @Option(help: "Number of seeds.") var count: UInt64 = 100
-        @Option(help: "The set of faults to inject.") var scenario: Scenario = .swarm
+        @Option(help: "Number of seeds for each scenario.") var count: UInt64 = 100
+        @Option(help: "The set of faults to inject, or all of them in turn.")
+        var scenario = ScenarioChoice.one(.swarm)
         @Option(help: "Number of seeds to run in parallel. (default: one per core)") var jobs: Int?
         @OptionGroup var outputOptions: OutputOptions
 
@@ -40,7 +42,16 @@ extension SimCommand {
 
         func run() throws {
             let start = ContinuousClock.now
-            let bar = Mutex(ProgressBar(what: "seeds", goal: Int(count)))
+            var outcomes: [SeedOutcome] = []
+            for scenario in scenario.scenarios { outcomes += try run(scenario) }
+            try show(outcomes, (ContinuousClock.now - start) / .seconds(1))
+            if outcomes.contains(where: { !$0.violations.isEmpty }) { throw ExitCode(1) }
+        }
+
+        private func run(_ scenario: Scenario) throws -> [SeedOutcome] {
+            let what = self.scenario == .all ? "seeds of \(scenario.rawValue)" : "seeds"
+            let bar = Mutex(ProgressBar(what: what, goal: Int(count)))
+            defer { bar.withLock { $0.finish() } }
             let isText = output == .text
             let replayArguments = scenario.replayArguments
             let pool = SeedPool(
@@ -60,10 +71,7 @@ extension SimCommand {
                     bar.show(done)
                 }
             }
-            let outcomes = try pool.run()
-            bar.withLock { $0.finish() }
-            try show(outcomes, (ContinuousClock.now - start) / .seconds(1))
-            if outcomes.contains(where: { !$0.violations.isEmpty }) { throw ExitCode(1) }
+            return try pool.run()
         }
 
         private func show(_ outcomes: [SeedOutcome], _ seconds: Double) throws {
@@ -100,7 +108,7 @@ extension SimCommand {
                     simulatedSeconds: simulated,
                     seconds: seconds,
                     violations: failed.map {
-                        .init(seed: $0.seed, what: $0.violations.first ?? "")
+                        .init(scenario: $0.scenario, seed: $0.seed, what: $0.violations.first ?? "")
                     },
                     medians: medians,
                     membershipChanges: outcomes.reduce(0) { $0 + $1.membershipChanges }
@@ -115,9 +123,42 @@ extension SimCommand {
     }
 }
 
+/// The value of `wiber sim many --scenario`.
+enum ScenarioChoice: Equatable, ExpressibleByArgument {
+    case one(Scenario)
+    case all
+
+    static let allValueStrings = Scenario.allValueStrings + ["all"]
+
+    init?(argument: String) {
+        if let scenario = Scenario(rawValue: argument) {
+            self = .one(scenario)
+        } else if argument == "all" {
+            self = .all
+        } else {
+            return nil
+        }
+    }
+
+    var scenarios: [Scenario] {
+        switch self {
+        case .one(let scenario): [scenario]
+        case .all: Scenario.allCases
+        }
+    }
+
+    var defaultValueDescription: String {
+        switch self {
+        case .one(let scenario): scenario.rawValue
+        case .all: "all"
+        }
+    }
+}
+
 /// The output of `wiber sim many --output json`.
 private struct Summary: Encodable {
     struct Violation: Encodable {
+        let scenario: String
         let seed: UInt64
         let what: String
     }

@@ -4,9 +4,6 @@ import WiberShardContext
 
 /// The settings of the seeds in which most of each subject index is only in files.
 extension Settings {
-    /// Whether `subject_memory` is so small that the nodes need index files.
-    var hasTinyIndex: Bool { memory.subjects < 1 << 20 }
-
     /// Makes `subject_memory` and `ttl_memory` tiny in some seeds of the scenarios with subjects.
     mutating func shrinkIndexInSomeSeeds() {
         let others: [Scenario] = [.swarm, .features, .accounts, .regions, .failover, .jobs]

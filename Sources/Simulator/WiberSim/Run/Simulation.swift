@@ -24,6 +24,8 @@ package struct SimulationOptions: Sendable {
 
 /// The result of running a seed.
 package struct SimulationReport: Sendable {
+    /// The scenario that was run.
+    package var scenario: Scenario
     /// The seed that was run.
     package var seed: UInt64
     /// A hash of all events, which is the same for every run of the seed.
@@ -114,6 +116,7 @@ package enum Simulation {
         world.statistics.acknowledged = world.history.acknowledgedCount
         world.statistics.conditionsMet = world.history.conditionsMet
         return SimulationReport(
+            scenario: options.scenario,
             seed: seed,
             traceHash: world.trace.hash,
             violation: world.checker.violation,

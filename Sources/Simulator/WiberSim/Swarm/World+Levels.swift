@@ -2,17 +2,8 @@ import WiberBase
 
 /// Mixed releases with different feature levels.
 extension World {
-    /// Gives each machine an old or a new release at random.
-    ///
-    /// A standby, job queues, stored users and index files need the newest level. Most runs with
-    /// consumers use it to log outcomes. The others stay at level 1.
+    /// Gives each machine the current or the next release at random, if the scenario mixes them.
     func drawLevels() {
-        if settings.region != nil || [.failover, .jobs, .users].contains(settings.scenario)
-            || settings.scenario.hasConsumers && random.chance(perMille: 800)
-            || settings.hasTinyIndex
-        {
-            for machine in machines { machine.levels = .supported }
-        }
         guard settings.levelsVary else { return }
         for machine in machines {
             machine.levels = random.chance(perMille: 600) ? .supported : .testing

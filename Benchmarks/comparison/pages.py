@@ -12,7 +12,8 @@ from comparison.rows import SIZES
 def setup(results):
     rounds = f", and is the median of {results['rounds']} rounds" if results["rounds"] > 1 else ""
     text = f"Measured in one run on {results['machine']}: {', '.join(results['versions'])}."
-    return textwrap.fill(f"{text} Each figure covers {results['seconds']:g} seconds of publishing{rounds}.", 120)
+    text += f" Each figure covers {results['seconds']:g} seconds of publishing{rounds}."
+    return textwrap.fill(text, 120, break_on_hyphens=False)
 
 
 def cells(results, load, nodes, products):

@@ -287,7 +287,7 @@ package struct Standby: Sendable {
     /// Returns the topics that copy from a remote or a domain, as far as they can be listed.
     func externalCopies() async -> [TopicName] {
         ((try? await topics()) ?? []).filter { topic in
-            topic.standbyOf == nil && topic.origins?.contains { $0.remote != nil } == true
+            topic.inertReason == nil && topic.origins?.contains { $0.remote != nil } == true
         }.map { TopicName($0.name, in: account) }
     }
 

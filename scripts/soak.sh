@@ -1,6 +1,6 @@
 # The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
 
-soak_parts=(costs systemd kubernetes recipes failures models seeds mutants)
+soak_parts=(costs systemd kubernetes recipes fixtures failures models seeds mutants)
 soak_parts_for_root='systemd|kubernetes|failures'
 
 soak_costs() {
@@ -27,6 +27,18 @@ soak_recipes() {
     recipe_programs
     choose_binary
     run_script apps.recipes
+}
+
+# A release needs the generator of fixtures, which would otherwise run only then.
+soak_fixtures() {
+    local folder
+    prepare_scripts
+    choose_binary
+    folder=$(mktemp -d)
+    run_script upgrades.generate "$folder"
+    env -C "$folder" PYTHONPATH="$PWD/Tests/Python" WIBER_BINARY="$(realpath "$WIBER_BINARY")" \
+        "$PWD/.venv/bin/python" -B -m wibertests.upgrades.check cluster.tar.xz data
+    rm -r "$folder"
 }
 
 soak_failures() {

@@ -83,7 +83,7 @@ extension EndToEnd {
             let summary = command.output.split(separator: " ").joined(separator: " ")
             #expect(summary.contains("models FAILED") && summary.contains("seeds passed"))
             #expect(summary.contains("systemd DID NOT RUN: needs root"))
-            #expect(summary.contains("upgrade did not run"))
+            #expect(summary.contains("fixtures did not run"))
         }
     }
 }

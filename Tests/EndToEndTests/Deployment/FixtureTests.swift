@@ -3,23 +3,46 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("The data, backups and archives of all releases")
+    @Suite("The data, backups and archives of earlier builds")
     struct FixtureTests {
         private static let folder = Settings.projectRoot.appending(path: "Tests/Fixtures")
 
-        /// The SHA-256 of each release's files, in the order of their names.
+        /// The SHA-256 of each folder's files, in the order of their names.
         static func checksums() throws -> [String: String] {
             let file = folder.appending(path: "checksums.json")
             return try JSONDecoder().decode([String: String].self, from: Data(contentsOf: file))
         }
 
-        /// The recorded releases, or none if the list is unreadable, which fails the first test.
-        static let releases: [String] = ((try? checksums()) ?? [:]).keys.sorted()
+        /// The unreleased commit whose backups and archives must restore.
+        private static let bridge = "c7260db3"
 
-        @Test func `the fixtures of a release never change`() throws {
+        /// The recorded releases, or none if the list is unreadable, which fails the first test.
+        private static let releases: [String] =
+            ((try? checksums()) ?? [:]).keys.filter { $0 != bridge }.sorted()
+
+        /// Each fixture, with a part of it that this binary must read.
+        static let readable: [(String, String)] =
+            ["cluster", "held-1", "held-2"].map { ("\(bridge)/\($0)", "backup") }
+            + releases.flatMap { [("\($0)/cluster", "data"), ("\($0)/cluster", "backup")] }
+
+        private func check(_ fixture: String, _ part: String) throws {
+            let folder = Leftovers.newFolder()
+            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+            defer { try? FileManager.default.removeItem(at: folder) }
+            let file = Self.folder.appending(path: fixture + ".tar.xz")
+            let command = try Command.run(
+                Python.script("wibertests.upgrades.check") + [file.path, part],
+                folder: folder,
+                environment: ["WIBER_BINARY": try Settings.binary()],
+                within: .seconds(600)
+            )
+            #expect(command.isSuccess, "\(command.errors)")
+        }
+
+        @Test func `the recorded fixtures never change`() throws {
             var found: [String: String] = [:]
             let names = try FileManager.default.contentsOfDirectory(atPath: Self.folder.path)
-            for release in names where release.first?.isNumber == true {
+            for release in names where release != "next" && !release.contains(/\.(md|json)$/) {
                 let folder = Self.folder.appending(path: release)
                 var hash = SHA256()
                 for name in try FileManager.default.contentsOfDirectory(atPath: folder.path)
@@ -33,19 +56,15 @@ extension EndToEnd {
             #expect(found == recorded)
         }
 
-        @Test(arguments: releases, ["data", "backup"])
-        func `every feature keeps its state, and still works`(release: String, part: String) throws
+        @Test(arguments: readable)
+        func `every feature keeps its state, and still works`(fixture: String, part: String) throws
         {
-            let folder = Leftovers.newFolder()
-            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-            defer { try? FileManager.default.removeItem(at: folder) }
-            let command = try Command.run(
-                Python.script("wibertests.upgrades.check") + [release, part],
-                folder: folder,
-                environment: ["WIBER_BINARY": try Settings.binary()],
-                within: .seconds(600)
-            )
-            #expect(command.isSuccess, "\(command.errors)")
+            try check(fixture, part)
+        }
+
+        @Test func `the data directory of an earlier build is refused, and stays unchanged`() throws
+        {
+            try check("\(Self.bridge)/cluster", "refusal")
         }
     }
 }

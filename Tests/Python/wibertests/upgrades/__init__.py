@@ -1,1 +1,1 @@
-"""Rolling upgrades, and the data of earlier releases."""
+"""Rolling upgrades, and the fixtures of stored data."""

@@ -5,6 +5,9 @@ import WiberNodeClient
 
 /// Checks whether a running cluster can switch to this binary in a rolling restart.
 package struct UpgradeCheck: Sendable {
+    /// The peer protocol of the builds whose data moves only through backups of commit c7260db3.
+    private static let earlierWire = 13
+
     /// The problems that block the switch, each with its remedy.
     package private(set) var problems: [String] = []
     /// Consequences of the switch that the operator should know.
@@ -76,6 +79,18 @@ package struct UpgradeCheck: Sendable {
             notes.append(
                 "With \(Plural.of(report.nodes.count, "node")), topics are unavailable while"
                     + " a node is stopped."
+            )
+        }
+        checkFormats(report)
+    }
+
+    private mutating func checkFormats(_ report: ClusterReport) {
+        // The levels of an earlier build have other meanings than those of today.
+        guard report.nodes.compactMap(\.wireVersionMax).allSatisfy({ $0 > Self.earlierWire }) else {
+            return problems.append(
+                "The cluster runs an earlier build of Wiber, which cannot be upgraded in place. Back"
+                    + " it up with the build of commit c7260db3, and restore the backup into a new"
+                    + " cluster."
             )
         }
         check(report.featureLevel, report)

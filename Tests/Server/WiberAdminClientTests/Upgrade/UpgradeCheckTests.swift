@@ -134,7 +134,7 @@ struct UpgradeCheckTests {
         }
         let folder = tests.appending(path: "Fixtures")
         let releases = try FileManager.default.contentsOfDirectory(atPath: folder.path).filter {
-            $0.first?.isNumber == true
+            FileManager.default.fileExists(atPath: "\(folder.path)/\($0)/api-cluster.json")
         }
         #expect(!releases.isEmpty)
         for release in releases {
@@ -144,7 +144,10 @@ struct UpgradeCheckTests {
                     encoding: .utf8
                 )
             }
-            #expect(try check(replies[0], replies[1]).summary.contains("Cluster fixture: 3 nodes"))
+            let result = try check(replies[0], replies[1])
+            #expect(result.summary.contains("Cluster fixture: 3 nodes"))
+            let namesBridge = result.problems.contains { $0.contains("commit c7260db3") }
+            #expect(namesBridge == (release == "c7260db3"), "\(result.problems)")
         }
     }
 

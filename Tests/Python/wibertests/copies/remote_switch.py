@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import signal
+import time
 
 import nats
 
@@ -82,12 +83,26 @@ def start_old_cluster():
     }
 
 
+async def first(write):
+    """Repeats the first write to a new stream while nobody listens on its subject.
+
+    nats-server can confirm a stream before the subscription of its leader has reached every server.
+    """
+    deadline = time.monotonic() + 90
+    while True:
+        try:
+            return await write()
+        except nats.js.errors.NoStreamResponseError:
+            assert time.monotonic() < deadline, "the new stream does not listen"
+            await asyncio.sleep(0.1)
+
+
 async def declare(client):
     """Creates the streams and consumers, as an application does at each start."""
     for name, settings in STREAMS.items():
         await until(name, lambda: create(client, name, **settings))
         if name == "ORDERS":
-            await client.jetstream().publish("orders.old", b"old", headers={"Nats-Msg-Id": "old"})
+            await first(lambda: client.jetstream().publish("orders.old", b"old", headers={"Nats-Msg-Id": "old"}))
     for (stream, name), settings in CONSUMERS.items():
         config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 600 * 10**9}
         query = {"stream_name": stream, "config": config | settings, "action": "create"}
@@ -97,17 +112,18 @@ async def declare(client):
 async def fill(old):
     await declare(old)
     js = old.jetstream(timeout=20)
-    await (await js.create_key_value(bucket="settings", replicas=3)).put("fixed", b"1")
+    bucket = await js.create_key_value(bucket="settings", replicas=3)
+    await first(lambda: bucket.put("fixed", b"1"))
     await (await js.create_object_store("files", replicas=3)).put("file", FILE)
     await create(old, "COPY", mirror={"name": "ORDERS"}, num_replicas=3)
     await create(old, "ALL", sources=[{"name": "ORDERS"}], num_replicas=3)
     settings = {"max_bytes": 1000, "first_seq": 5, "allow_atomic": True, "num_replicas": 3}
     await create(old, "FULL", subjects=["full"], **settings)
     await create(old, "SUMS", subjects=["sum"], allow_msg_counter=True, num_replicas=3)
-    await js.publish("sum", headers={"Nats-Incr": "+41"})
+    await first(lambda: js.publish("sum", headers={"Nats-Incr": "+41"}))
     await create(old, "CLOCK", subjects=["clock.*"], allow_msg_schedules=True, num_replicas=3)
     schedule = {"Nats-Schedule": "@at 2200-01-01T00:00:00Z", "Nats-Schedule-Target": "clock.ring"}
-    await js.publish("clock.alarm", headers=schedule)
+    await first(lambda: js.publish("clock.alarm", headers=schedule))
     for number in range(30):
         await js.publish("full", b"x", headers={"Nats-Msg-Id": f"{number:030}"})
 

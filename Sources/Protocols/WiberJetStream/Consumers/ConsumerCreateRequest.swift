@@ -1,5 +1,6 @@
 public import WiberBase
 public import WiberConsumer
+import WiberJSON
 
 /// A valid request to create or update a consumer.
 public struct ConsumerCreateRequest: Equatable, Sendable {
@@ -73,6 +74,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         existing: (ByteString) -> ConsumerConfiguration? = { _ in nil }
     ) throws(APIError) {
         let envelope = try Envelope.table.decode(ConsumerRequests.bounded(payload))
+        try Self.refuseUnknownOptions(in: payload)
         guard envelope.stream == stream else { throw .streamMismatch }
         var fields = envelope.fields
         try Self.checkName(consumer, of: fields, endpoint: endpoint)
@@ -120,6 +122,18 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         action = envelope.action
         guard envelope.start <= ConsumerRules.sequenceMax else { throw .badRequest }
         start = envelope.start > 0 ? Sequence(envelope.start) : nil
+    }
+
+    /// Refuses a `wiber_` field of another version, whose sender would believe that it had an effect.
+    private static func refuseUnknownOptions(in payload: [UInt8]) throws(APIError) {
+        let unknown = JSONObject(payload)?.fields.first { field in
+            field.name.utf8.starts(with: "wiber_".utf8)
+                && !Envelope.table.rows.contains { $0.name == field.name }
+        }
+        guard let unknown else { return }
+        let shown = String(decoding: unknown.name.utf8.prefix(64), as: UTF8.self)
+        let text = "Unknown option '\(shown)'. Use a client of the same version as the server."
+        throw APIError(400, 10_003, text)
     }
 
     /// The settings as the client sent them; `nil` if the payload cannot be decoded.

@@ -32,6 +32,17 @@ struct ConsumerRequestTests {
         "[\((0..<count).map(element).joined(separator: ","))]"
     }
 
+    @Test func `an unknown option of Wiber is refused, and other unknown fields are ignored`() {
+        func code(with field: String) -> UInt64 {
+            let payload = #"{"stream_name":"S","config":{},"\#(field)":true}"#
+            do { _ = try create(payload: Array(payload.utf8)) } catch { return error.code }
+            return 0
+        }
+        #expect(code(with: "wiber_future") == 10_003)
+        #expect(code(with: ConsumerCreateRequest.deliberateField) == 0)
+        #expect(code(with: "future") == 0)
+    }
+
     @Test func `every length has a limit`() {
         let cases: [(limit: Int, code: UInt64, config: (Int) -> String)] = [
             (4_096, 10_107, { #""description":"\#(letters($0))""# }),

@@ -86,6 +86,8 @@ package final class IDStore: TopicComponent {
         if let older = topics[slot] { return older }
         let older = OlderIDs(fileSet([], since: .zero, slot), slot, self)
         topics[slot] = older
+        // A spill can choose a sleeping topic, and each topic in this table needs its sweeps.
+        groups.requestSweep(of: slot)
         return older
     }
 

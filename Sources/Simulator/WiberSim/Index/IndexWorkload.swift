@@ -66,7 +66,9 @@ final class IndexWorkload {
                 .map { "\($0.0.name) reports no pending count" }
         }
         for reader in readers { reader.isDraining = true }
-        world.awaitNone("consumer liveness") {
+        // A consumer can take one message per round trip, so each delivery adds 20 ms to its time.
+        let backlog = UInt64(readers.map(\.missing.count).max() ?? 0)
+        world.awaitNone("consumer liveness", plus: backlog * 20_000_000) {
             readers.first { !$0.missing.isEmpty }
                 .map { "\($0.name) does not deliver \($0.missing.prefix(8))" }
         }
@@ -86,8 +88,8 @@ final class IndexWorkload {
 
 extension World {
     /// Runs until `problem` returns `nil`, and fails the check if that takes too long.
-    func awaitNone(_ check: String, problem: () -> String?) {
-        let isSolved = run(within: Simulation.recoveryTimeout) { problem() == nil }
+    func awaitNone(_ check: String, plus extra: UInt64 = 0, problem: () -> String?) {
+        let isSolved = run(within: Simulation.recoveryTimeout + extra) { problem() == nil }
         checker.require(isSolved, check, problem() ?? "")
     }
 }

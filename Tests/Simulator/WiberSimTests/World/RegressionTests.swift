@@ -17,6 +17,16 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 1_798_933_016,
+            scenario: .jobs,
+            name: "a spill of message IDs left its topic asleep"
+        ),
+        Regression(
+            seed: 1_798_933_016,
+            scenario: .index,
+            name: "the checker gave a consumer too little time for its backlog"
+        ),
+        Regression(
             seed: 2005,
             scenario: .operations,
             name: "the simulator gave a topic a local limit of 0, which a restore refuses"

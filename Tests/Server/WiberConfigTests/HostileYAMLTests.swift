@@ -53,6 +53,14 @@ struct HostileYAMLTests {
         #expect(error?.problems.first?.text.contains(words) == true)
     }
 
+    @Test func `only the first unknown keys of a request cost a search for a similar one`() {
+        let body = "{" + (0..<100).map { #""k\#($0)":1"# }.joined(separator: ",") + "}"
+        let error = #expect(throws: ConfigurationError.self) {
+            try TopicRequest.changes(Data(body.utf8))
+        }
+        #expect(error?.problems.count { $0.text.contains("Expected one of") } == 32)
+    }
+
     @Test func `oversized and non-UTF-8 input is refused`() {
         let long = Data(repeating: UInt8(ascii: "#"), count: YAMLGuard.lengthMax + 1)
         #expect(throws: ConfigurationError.self) {

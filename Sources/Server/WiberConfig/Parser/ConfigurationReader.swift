@@ -5,6 +5,8 @@ import Yams
 struct ConfigurationReader {
     /// The number of errors that are kept, which bounds the memory that a hostile file can use.
     static let errorsMax = 1_000
+    /// Later errors suggest no key, because that compares the unknown key with every known one.
+    private static let hintsMax = 32
 
     private(set) var errors: [ConfigurationProblem] = []
     private(set) var warnings: [ConfigurationProblem] = []
@@ -77,7 +79,8 @@ struct ConfigurationReader {
         for (key, value) in mapping where !isDuplicate(key) {
             let name = key.string ?? ""
             if !known.contains(name) {
-                let hint = Suggestion.text(for: name, among: known)
+                let hint =
+                    errors.count < Self.hintsMax ? Suggestion.text(for: name, among: known) : "."
                 let shown = hasSecrets ? "" : " '\(Self.shown(name))'"
                 error(key, "Unknown key\(shown) in \(what)\(hint)")
             } else if fields.updateValue(value, forKey: name) != nil {

@@ -124,7 +124,12 @@ public enum Endpoint: Sendable, CaseIterable {
         }
     }
 
-    /// Whether the endpoint changes a stream or a consumer, so that the audit log records it.
+    /// Whether the audit log records a request.
+    ///
+    /// A request about a single job is the ordinary work of an application, as a publish is.
+    public var isAudited: Bool { isAdministrative && self != .jobCancel && self != .jobRetry }
+
+    /// Whether the endpoint changes a stream or a consumer.
     public var isAdministrative: Bool {
         switch self {
         case .streamCreate, .streamUpdate, .streamDelete, .streamPeerRemove, .streamPurge,

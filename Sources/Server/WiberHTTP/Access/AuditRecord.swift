@@ -15,6 +15,10 @@ package struct AuditRecord: Sendable {
     ///
     /// An unknown name is never recorded, because it may be a password in the wrong field.
     package let user: ByteString
+    /// The name of the user's role, or empty.
+    package let role: String
+    /// The user's own account.
+    package let userAccount: AccountName
     /// The account in which the action applies.
     package let account: AccountName
     /// The client's address; empty for a signal.
@@ -26,14 +30,18 @@ package struct AuditRecord: Sendable {
 
     package init(
         user: ByteString?,
-        account: AccountName = .global,
+        role: String? = nil,
+        userAccount: AccountName = .global,
+        account: AccountName? = nil,
         address: String,
         action: String,
         target: String,
         outcome: String
     ) {
         self.user = user ?? ""
-        self.account = account
+        self.role = role ?? ""
+        self.userAccount = userAccount
+        self.account = account ?? userAccount
         self.address = address
         self.action = action
         self.target = target

@@ -85,7 +85,9 @@ struct Logins: Sendable {
         audit(
             AuditRecord(
                 user: user?.name,
-                account: account ?? user?.account ?? .global,
+                role: user?.role?.name,
+                userAccount: user?.account ?? .global,
+                account: account,
                 address: HTTPConnection.current?.client.description ?? "",
                 action: action,
                 target: target,

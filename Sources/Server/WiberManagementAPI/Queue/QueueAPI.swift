@@ -61,14 +61,14 @@ package struct QueueAPI: Sendable {
         .post,
         "/api/queues/{name}/jobs/{id}/cancel",
         "Cancels a job.",
-        access: .manage,
+        access: .write,
         query: [QueueAPI.key]
     )
     package let retry = Route<EmptyRequest, JobDocument>(
         .post,
         "/api/queues/{name}/jobs/{id}/retry",
         "Makes a job due now, or sends a dead one back.",
-        access: .manage,
+        access: .write,
         query: [QueueAPI.key]
     )
     package let keyInfo = Route<NoBody, QueueKeyDocument>(

@@ -6,6 +6,8 @@ package struct LogRotation: Sendable {
     package var sizeMax = 16 << 20
     /// The files that are kept, the newest included; at least 2.
     package var filesMax = 4
+    /// Receives the path of the oldest file, which may not exist, and returns lines for the new one.
+    var willDelete: @Sendable (String) -> [UInt8] = { _ in [] }
 }
 
 /// A log file that is rotated by size: `NAME` is the newest, `NAME.1` the one before it.
@@ -57,6 +59,8 @@ struct LogFile: ~Copyable {
     }
 
     private mutating func rotate() {
+        let lines = rotation.willDelete("\(path).\(rotation.filesMax - 1)")
+        defer { size += writeAll(lines, to: descriptor) }
         for number in stride(from: rotation.filesMax - 1, to: 0, by: -1) {
             rename(number == 1 ? path : "\(path).\(number - 1)", "\(path).\(number)")
         }

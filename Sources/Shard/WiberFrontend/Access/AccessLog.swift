@@ -3,6 +3,8 @@ import WiberBase
 import WiberShardContext
 
 /// Counts and logs refusals, at a rate that cannot flood the logs, and audits JetStream changes.
+///
+/// All clients share that rate, so it does not apply to the audit log, which limits each user.
 package final class AccessLog {
     private static let linesPerWindow = 20
     private static let window = Instant.Span.seconds(10)
@@ -18,13 +20,13 @@ package final class AccessLog {
     /// `user` must be a configured name, because an unknown one may be a mistyped password.
     func authenticationFailed(_ session: Session, user: ByteString?, reason: String) {
         failureCount += 1
+        record(user ?? "", session, "login", outcome: "unauthorized")
         guard admitLine() else { return }
         let facts: [(String, any UTF8Text)] = [
             ("client", session.address), ("user", user ?? "unknown"), ("reason", reason),
             ("failures_so_far", "\(failureCount)"),
         ]
         shard.trace(.warning, "authentication failed", facts)
-        record(user ?? "", session, "login", outcome: "unauthorized")
     }
 
     package func denied(
@@ -33,6 +35,7 @@ package final class AccessLog {
         isAudited: Bool = false
     ) {
         violationCount += 1
+        if isAudited { audit(session, action(), outcome: "forbidden") }
         guard admitLine() else { return }
         let action = String(action().prefix(300))
         let facts: [(String, any UTF8Text)] = [
@@ -40,7 +43,6 @@ package final class AccessLog {
             ("action", action), ("violations_so_far", "\(violationCount)"),
         ]
         shard.trace(.warning, "permission denied", facts)
-        if isAudited { audit(session, action, outcome: "forbidden") }
     }
 
     /// Records an administrative request of an authenticated client.
@@ -57,6 +59,7 @@ package final class AccessLog {
             ("outcome", outcome),
         ]
         if !session.account.isGlobal { facts.append(("account", session.account)) }
+        if let role = session.identity?.user?.role { facts.append(("role", role.name)) }
         shard.trace(.audit, "client request", facts)
     }
 

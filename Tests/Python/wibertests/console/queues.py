@@ -3,7 +3,7 @@
 from playwright.sync_api import expect
 
 from wibertests.console.settings import Steps
-from wibertests.console.support import expect_audit, wiber
+from wibertests.console.support import wiber
 from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow, button, figure
 from wibertests.rig.nodes import LaunchedCluster
 from wibertests.rig.web import HTTPClient
@@ -45,7 +45,6 @@ def test_a_dead_job_is_retried_and_canceled(cluster, page, steps):
     expect(row(page, "invoice/7")).to_contain_text("Waiting")
     steps.perform("Cancel job", {}, "Cancel job")
     expect(row(page, "invoice/7")).to_contain_text("Canceled")
-    expect_audit(cluster, "POST", "/api/queues/mail/jobs/invoice%2F7/cancel/acme", user="sam")
 
 
 def test_a_tenant_reaches_only_its_own_jobs(cluster):

@@ -607,7 +607,7 @@ targets += folder(
                 "WiberJSON",
                 "WiberJetStream", "WiberManagementAPI", "WiberMeta", "WiberMonitoring", "WiberNode",
                 "WiberNodeClient", "WiberOperations", "WiberPeerProtocol", "WiberShardContext",
-                "WiberTime", "Hummingbird", "NIOCore", "NIOEmbedded",
+                "WiberNIO", "WiberTime", "Hummingbird", "NIOCore", "NIOEmbedded",
             ]
         ),
         tests("WiberManagementAPITests", ["WiberBase", "WiberJSON", "WiberManagementAPI"]),

@@ -1,5 +1,6 @@
 import Testing
 import WiberAuth
+import WiberBase
 import WiberManagementAPI
 
 @testable import WiberHTTP
@@ -27,11 +28,20 @@ struct AccessTests {
         let nonces = Nonces()
         let nonce = nonces.make(at: now)
         for forged in ["", "..", "9" + nonce, nonce + ".", Nonces().make(at: now)] {
-            #expect(!nonces.redeem(forged, at: now))
+            #expect(!nonces.redeem(forged, in: .global, at: now))
         }
-        #expect(nonces.redeem(nonce, at: now))
-        #expect(!nonces.redeem(nonce, at: now + .seconds(59)))
-        #expect(!nonces.redeem(nonces.make(at: now), at: now + .seconds(60)))
+        #expect(nonces.redeem(nonce, in: .global, at: now))
+        #expect(!nonces.redeem(nonce, in: .system, at: now + .seconds(59)))
+        #expect(!nonces.redeem(nonces.make(at: now), in: .global, at: now + .seconds(60)))
+    }
+
+    @Test func `the logins of one account do not use up the nonces of another`() {
+        let nonces = Nonces()
+        let count = (0...Nonces.loginsMax).count { _ in
+            nonces.redeem(nonces.make(at: now), in: .system, at: now)
+        }
+        #expect(count == Nonces.loginsMax)
+        #expect(nonces.redeem(nonces.make(at: now), in: .global, at: now))
     }
 
     @Test func `a ticket is valid for one receiver and a few minutes`() async {

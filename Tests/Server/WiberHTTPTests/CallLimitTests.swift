@@ -1,7 +1,7 @@
 import Hummingbird
 import Testing
-import WiberAuth
 import WiberBase
+import WiberNIO
 
 @testable import WiberHTTP
 
@@ -10,8 +10,7 @@ struct CallLimitTests {
     /// Starts a call for a user of each account in turn, and counts those that run at once.
     private func admitted(_ accounts: [AccountName], _ limit: CallLimit) async -> Int {
         guard let account = accounts.first else { return 0 }
-        let user = User(name: "ann", proof: .token(Secret("t")), role: .admin, account: account)
-        return await Caller.$current.withValue(Caller(user: user, address: "", nil)) {
+        return await Party.$current.withValue(.account(account)) {
             var count = 0
             _ = await limit.respond {
                 count = await admitted(Array(accounts.dropFirst()), limit) + 1
@@ -21,7 +20,7 @@ struct CallLimitTests {
         }
     }
 
-    @Test func `a call takes a place of its user's account, wherever it acts`() async {
+    @Test func `an account leaves a quarter of the places`() async {
         #expect(await admitted([.system, .system, .system, .system], CallLimit(4)) == 3)
         #expect(await admitted([.system, .system, .system, .global], CallLimit(4)) == 4)
     }

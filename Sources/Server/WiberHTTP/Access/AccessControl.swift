@@ -6,16 +6,21 @@ import WiberBase
 import WiberConfig
 import WiberCredentials
 import WiberManagementAPI
+import WiberNIO
 
 /// Authenticates each request before its body is read, checks its role and account, and audits.
 ///
 /// Rules apply to the route that the router has matched, so no spelling of a path avoids them.
+/// Each request continues on the thread of its party. Only probes stay on the listener's thread.
 struct AccessControl: RouterMiddleware {
     typealias Context = BasicRequestContext
 
     let logins: Logins
     let tickets: NodeTickets
     let settings: HTTPSettings
+    private let threads = PartyThreads()
+    /// Finds the users of requests, whose party is not known before that.
+    private let identifying = RequestExecutor()
 
     /// Whether the port refuses all routes but those for monitoring.
     var isMonitoringOnly: Bool {
@@ -31,7 +36,8 @@ struct AccessControl: RouterMiddleware {
         let connection = HTTPConnection.current
         connection?.findClient(in: request.headers, behind: settings.trustedProxies)
         guard logins.authenticator.policy.protectsData else {
-            connection?.admit()
+            let party = Party.overseers(nil)
+            connection?.admit(party)
             if settings.isMonitoringOnlyWithoutUsers, !route.options.contains(.monitoring) {
                 return .failure(
                     .forbidden,
@@ -39,27 +45,40 @@ struct AccessControl: RouterMiddleware {
                         + " HTTP API, configure users, or start the server with --http_api."
                 )
             }
-            return try await perform(request, route, as: nil) { try await next($0, context) }
+            return try await perform(request, route, as: nil, for: party) {
+                try await next($0, context)
+            }
         }
-        let isNode = await isFromNode(request, route)
-        let verdict = isNode ? .rejected : await logins.identify(request)
+        let (isNode, verdict) = await withTaskExecutorPreference(route.isProbe ? nil : identifying)
+        {
+            let isNode = await isFromNode(request, route)
+            return (isNode, isNode ? Verdict.rejected : await logins.identify(request))
+        }
         var user: User?
         if case .accepted(let found) = verdict, found.role != nil { user = found }
         let isAdmitted = isNode || user != nil
-        if isAdmitted { connection?.admit() }
+        let party = isNode ? Party.nodes : self.party(of: user)
+        if isAdmitted { connection?.admit(party) }
         defer { if !isAdmitted { connection?.endAfterResponse() } }
         let page = verdict == .rejected ? publicPage(for: request, route) : nil
         var response =
             if !isNode, page == nil, let refusal = refusal(of: request, route, verdict) {
                 refusal
             } else {
-                try await perform(request, route, as: user, limitedTo: page) {
+                try await perform(request, route, as: user, for: party, limitedTo: page) {
                     try await next($0, context)
                 }
             }
         if !isAdmitted { response.headers[.connection] = "close" }
         response.headers[.cacheControl] = "no-store"
         return response
+    }
+
+    /// An admin who visits an account does not compete for that account's share.
+    private func party(of user: User?) -> Party {
+        guard let user else { return .strangers }
+        let isOverseer = user.account.isGlobal && logins.authenticator.policy.overseesCluster(user)
+        return isOverseer ? .overseers(user.role) : .account(user.account)
     }
 
     /// Whether another node asks for one of the documents that it fetches for its own readers.
@@ -113,7 +132,21 @@ struct AccessControl: RouterMiddleware {
         _ request: Request,
         _ route: MatchedRoute,
         as user: User?,
+        for party: Party,
         limitedTo page: PublicPage? = nil,
+        _ answer: (Request) async throws -> Response
+    ) async throws -> Response {
+        if route.isProbe { return try await audited(request, route, user, page, answer) }
+        return try await threads.run(for: party) {
+            try await audited(request, route, user, page, answer)
+        }
+    }
+
+    private func audited(
+        _ request: Request,
+        _ route: MatchedRoute,
+        _ user: User?,
+        _ page: PublicPage?,
         _ answer: (Request) async throws -> Response
     ) async throws -> Response {
         let choice = AccountChoice(request, route, user, logins.authenticator.policy)

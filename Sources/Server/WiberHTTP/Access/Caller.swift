@@ -48,8 +48,11 @@ final class Caller: Sendable {
         overseesCluster = choice?.overseesCluster ?? false
     }
 
+    /// The user's account, wherever the request acts.
+    var ownAccount: AccountName { user?.account ?? .global }
+
     /// Whether the request acts in another account than the user's own.
-    var isVisiting: Bool { account != user?.account ?? .global }
+    var isVisiting: Bool { account != ownAccount }
 
     /// The identity of the topic that has this name in the request's account.
     func topic(_ name: String) -> TopicName { TopicName(name, in: account) }

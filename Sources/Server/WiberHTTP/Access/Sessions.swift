@@ -13,15 +13,68 @@ final class Sessions: Sendable {
 
     private let lifetime: Duration
 
+    /// Users whose sessions count for one limit.
+    private enum Group: Hashable {
+        /// An account can issue any number of JWTs, so their users have no name here.
+        case user(AccountName, name: ByteString?, storedSince: UInt64?)
+        case stored(AccountName)
+
+        var limit: Int {
+            switch self {
+            case .user: Sessions.perUserMax
+            case .stored: Sessions.storedPerAccountMax
+            }
+        }
+    }
+
     private struct Session {
         let user: User
         let expiry: ContinuousClock.Instant
-        var lastUse: ContinuousClock.Instant
         let isFromLink: Bool
+
+        var groups: [Group] {
+            let isShared = user.token != nil && user.token?.claims == nil
+            let name = isShared ? nil : user.name
+            let own = Group.user(user.account, name: name, storedSince: user.storedSince)
+            return user.storedSince == nil ? [own] : [own, .stored(user.account)]
+        }
     }
 
-    /// The sessions by the digests of their IDs.
-    private let sessions = Mutex<[String: Session]>([:])
+    /// The sessions by the digests of their IDs, with an index that spares a login the other groups.
+    private struct Table {
+        private(set) var sessions: [String: Session] = [:]
+        private var lastUses: [Group: [String: ContinuousClock.Instant]] = [:]
+        private var nextSweep: ContinuousClock.Instant?
+
+        mutating func add(_ session: Session, as key: String, at now: ContinuousClock.Instant) {
+            if nextSweep ?? now <= now {
+                nextSweep = now + .seconds(60)
+                for (key, session) in sessions where session.expiry <= now { remove(key) }
+            }
+            for group in session.groups where lastUses[group]?.count ?? 0 >= group.limit {
+                let idlest = lastUses[group]?.min { $0.value < $1.value }
+                if let idlest { remove(idlest.key) }
+            }
+            sessions[key] = session
+            use(key, at: now)
+        }
+
+        mutating func use(_ key: String, at now: ContinuousClock.Instant) {
+            for group in sessions[key]?.groups ?? [] { lastUses[group, default: [:]][key] = now }
+        }
+
+        @discardableResult
+        mutating func remove(_ key: String) -> Bool {
+            guard let session = sessions.removeValue(forKey: key) else { return false }
+            for group in session.groups {
+                lastUses[group]?[key] = nil
+                if lastUses[group]?.isEmpty == true { lastUses[group] = nil }
+            }
+            return true
+        }
+    }
+
+    private let table = Mutex(Table())
 
     /// Creates a table whose sessions each last for `lifetime`.
     init(lifetime: Duration = Sessions.lifetime) { self.lifetime = lifetime }
@@ -33,44 +86,9 @@ final class Sessions: Sendable {
         at now: ContinuousClock.Instant = .now
     ) -> String {
         let id = Signer.random()
-        sessions.withLock { sessions in
-            for (key, session) in sessions where session.expiry <= now { sessions[key] = nil }
-            // An account can issue any number of JWTs, so their users share one limit.
-            let isShared = user.token != nil && user.token?.claims == nil
-            Self.evict(from: &sessions, at: Self.perUserMax) { other in
-                guard other.account == user.account else { return false }
-                return other.storedSince == user.storedSince
-                    && (isShared || other.name == user.name)
-            }
-            if user.storedSince != nil {
-                Self.evict(from: &sessions, at: Self.storedPerAccountMax) { other in
-                    other.account == user.account && other.storedSince != nil
-                }
-            }
-            sessions[Signer.digest(id)] = Session(
-                user: user,
-                expiry: now + lifetime,
-                lastUse: now,
-                isFromLink: isFromLink
-            )
-        }
+        let session = Session(user: user, expiry: now + lifetime, isFromLink: isFromLink)
+        table.withLock { $0.add(session, as: Signer.digest(id), at: now) }
         return id
-    }
-
-    /// Ends the least recently used session of some users, if they have reached `limit`.
-    private static func evict(
-        from sessions: inout [String: Session],
-        at limit: Int,
-        where isCounted: (User) -> Bool
-    ) {
-        var count = 0
-        var idlest: (key: String, lastUse: ContinuousClock.Instant)?
-        for (key, session) in sessions where isCounted(session.user) {
-            count += 1
-            if let idlest, idlest.lastUse <= session.lastUse { continue }
-            idlest = (key, session.lastUse)
-        }
-        if count >= limit, let idlest { sessions[idlest.key] = nil }
     }
 
     /// The session's user with its role and permissions in `policy`; `nil` if it has ended.
@@ -80,28 +98,28 @@ final class Sessions: Sendable {
         at now: ContinuousClock.Instant = .now
     ) -> User? {
         let key = Signer.digest(id)
-        return sessions.withLock { sessions in
-            guard let session = sessions[key], now < session.expiry,
+        return table.withLock { table in
+            guard let session = table.sessions[key], now < session.expiry,
                 // An open console must not continue with the topics of another account.
                 let user = policy.current(session.user), user.account == session.user.account,
                 user.token?.isExpired(at: Int64(Date.now.timeIntervalSince1970)) != true
             else {
-                sessions[key] = nil
+                table.remove(key)
                 return nil
             }
-            sessions[key]?.lastUse = now
+            table.use(key, at: now)
             return user
         }
     }
 
     /// Whether a session has begun with a link.
     func isFromLink(_ id: String) -> Bool {
-        sessions.withLock { $0[Signer.digest(id)]?.isFromLink == true }
+        table.withLock { $0.sessions[Signer.digest(id)]?.isFromLink == true }
     }
 
     /// Ends a session, and returns whether it was this call that did.
     @discardableResult
     func close(_ id: String) -> Bool {
-        sessions.withLock { $0.removeValue(forKey: Signer.digest(id)) != nil }
+        table.withLock { $0.remove(Signer.digest(id)) }
     }
 }

@@ -1,4 +1,5 @@
 import Synchronization
+import WiberNIO
 
 /// Runs a check that asks other nodes, at most once at a time, and shares its result.
 ///
@@ -18,6 +19,7 @@ final class Survey<Value: Sendable>: Sendable {
     /// The time for which a result stands in for a newer one that is not ready.
     private let fallbackTime: Duration
     private let check: @Sendable () async -> Value
+    private let executor = RequestExecutor()
     private let state = Mutex<(last: Result?, isRunning: Bool)>((nil, false))
 
     /// A reader waits up to `patience` for a check, and a third of that if it has a fallback.
@@ -46,8 +48,9 @@ final class Survey<Value: Sendable>: Sendable {
         }
         if let last, start < last.expiry { return last }
         if mustStart {
-            Task {
-                let value = await check()
+            Task(executorPreference: executor) { [self] in
+                // All readers wait for the check, so it must not queue behind the first one.
+                let value = await Party.$current.withValue(.nodes) { await check() }
                 let end = ContinuousClock.now
                 let life: Duration = min(max((end - start) * 5, reuse), .seconds(30))
                 let result = Result(value: value, started: start, finished: end, expiry: end + life)

@@ -33,7 +33,7 @@ final class JetStreamCalls: Sendable {
     private let send: Send
     private let timeMax: Duration
     private let bytesMax: Int
-    private let listings = Atomic(0)
+    private let listings = CallLimit(JetStreamCalls.listingsMax)
 
     /// A listing sends no more requests after `timeMax`, or once it has collected `bytesMax`.
     init(timeMax: Duration = .seconds(5), bytesMax: Int = 32 << 20, send: @escaping Send) {
@@ -124,15 +124,9 @@ final class JetStreamCalls: Sendable {
     }
 
     private func listing<Result>(_ body: (Budget) async throws -> Result) async throws -> Result {
-        let count = listings.add(1, ordering: .relaxed).newValue
-        defer { listings.subtract(1, ordering: .relaxed) }
-        guard count <= Self.listingsMax else {
-            throw APIFailure(
-                .overloaded,
-                "Too many listings are in progress. Try again."
-            )
-        }
-        return try await body(Budget(timeMax, bytesMax))
+        guard let result = try await listings.run({ try await body(Budget(timeMax, bytesMax)) })
+        else { throw APIFailure(.overloaded, "Too many listings are in progress. Try again.") }
+        return result
     }
 
     func call(

@@ -75,7 +75,8 @@ struct LoginRoutes: Sendable {
         case .rejected:
             return .unauthorized(request, "The credentials are wrong. Check them and try again.")
         case .accepted(let user):
-            guard given.nkey == nil && given.sig == nil || nonces.redeem(given.nonce ?? "") else {
+            let isSigned = given.nkey != nil || given.sig != nil
+            guard !isSigned || nonces.redeem(given.nonce ?? "", in: user.account) else {
                 logins.record("login", user, AuditRecord.unauthorized)
                 let text = "The nonce is used or expired. Get a new one with GET /api/login."
                 return .unauthorized(request, text)

@@ -44,14 +44,17 @@ struct BodyBudget: RouterMiddleware {
         guard size > Self.smallSize, HTTPConnection.current?.isAdmitted == true else {
             return try await next(request, context)
         }
-        guard try await host.inspect({ $0.reserveHTTPBody(size) }) else { return Self.refusal }
+        let account = Caller.current.ownAccount
+        guard try await host.inspect({ $0.reserveHTTPBody(size, in: account) }) else {
+            return Self.refusal
+        }
         let result: Result<Response, any Error>
         do {
             result = .success(try await next(request, context))
         } catch {
             result = .failure(error)
         }
-        try await host.inspect { $0.releaseHTTPBody(size) }
+        try await host.inspect { $0.releaseHTTPBody(size, in: account) }
         return try result.get()
     }
 }

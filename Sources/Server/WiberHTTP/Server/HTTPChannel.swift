@@ -19,10 +19,12 @@ struct HTTPChannel: ServerChildChannel {
     /// The node whose certificates and users apply; `nil` for a server outside a node.
     let host: ShardHost?
     let connections: HTTPConnections
+    /// `nil` for a server outside a node, whose connections each get a thread.
+    let listener: RequestExecutor?
     let responder: HTTPChannelHandler.Responder
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
-        let connection = HTTPConnection(channel)
+        let connection = HTTPConnection(channel, listener: listener)
         let policy = host?.authenticator.policy ?? AccessPolicy()
         let http = http(for: connection, policy)
         return channel.eventLoop.makeCompletedFuture {
@@ -49,7 +51,9 @@ struct HTTPChannel: ServerChildChannel {
     func handle(value: Value, logger: Logger) async {
         await withTaskCancellationHandler {
             await HTTPConnection.$current.withValue(value.connection) {
-                await value.http.handle(value: value.parts, logger: logger)
+                await withTaskExecutorPreference(value.connection.executor) {
+                    await value.http.handle(value: value.parts, logger: logger)
+                }
             }
         } onCancel: {
             // Hummingbird closes only the input at shutdown, which TLS does not support.
@@ -79,6 +83,8 @@ struct HTTPChannel: ServerChildChannel {
                 guard !connection.isEnding else { return }
                 if !connection.isAdmitted { connection.report(.requested) }
                 try await responder(request, writer, channel)
+                // A proxy may send a probe or the request of another party next.
+                connection.executor.borrowQueue(of: nil)
                 if connection.isEnding { connection.report(.ended) }
             },
             configuration: configuration

@@ -4,6 +4,7 @@ import NIOSSL
 import Synchronization
 import WiberAuth
 import WiberBase
+import WiberNIO
 
 /// One client's connection, as the tasks that answer its requests see it.
 final class HTTPConnection: Sendable {
@@ -13,15 +14,18 @@ final class HTTPConnection: Sendable {
     let channel: any Channel
     /// The other end of the connection, which may be a proxy.
     let peer: HostPort
+    /// Runs the connection's task, on the listener's thread unless a request has another.
+    let executor: RequestExecutor
     private let forwardedIP = Mutex<String?>(nil)
     private let names = Mutex<[CertificateName]>([])
-    private let admitted = Atomic(false)
+    private let lastParty = Mutex(Party.strangers)
     private let ending = Atomic(false)
     /// Yields when the channel's writability changes, and ends when the channel closes.
     private let writability = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
-    init(_ channel: any Channel) {
+    init(_ channel: any Channel, listener: RequestExecutor? = nil) {
         self.channel = channel
+        executor = RequestExecutor(sharing: listener)
         let remote = channel.remoteAddress
         peer = HostPort(host: remote?.ipAddress ?? "unknown", port: remote?.port ?? 0)
         channel.closeFuture.whenComplete { [writability] _ in writability.continuation.finish() }
@@ -46,14 +50,17 @@ final class HTTPConnection: Sendable {
         set { names.withLock { $0 = newValue } }
     }
 
+    /// The party of the last request that was admitted.
+    var party: Party { lastParty.withLock { $0 } }
     /// Whether a request on this connection has authenticated, or did not have to.
-    var isAdmitted: Bool { admitted.load(ordering: .relaxed) }
+    var isAdmitted: Bool { party != .strangers }
     /// Whether the current response is the last one.
     var isEnding: Bool { ending.load(ordering: .relaxed) }
 
     /// Lifts the limits that apply before authentication.
-    func admit() {
-        if !admitted.exchange(true, ordering: .relaxed) { report(.admitted) }
+    func admit(_ party: Party) {
+        if !isAdmitted { report(.admitted) }
+        lastParty.withLock { $0 = party }
     }
 
     func endAfterResponse() { ending.store(true, ordering: .relaxed) }

@@ -2,6 +2,7 @@ import HummingbirdCore
 import NIOCore
 import Synchronization
 import WiberBase
+import WiberNIO
 
 /// The open connections of an HTTP server.
 ///
@@ -71,11 +72,19 @@ final class HTTPConnections: Sendable {
 
     /// The unauthenticated connections of the address that has most of them.
     ///
-    /// Every connection starts unauthenticated, so a quarter of the limit is left to those.
+    /// Every connection starts unauthenticated, so a quarter of the limit is left to those. While
+    /// they have no more, the connections are those of the party that has most.
     private static func dispensable(_ entries: [Entry]) -> [Entry] {
         let strangers = entries.filter { !$0.connection.isAdmitted }
-        guard strangers.count * 4 > entries.count else { return entries }
-        let groups = Dictionary(grouping: strangers, by: \.connection.peer.host).values
+        if strangers.count * 4 > entries.count { return largest(strangers) { $0.peer.host } }
+        return largest(entries.filter(\.connection.isAdmitted)) { $0.party }
+    }
+
+    private static func largest<Key: Hashable>(
+        _ entries: [Entry],
+        by key: (HTTPConnection) -> Key
+    ) -> [Entry] {
+        let groups = Dictionary(grouping: entries) { key($0.connection) }.values
         let most = groups.map(\.count).max()
         return groups.filter { $0.count == most }.flatMap(\.self)
     }

@@ -34,10 +34,12 @@ package final class HTTPServer: Sendable {
         let logger = Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
         let started = AsyncStream<Result<Int, ListenError>>.makeStream()
         let connections = connections
+        // This thread only accepts connections, finds routes and answers probes.
+        let listener = host == nil ? nil : RequestExecutor()
         let application = Application(
             responder: LazyResponder(router),
             server: HTTPServerBuilder {
-                HTTPChannel(host: host, connections: connections, responder: $0)
+                HTTPChannel(host: host, connections: connections, listener: listener, responder: $0)
             },
             configuration: .init(
                 address: .hostname(address.host, port: address.port),
@@ -52,7 +54,7 @@ package final class HTTPServer: Sendable {
         )
         let task = Task {
             do {
-                try await application.run()
+                try await withTaskExecutorPreference(listener) { try await application.run() }
             } catch {
                 started.continuation.yield(.failure(ListenError(address: address, cause: error)))
             }

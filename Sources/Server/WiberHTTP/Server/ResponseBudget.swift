@@ -1,5 +1,6 @@
 import HTTPTypes
 import Hummingbird
+import WiberBase
 import WiberNIO
 import WiberNode
 
@@ -13,13 +14,19 @@ struct ResponseBudget: RouterMiddleware {
     private final class Reservation: Sendable {
         let host: ShardHost
         let size: Int
+        let account: AccountName
 
-        init(_ host: ShardHost, size: Int) {
+        init(_ host: ShardHost, size: Int, in account: AccountName) {
             self.host = host
             self.size = size
+            self.account = account
         }
 
-        deinit { Task { [host, size] in try? await host.inspect { $0.releaseHTTPBody(size) } } }
+        deinit {
+            Task { [host, size, account] in
+                try? await host.inspect { $0.releaseHTTPBody(size, in: account) }
+            }
+        }
     }
 
     let host: ShardHost
@@ -36,10 +43,11 @@ struct ResponseBudget: RouterMiddleware {
             size > BodyBudget.smallSize, let connection = HTTPConnection.current,
             connection.isAdmitted
         else { return response }
-        guard try await host.inspect({ $0.reserveHTTPBody(size) }) else {
+        let account = Caller.current.ownAccount
+        guard try await host.inspect({ $0.reserveHTTPBody(size, in: account) }) else {
             return BodyBudget.refusal
         }
-        let (body, reservation) = (response.body, Reservation(host, size: size))
+        let (body, reservation) = (response.body, Reservation(host, size: size, in: account))
         response.body = ResponseBody(contentLength: size) { writer in
             try await body.write(writer)
             try await connection.waitUntilWritable()

@@ -1,9 +1,10 @@
 import Synchronization
 import WiberAuth
 import WiberBase
+import WiberNIO
 import WiberNodeClient
 
-/// Bounds the requests of one kind that can last long, on the node and for each user.
+/// Bounds the requests of one kind that can last long, for the node, each party and each user.
 final class StreamLimit: Sendable {
     /// One request's place, which is free again when this object is released.
     final class Place: Sendable {
@@ -23,7 +24,7 @@ final class StreamLimit: Sendable {
     }
 
     fileprivate struct Owner: Equatable {
-        let account: AccountName
+        let party: Party
         /// `nil` for the users with a JWT, of which an account can issue any number.
         let name: ByteString?
     }
@@ -42,15 +43,18 @@ final class StreamLimit: Sendable {
 
     /// Takes a place, or throws a ``ClientError`` with the code `LIMIT`.
     func enter(_ user: User?) throws -> Place {
+        let party = Party.current
         let owner = user.map {
             Owner(
-                account: $0.account,
+                party: party,
                 name: $0.token == nil || $0.token?.claims != nil ? $0.name : nil
             )
         }
         let isAdmitted = owners.withLock { owners in
             let own = owner == nil ? 0 : owners.count { $0 == owner }
-            guard owners.count < perNode, own < perUser else { return false }
+            let ofParty = owners.count { $0?.party == party }
+            guard own < perUser, party.mayTakePlace(own: ofParty, free: perNode - owners.count)
+            else { return false }
             owners.append(owner)
             return true
         }
@@ -58,7 +62,8 @@ final class StreamLimit: Sendable {
             throw ClientError.failed(
                 .limit,
                 "Too many \(noun) are in progress: a node allows \(perNode), and"
-                    + " \(perUser) for each user. End one of them, or use the `wiber` command."
+                    + " \(perUser) for each user. An account leaves a quarter to the others."
+                    + " End one of them, or use the `wiber` command."
             )
         }
         return Place(self, owner)

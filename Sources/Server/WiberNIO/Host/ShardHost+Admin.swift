@@ -20,20 +20,40 @@ struct PendingCommands {
 /// Passes operator commands to the shard.
 extension ShardHost {
     /// Submits a command to the shard and waits for its outcome, which is a refusal at shutdown.
+    ///
+    /// An account's commands wait for their turn as inspections do. Otherwise hundreds of them
+    /// could run back to back, ahead of a health check.
     public func administer(
         _ command: AdminCommand,
         in account: AccountName
     ) async throws -> AdminOutcome {
         let promise = loop.makePromise(of: AdminOutcome.self)
+        let party = Party.current
         loop.execute {
-            guard !self.isEnding else {
-                return promise.succeed(
-                    .failed(.unavailable, "The node is shutting down. Try another node.")
-                )
+            guard case .account = party else {
+                if let event = self.event(command, in: account, promise) { self.handle(event) }
+                return
             }
-            self.handle(.admin(self.commands.add(promise), command, in: account))
+            self.enqueueInspection(for: party) {
+                guard let event = self.event(command, in: account, promise) else { return }
+                guard !self.hasFailed else { return self.abandonCommands() }
+                // `handle` would count the time that the inspection counts already.
+                self.core.handle(event, at: self.clock.time)
+                self.scheduleTurn()
+            }
         }
         return try await promise.futureResult.get()
+    }
+
+    /// Registers a command, or refuses it at shutdown.
+    private func event(
+        _ command: AdminCommand,
+        in account: AccountName,
+        _ promise: EventLoopPromise<AdminOutcome>
+    ) -> ShardEvent? {
+        guard isEnding else { return .admin(commands.add(promise), command, in: account) }
+        promise.succeed(.failed(.unavailable, "The node is shutting down. Try another node."))
+        return nil
     }
 
     /// Passes news of the remotes to the shard, and returns once it has them.

@@ -9,29 +9,35 @@ extension ShardHost {
 
     /// Makes a report in slices, each of which is one short inspection.
     ///
-    /// Scans run one after the other, so that only one unfinished result takes memory.
+    /// A party's scans run one after the other, so that it has only one unfinished result.
     public func scan<Result: Sendable>(
         _ begin: @escaping @Sendable (NodeScans) -> Scan<Result>
     ) async throws -> Result {
-        try await loop.flatSubmit {
+        let party = Party.current
+        return try await loop.flatSubmit {
             let promise = self.loop.makePromise(of: Result.self)
             var scan: Scan<Result>?
-            self.inspections.scans.append {
+            self.inspections.scans[party, default: []].append {
                 if scan == nil { scan = begin(NodeScans(self.core)) }
                 guard let result = scan?.step() else { return false }
                 promise.succeed(result)
                 return true
             }
-            if self.inspections.scans.count == 1 { self.enqueueInspection(self.runSlice) }
+            if self.inspections.scans[party]?.count == 1 { self.enqueueSlice(for: party) }
             return promise.futureResult
         }.get()
     }
 
-    private func runSlice() {
+    private func enqueueSlice(for party: Party) {
+        enqueueInspection(for: party) { self.runSlice(for: party) }
+    }
+
+    private func runSlice(for party: Party) {
         let end = SystemClock.now + Self.sliceTime
-        while let step = inspections.scans.first {
-            guard isEnding || SystemClock.now < end else { return enqueueInspection(runSlice) }
-            if step() { inspections.scans.removeFirst() }
+        while let step = inspections.scans[party]?.first {
+            guard isEnding || SystemClock.now < end else { return enqueueSlice(for: party) }
+            if step() { inspections.scans[party]?.removeFirst() }
         }
+        inspections.scans[party] = nil
     }
 }

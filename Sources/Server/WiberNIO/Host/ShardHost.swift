@@ -309,8 +309,7 @@ public final class ShardHost: @unchecked Sendable {
         watchdog.stop()
         abandonCommands()
         timer.cancel()
-        for inspection in inspections.waiting { inspection() }
-        inspections.waiting = []
+        while let inspection = inspections.waiting.popFirst() { inspection() }
         acceptor.stopListening(.client)
         acceptor.stopListening(.peer)
         return sockets.closeAll()

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberPeerProtocol
 import WiberShardContext
 
@@ -30,6 +30,7 @@ package final class ClientMemory {
     private var historyBytes = 0
     @exclusivity(unchecked) private(set) var publishBytes = 0
     private var httpBytes = 0
+    private var httpBytesByAccount: [AccountName: Int] = [:]
     /// Payloads that several clients wait for count once in the shard, and once in the host.
     private var sharedBytes = 0
     private var hostSharedBytes = 0
@@ -181,19 +182,38 @@ package final class ClientMemory {
         charge(session.ledger) { $0.update(backlog: backlog.own, shared: backlog.shared, at: now) }
     }
 
-    /// Reserves memory for an HTTP request or response, unless others use a quarter of the budget.
-    package func reserveForHTTP(_ bytes: Int) -> Bool {
-        guard httpBytes == 0 || httpBytes + bytes <= limit / 4 else {
+    /// Reserves memory for an HTTP request or response, all of which share a quarter of the budget.
+    package func reserveForHTTP(_ bytes: Int, in account: AccountName) -> Bool {
+        guard httpBytes == 0 || hasSpaceForHTTP(bytes, in: account) else {
             budgets.noteRefusal(by: .clientMemory)
             return false
         }
         httpBytes += bytes
+        httpBytesByAccount[account, default: 0] += bytes
         recentPeak = max(recentPeak, used)
         return true
     }
 
-    /// Releases memory that ``reserveForHTTP(_:)`` reserved.
-    package func releaseForHTTP(_ bytes: Int) { httpBytes -= bytes }
+    /// Releases memory that ``reserveForHTTP(_:in:)`` reserved.
+    package func releaseForHTTP(_ bytes: Int, in account: AccountName) {
+        httpBytes -= bytes
+        httpBytesByAccount[account, default: 0] -= bytes
+        if httpBytesByAccount[account] == 0 { httpBytesByAccount[account] = nil }
+    }
+
+    /// One body can be larger than the whole space.
+    ///
+    /// Only a part of it counts against other accounts, which is still too much for a second one.
+    private func hasSpaceForHTTP(_ bytes: Int, in account: AccountName) -> Bool {
+        let space = limit / 4
+        guard shard.tenancy.hasTenants else { return httpBytes + bytes <= space }
+        let own = httpBytesByAccount[account].map { $0 + bytes } ?? min(bytes, space / 2)
+        var free = space - own
+        for (other, use) in httpBytesByAccount where other != account {
+            free -= min(use, space / 4 * 3)
+        }
+        return shard.tenancy.isFair(own: own, free: free)
+    }
 
     // MARK: Shedding
 

@@ -21,13 +21,13 @@ extension ShardCore {
     public func shouldReleaseMemory() -> Bool { frontend.sessions.clientMemory.shouldRelease() }
 
     /// Reserves `client_memory` for an HTTP request or response, and returns whether it fits.
-    public func reserveHTTPBody(_ bytes: Int) -> Bool {
-        frontend.sessions.clientMemory.reserveForHTTP(bytes)
+    public func reserveHTTPBody(_ bytes: Int, in account: AccountName) -> Bool {
+        frontend.sessions.clientMemory.reserveForHTTP(bytes, in: account)
     }
 
-    /// Ends a reservation of ``reserveHTTPBody(_:)``.
-    public func releaseHTTPBody(_ bytes: Int) {
-        frontend.sessions.clientMemory.releaseForHTTP(bytes)
+    /// Ends a reservation of ``reserveHTTPBody(_:in:)``.
+    public func releaseHTTPBody(_ bytes: Int, in account: AccountName) {
+        frontend.sessions.clientMemory.releaseForHTTP(bytes, in: account)
     }
 
     /// Makes the budgets for work count real time too.

@@ -69,6 +69,58 @@ struct LoginQueueTests {
         #expect(refused == [Verdict](repeating: .busy, count: 8))
     }
 
+    @Test func `a flood evicts no login of another class`() async {
+        let queue = LoginQueue(threadCount: 1)
+        let outcomes = Outcomes()
+        let gate = await occupy(queue)
+        var admin = request(outcomes)
+        admin.loginClass = .clusterAdmin
+        queue.submit(admin) { _ in }
+        let password = Secret(String(repeating: "a", count: 1 << 20))
+        for _ in 0..<40 { queue.submit(request(password: password, Outcomes())) { _ in } }
+        let refused = outcomes.all
+        gate.signal()
+        await queue.cancelAll()
+        #expect(refused.isEmpty)
+    }
+
+    @Test(arguments: ["root", "staff", "device"])
+    func `a login waits for at most one login of each other class`(late: String) async {
+        let proof = User.Proof.password(Secret("p"))
+        let users = [
+            User(name: "root", proof: proof, role: .admin),
+            User(name: "staff", proof: proof, role: .operator), User(name: "device", proof: proof),
+        ]
+        let authenticator = Authenticator(AccessPolicy(users: users))
+        let flood: [String] = users.map(\.name.text).filter { $0 != late }
+        let names: [String] = (0..<20).map { flood[$0 % 2] } + [late]
+        let gate = DispatchSemaphore(value: 0)
+        let (finished, continuation) = AsyncStream<String>.makeStream()
+        for (source, name) in names.enumerated() {
+            var login = Login()
+            login.user = ByteString(name)
+            authenticator.verify(login, from: "\(source)") { _ in
+                gate.wait()
+                continuation.yield(name)
+            }
+        }
+        for _ in names { gate.signal() }
+        var order: [String] = []
+        for await name in finished.prefix(names.count) { order.append(name) }
+        // One check may have started before the late login arrived.
+        #expect(order.prefix(4).contains(late), "\(order)")
+    }
+
+    @Test func `a device does not join the class of an admin with a hashed token`() {
+        let hash = PasswordHash.generate().hash
+        let policy = AccessPolicy(users: [User(name: "root", proof: .token(hash), role: .admin)])
+        var login = Login()
+        login.token = Secret("x")
+        #expect(LoginClass(of: login, under: policy) == .clusterAdmin)
+        login.tokenUser = "device"
+        #expect(LoginClass(of: login, under: policy) == .client)
+    }
+
     @Test func `a second thread checks a login while the first is occupied`() async {
         let queue = LoginQueue(threadCount: 2)
         let first = await occupy(queue)

@@ -222,6 +222,7 @@ public final class Authenticator: Sendable {
         let request = LoginQueue.Request(
             login: login,
             source: source,
+            loginClass: LoginClass(of: login, under: policy),
             isWanted: isWanted,
             completion: completion
         )

@@ -91,7 +91,12 @@ struct LoginCheck: Sendable {
     }
 
     private static func isQuick(_ hash: Secret) -> Bool {
-        if case .sha512? = HashFormat(hash) { true } else { false }
+        switch HashFormat(hash) {
+        case .sha512: true
+        // Mosquitto's default hashes take less than a millisecond.
+        case .pbkdf2(let iterations, _, _): iterations <= 1_000
+        case .bcrypt, nil: false
+        }
     }
 
     private static func expectedSecret(of user: User) -> Secret? {

@@ -5,6 +5,9 @@ import WiberBase
 
 /// Threads that check logins, and the logins that wait for them.
 ///
+/// The classes of logins take turns, and so do the addresses within a class. Each class has its own
+/// limits, so it cannot evict the logins of another.
+///
 /// A login ends as busy if it is evicted from a full queue, has waited too long, or has lost its
 /// connection.
 final class LoginQueue: Sendable {
@@ -13,13 +16,14 @@ final class LoginQueue: Sendable {
         let login: Login
         /// The client's IP address.
         let source: String
+        var loginClass = LoginClass.client
         /// Whether the client is still connected.
         let isWanted: @Sendable () -> Bool
         let completion: @Sendable (Verdict) -> Void
         let since = ContinuousClock.now
     }
 
-    /// The most logins that wait, which lets a fleet of devices return at once.
+    /// The most logins of a class that wait, which lets a fleet of devices return at once.
     static let waitingMax = 16_384
     /// The most bytes that their credentials may have, because MQTT allows 128 KiB for each login.
     private static let bytesMax = 32 << 20
@@ -43,11 +47,10 @@ final class LoginQueue: Sendable {
         }
     }
 
-    private struct State {
+    /// The waiting logins of one class.
+    private struct Line {
         var jobs = FairQueue<Job>(capacity: LoginQueue.waitingMax)
         var byteCount = 0
-        /// The indices of the threads that have no work.
-        var idle: [Int]
 
         /// Adds a job, and returns the jobs that it displaces.
         mutating func add(_ job: Job) -> [Job] {
@@ -67,6 +70,22 @@ final class LoginQueue: Sendable {
             guard let job = jobs.popFirst() else { return nil }
             byteCount -= job.byteCount
             return job
+        }
+    }
+
+    private struct State {
+        var lines: [Line] = LoginClass.allCases.map { _ in Line() }
+        /// The index of the line that was served last.
+        var turn = 0
+        /// The indices of the threads that have no work.
+        var idle: [Int]
+
+        mutating func take() -> Job? {
+            for _ in lines.indices {
+                turn = (turn + 1) % lines.count
+                if let job = lines[turn].take() { return job }
+            }
+            return nil
         }
 
         /// Returns the next job of a thread, or else marks the thread as idle.
@@ -90,7 +109,7 @@ final class LoginQueue: Sendable {
     /// Calls `perform` on one of the threads, or else ends the request as busy.
     func submit(_ request: Request, perform: @escaping @Sendable (Request) -> Void) {
         let job = Job(request, perform: perform)
-        let evicted: [Job] = state.withLock { $0.add(job) }
+        let evicted: [Job] = state.withLock { $0.lines[request.loginClass.rawValue].add(job) }
         let idle: Int? = state.withLock { $0.idle.popLast() }
         if let thread = idle { threads[thread].async { self.work(as: thread) } }
         for old in evicted { old.request.completion(.busy) }

@@ -17,6 +17,7 @@ struct ProductionCheckTests {
         var state: HealthSnapshot
         var scan: ConsumerScan? = ConsumerScan()
         var setups: [String: UsageReport.Setup] = [:]
+        var census: UserCensus? = UserCensus()
         var findings: [Finding] = []
 
         init() {
@@ -43,6 +44,7 @@ struct ProductionCheckTests {
                 snapshot: state,
                 consumers: .init(scan: scan),
                 setups: setups,
+                users: UnrestrictedUsers(AccessPolicy(), census, shownTo: .admin),
                 findings: findings,
                 hasBackupAgeMax: true
             ).results
@@ -121,6 +123,12 @@ struct ProductionCheckTests {
         #expect(site.items("passed") == ["replicas"])
         #expect(site.items("partial") == ["nodes", "limits", "backups"])
         #expect(site.results.first { $0.item == "tls" }?.unchecked.first?.hasSuffix("n3.") == true)
+    }
+
+    @Test func `permissions do not pass before the stored users are checked`() {
+        var site = Site()
+        site.census = nil
+        #expect(site.items("unchecked").contains("permissions"))
     }
 
     @Test func `the lack of a finding does not prove that replicas are spread`() {

@@ -136,15 +136,15 @@ struct DoctorRoutes: Sendable {
         )
         var report = diagnosis.report
         guard withChecklist else { return report }
-        var setups: [String: UsageReport.Setup] =
+        let setups: [String: UsageReport.Setup] =
             reports?.value.compactMapValues { $0?.setup } ?? [:]
-        let unrestricted: Int = (census?.entries ?? []).reduce(0) { $0 + $1.unrestricted }
-        for node in setups.keys { setups[node]?.unrestrictedUsers &+= unrestricted }
+        let open = UnrestrictedUsers(host.authenticator.policy, census, shownTo: caller.user?.role)
         report.checklist =
             ProductionCheck(
                 snapshot: snapshot,
                 consumers: visible,
                 setups: setups,
+                users: open,
                 findings: diagnosis.all,
                 hasBackupAgeMax: backupAgeMax != nil
             ).results

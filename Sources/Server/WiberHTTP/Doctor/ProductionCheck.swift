@@ -20,6 +20,7 @@ struct ProductionCheck {
     let consumers: Diagnosis.Consumers
     /// The setup of each node that has reported it.
     let setups: [String: UsageReport.Setup]
+    let users: UnrestrictedUsers
     /// All findings, including the silenced ones.
     let findings: [Finding]
     let hasBackupAgeMax: Bool
@@ -102,10 +103,13 @@ struct ProductionCheck {
     }
 
     private var permissions: Outcome {
-        let unrestricted = nodes("Nodes with users that have neither permissions nor a role") {
-            $0.unrestrictedUsers > 0
+        let others = nodes("Nodes whose file has more users without permissions or a role") {
+            $0.unrestrictedUsers > users.configured.count
         }
-        return Outcome(problems: [openNodes, unrestricted], gaps: [silentNodes])
+        return Outcome(
+            problems: [openNodes] + users.problems + [others],
+            gaps: [users.gap, silentNodes]
+        )
     }
 
     private var certificates: Outcome {

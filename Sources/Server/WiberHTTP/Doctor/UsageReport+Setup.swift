@@ -15,10 +15,7 @@ extension UsageReport.Setup {
         }
         clockSynchronized = SystemClock.isSynchronized
         requiresLogin = policy.isEnabled && policy.protectsData && policy.anonymousUser == nil
-        let unrestricted = policy.usersOfAllPorts.filter {
-            $0.role == nil && $0.permissions.isUnrestricted && $0.account != policy.accounts.system
-        }
-        unrestrictedUsers = Set(unrestricted.map(\.name)).count
+        unrestrictedUsers = UnrestrictedUsers.names(inFileOf: policy).count
         for name in TLSSettings.PortName.allCases {
             guard let port = tls[name] else { continue }
             if name != .clients || !tls.allowsPlainClients { tlsPorts.append(name.rawValue) }

@@ -14,6 +14,8 @@ struct UserCensus: Sendable {
         var shadowed = 0
         /// The users outside the system account without permissions and without a role.
         var unrestricted = 0
+        /// The first of those users.
+        var unrestrictedNames: [ByteString] = []
     }
 
     /// Repeats the census, which visits every user, only after a change.
@@ -51,7 +53,11 @@ struct UserCensus: Sendable {
                 if policy.conflict(with: user) != nil {
                     entry.shadowed += 1
                 } else if user.role == nil, user.rules == nil || user.rules == UserRules() {
-                    entry.unrestricted += account == policy.accounts.system ? 0 : 1
+                    guard account != policy.accounts.system else { return true }
+                    entry.unrestricted += 1
+                    if entry.unrestricted <= UnrestrictedUsers.listedMax {
+                        entry.unrestrictedNames.append(name)
+                    }
                 }
                 return true
             }

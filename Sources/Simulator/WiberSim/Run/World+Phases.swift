@@ -236,7 +236,7 @@ extension World {
             _ = run(within: Simulation.recoveryTimeout) { !areNodesChanging }
             // Under load, a new replica's fetches are throttled, so a long log needs more time
             // (decision 17).
-            if machines.contains(where: { $0.core?.inspector.isCatchingUp == true }) {
+            if isCatchingUp {
                 _ = run(within: Simulation.recoveryTimeout) { !areNodesChanging }
             }
             checker.require(!areNodesChanging, "nodes", "\(nodesText): \(unsettled)")
@@ -247,12 +247,18 @@ extension World {
         if machines.contains(where: \.isWiped), !canElect(members) { return }
         probe(members, "liveness of all nodes")
         for client in clients { client.isIdle = true }
-        let isServed = run(within: Simulation.recoveryTimeout) { isSettled && areClientsServed }
+        var isServed = run(within: Simulation.recoveryTimeout) { isSettled && areClientsServed }
+        // With one small segment per round trip, a healthy fetch can outlast the timeout.
+        if !isServed, settings.fetchesSlowly, isCatchingUp {
+            isServed = run(within: Simulation.recoveryTimeout) { isSettled && areClientsServed }
+        }
         checker.require(isServed, "convergence", unsettled)
         guard checker.violation == nil else { return }
         checkLogs()
         checkOrderedSubscribers()
     }
+
+    private var isCatchingUp: Bool { machines.contains { $0.core?.inspector.isCatchingUp == true } }
 
     private var unsettled: String {
         var parts: [String] = []

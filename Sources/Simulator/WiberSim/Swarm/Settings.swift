@@ -251,8 +251,13 @@ package struct Settings {
     /// A new replica fetches one segment per round trip, so with small segments it would never
     /// catch up with the clients.
     mutating func adaptSegmentsToNetwork() {
-        if network.delay.upperBound > 20_000_000 { log.segmentSize = 32 << 10 }
+        if hasSlowNetwork { log.segmentSize = 32 << 10 }
     }
+
+    /// Whether a replica catches up at only some tens of kilobytes per second, for that reason.
+    var fetchesSlowly: Bool { hasSlowNetwork && log.segmentSize < 32 << 10 }
+
+    private var hasSlowNetwork: Bool { network.delay.upperBound > 20_000_000 }
 
     /// Chooses limits under which checkpoints, snapshots and deletions under consumers are common.
     mutating func drawForConsumers(_ random: inout RandomSource) {

@@ -32,6 +32,11 @@ struct RegressionTests {
             name: "the simulator gave a topic a local limit of 0, which a restore refuses"
         ),
         Regression(
+            seed: 2006,
+            scenario: .operations,
+            name: "the checker gave up on a replica that fetched tiny segments over a slow network"
+        ),
+        Regression(
             seed: 2010,
             scenario: .operations,
             name: "the checker took the remnant in a backup for its message"

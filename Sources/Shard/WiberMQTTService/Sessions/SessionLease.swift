@@ -253,7 +253,7 @@ final class SessionLease {
                     MQTTError(.serverBusy, "The node does not know the users yet.")
                 )
             }
-            warn("MQTT will not published", "The user is gone, or may no longer publish it.")
+            warn("MQTT will not published", "Its user, password or permission is gone.")
             return completion(nil)
         }
         let message = IncomingMessage(

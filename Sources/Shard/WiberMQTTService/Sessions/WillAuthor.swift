@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberConsumer
 
 /// The login of a will's client, by which any node finds the user's rights when the will is due.
 struct WillAuthor {
@@ -8,6 +9,8 @@ struct WillAuthor {
     private var isWebSocket = false
     /// The part of the user's JWT that decides about publishes; `nil` for any other user.
     private var token: UserToken?
+    /// The digest of the password's hash or the NKey with which a stored user has logged in.
+    private var proof: UInt64?
 
     /// Creates an author without a JWT, whose rights follow from the user name in the record.
     init() {}
@@ -16,6 +19,16 @@ struct WillAuthor {
         isWebSocket = port.isWebSocket
         // Others can read the record, so it gets no claim that the rights do not depend on.
         token = user?.token.map(access.on(port).essentials)
+        if let user, user.storedSince != nil { proof = Self.digest(of: user.proof) }
+    }
+
+    /// A stored hash has a random salt, so its digest does not help to guess the password.
+    private static func digest(of proof: User.Proof) -> UInt64 {
+        switch proof {
+        case .password(let hash): StableHash.of(hash.revealed.utf8)
+        case .nkey(let key): StableHash.of(key.utf8)
+        case .token, .certificate, .none: 0
+        }
     }
 
     /// Returns whether the owner of a record may publish to `subject` now.
@@ -35,6 +48,10 @@ struct WillAuthor {
             user = try? policy.user(for: token)
         } else if let id = record.storedUserID {
             let stored = policy.storedUser(named: ByteString(bytes: record.user))
+            // A will ends with the password that has left it, as a connection does.
+            if let proof = author?.proof, stored?.proofs.map(digest).contains(proof) != true {
+                return false
+            }
             user = stored?.id == id && !policy.isCatchingUp ? stored?.user : nil
         } else {
             user = policy[ByteString(bytes: record.user)]
@@ -46,15 +63,16 @@ struct WillAuthor {
 
     // MARK: Encoding
 
-    /// Appends flags, and for a JWT its time of issue, its names, its tags and its rules.
+    /// Appends flags, and then a stored user's digest, or a JWT's time, names, tags and rules.
     ///
     /// The token of an identity provider has pairs of a claim and a value in place of tags.
     func encode(into bytes: inout [UInt8]) {
         let flags = [
-            token?.claims != nil, isWebSocket, token != nil, token?.isBare,
+            proof != nil, token?.claims != nil, isWebSocket, token != nil, token?.isBare,
             token?.rights.hasPermissions,
         ]
         bytes.append(flags.reduce(0) { $0 << 1 | ($1 == true ? 1 : 0) })
+        if let proof { bytes.appendInteger(proof) }
         guard let token else { return }
         bytes.appendInteger(token.issuedAt)
         let names = [token.key, token.issuer, token.name, token.account.description]
@@ -73,6 +91,7 @@ struct WillAuthor {
     init(_ reader: inout ByteReader) throws(CodecError) {
         let flags: UInt8 = try reader.integer()
         isWebSocket = flags & 8 != 0
+        if flags & 32 != 0 { proof = try reader.integer(UInt64.self) }
         guard flags & 4 != 0 else { return }
         let issuedAt: Int64 = try reader.integer()
         let names = try Self.texts(&reader)

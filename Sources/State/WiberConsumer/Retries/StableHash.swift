@@ -4,8 +4,8 @@ import WiberBase
 ///
 /// A client can search for two texts of its own that collide. Matching a given text of another
 /// client takes about 2^64 attempts.
-enum StableHash {
-    static func of(_ bytes: some Collection<UInt8>) -> UInt64 {
+package enum StableHash {
+    package static func of(_ bytes: some Collection<UInt8>) -> UInt64 {
         var state = SipHash(key: (0x0706_0504_0302_0100, 0x0f0e_0d0c_0b0a_0908))
         var word: UInt64 = 0
         var count: UInt64 = 0

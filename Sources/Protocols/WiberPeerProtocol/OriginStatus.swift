@@ -79,7 +79,7 @@ public struct OriginStatus: Sendable, Equatable {
                     + " in this cluster cannot be copied without consuming it."
             case .unknownRemote:
                 "The origin's domain is not connected, or its remote is not configured. Check the leaf"
-                    + " connection, or add the remote to `remotes` on every node, with the topic's `account`."
+                    + " connection and its user's permissions, or add the remote to `remotes` on every node, with the topic's `account`."
             case .notImported:
                 "The account does not import the origin. Import its CONSUMER.CREATE subject as a"
                     + " service with this API prefix, and a stream from the same account. If the"
@@ -103,7 +103,7 @@ public struct OriginStatus: Sendable, Equatable {
             case .consumerPaused: "The origin's consumer for this topic is paused. Resume it."
             case .undelivered:
                 "The origin's messages do not arrive. Check that permissions and imports let the"
-                    + " deliver subject through, and that all servers have the same max_payload."
+                    + " deliver subject and the origin's subjects through, and that all servers have the same max_payload."
             case .unconfirmed:
                 "The origin gets no acknowledgements. Permit or import `$JS.FC.>` on the way to it."
             case .outdated:

@@ -77,11 +77,13 @@ final class AccountProbe {
             Import(.service, "$JS.API.>", from: victim, as: "v.API.>"),
             Import(.stream, "open.*", from: victim), Import(.stream, "news", from: victim),
         ]
-        var policy = AccessPolicy(users: [
+        var users = [
             User(name: "owner", proof: .password(Secret(password)), account: victim),
-            User(name: "eve", proof: .password(Secret("pw")), account: other.name),
+            User(name: "eve", proof: .password(Secret("pw")), role: .operator, account: other.name),
             User(name: "guest", proof: .password(Secret("pw"))),
-        ])
+        ]
+        for index in users.indices { users[index].leafAccess = .listed }
+        var policy = AccessPolicy(users: users)
         policy.accounts = AccountTable([own, other])
         return policy
     }

@@ -76,9 +76,16 @@ enum ImportProbe {
         var other = Account(intruder, hasJetStream: true)
         other.imports = [Import(.service, "open.>", from: victim)]
         other.jetStream?.all.diskBytes = 16 << 20
+        let rules = [">", "$JS.API.STANDBY.CLOSE"].compactMap { SubjectRule($0) }
         var policy = AccessPolicy(
             users: [victim, intruder].map {
-                User(name: $0.description, proof: .password(Secret("pw")), account: $0)
+                User(
+                    name: $0.description,
+                    proof: .password(Secret("pw")),
+                    role: .operator,
+                    permissions: Permissions(publish: SubjectRules(allow: rules)),
+                    account: $0
+                )
             }
         )
         policy.accounts = AccountTable([own, other])

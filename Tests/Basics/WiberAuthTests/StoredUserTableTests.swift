@@ -106,14 +106,19 @@ struct StoredUserTableTests {
         #expect(policy.current(admin.user) == admin.user && !policy.overseesCluster(admin.user))
     }
 
-    @Test func `a stored name neither skips a callout nor locks out a provider's user`() throws {
+    @Test func `a stored user owns its name in its account, and skips no callout`() throws {
         var provider = IdentityProvider(issuer: "https://idp")
         (provider.audiences, provider.rules) = (["wiber"], [IdentityProvider.Rule()])
         var policy = AccessPolicy(users: [])
         policy.tokens.providers = [provider]
         policy.stored = StoredUsers([user("ann")])
         let claims = ProviderClaims(["aud": ["wiber"], "sub": ["ann"]])
-        #expect(try policy.user(with: claims, from: "https://idp", until: 1).storedSince == nil)
+        #expect(throws: TokenRefusal.nameTaken) {
+            try policy.user(with: claims, from: "https://idp", until: 1)
+        }
+        policy.tokens.providers[0].rules[0].account = try #require(AccountName("other"))
+        let other = try policy.user(with: claims, from: "https://idp", until: 1)
+        #expect(other.storedSince == nil && policy.dependsOnStoredUsers(other))
         var callout = CalloutSettings(issuer: "A", account: .global)
         callout.exemptUsers = ["ann"]
         policy.tokens.callout = callout

@@ -63,10 +63,14 @@ struct UserGrantTests {
         #expect(!grants(publishing("a"), given))
     }
 
-    @Test func `a wildcard does not grant a request that needs an exact rule`() {
-        let exact = publishing("$JS.API.STANDBY.USERS")
+    @Test(arguments: [ServerPower.leaf, .close, .copyUsers])
+    func `a wildcard does not grant the power of a server`(power: ServerPower) throws {
+        let rule = try #require(power.rule)
+        let exact = publishing(rule)
         #expect(grants(exact, exact) && grants(UserRules(), exact))
-        #expect(!grants(publishing("$JS.>"), exact))
-        #expect(!grants(publishing("$JS.>"), publishing("$JS.API.STANDBY.{{client-id()}}")))
+        #expect(!grants(publishing(">"), exact))
+        let template = publishing(rule.dropLast() + "{{client-id()}}").permissions
+        let filled = template.filled(user: [], clientID: Array(rule.utf8.suffix(1)))
+        #expect(filled.mayPublish(to: rule) && !filled.grants(power))
     }
 }

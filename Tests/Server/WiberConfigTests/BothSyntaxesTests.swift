@@ -42,7 +42,9 @@ struct BothSyntaxesTests {
         for name in ["a", "b"].compactMap({ AccountName($0) }) {
             #expect(yaml.accounts[name] != nil && yaml.accounts[name] == other.accounts[name])
         }
-        #expect(yaml["u"] != nil && yaml["u"] == other["u"])
+        var expected = try #require(yaml["u"])
+        expected.leafAccess = .natsServer
+        #expect(other["u"] == expected)
     }
 
     /// A key that only a list of keys has would be refused although the documentation names it.

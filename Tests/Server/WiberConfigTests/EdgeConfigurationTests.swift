@@ -119,6 +119,17 @@ struct EdgeConfigurationTests {
         #expect(names(yaml, .leafWebSocket) == ["b"] && names(yaml, .mqtt) == ["a", "b"])
     }
 
+    @Test func `only a listed user and a user of nats-server may be a leaf without a rule`() throws
+    {
+        let users = Self.node + "authorization: { users: [{ user: a, role: admin }] }"
+        let files = [
+            try parse(users), try parse(users + "\nleafnodes: { users: [a] }"),
+            try nats("authorization { user: a, password: p }\nleafnodes { port: 3 }"),
+            try nats("leafnodes { port: 3, authorization { user: a, password: p } }"),
+        ]
+        #expect(files.map { $0.access.on(.leaf)["a"]?.has(.leaf) } == [false, true, true, true])
+    }
+
     @Test func `a user can be confined to each connection type`() throws {
         let types = ["STANDARD", "WEBSOCKET", "MQTT", "MQTT_WS", "LEAFNODE", "LEAFNODE_WS"]
         let users = types.map { "{ user: \($0), allowed_connection_types: [\($0)] }" }

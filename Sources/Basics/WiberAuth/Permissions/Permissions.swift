@@ -35,7 +35,7 @@ public struct Permissions: Equatable, Sendable {
             allow: [
                 "INFO", "STREAM.NAMES", "STREAM.LIST", "STREAM.INFO.*", "STREAM.MSG.GET.*",
                 "DIRECT.GET.>", "CONSUMER.NAMES.*", "CONSUMER.LIST.*", "CONSUMER.INFO.*.*",
-                "CONSUMER.UNACKED.*.*", "CONSUMER.KEYS.*.*", "STREAM.EXPORT.*", "STANDBY.INFO",
+                "CONSUMER.UNACKED.*.*", "CONSUMER.KEYS.*.*", "STANDBY.INFO",
                 "JOB.INFO.>", "JOB.LIST.>", "QUEUE.INFO.*", "CONSUMER.KEY.INFO.*.*",
                 "SCHEDULE.LIST.*",
             ].compactMap { SubjectRule("$JS.API." + $0) }

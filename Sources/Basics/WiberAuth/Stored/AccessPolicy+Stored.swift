@@ -55,7 +55,8 @@ extension AccessPolicy {
         let kinds: [(ClientPort, String)] = [
             (.webSocket, "WebSocket"), (.mqtt, "MQTT"), (.leaf, "leaf node"),
         ]
-        for (port, name) in kinds where !on(port).admitsStoredUsers {
+        for (port, name) in kinds
+        where !on(port).admitsStoredUsers && user.user.mayConnect(to: port) {
             found.append("Stored users cannot log in on the \(name) port, which has its own users.")
         }
         return found
@@ -74,8 +75,26 @@ extension AccessPolicy {
         guard let claimed = login.nkey.map({ ByteString($0) }) ?? login.passwordUser else {
             return false
         }
-        return storedUsersRefusal == nil && !reserves(claimed)
-            && StoredUser.problem(withName: claimed) == nil
+        return mayStore(claimed)
+    }
+
+    /// Whether only the current stored users can tell that a verified user may log in.
+    public func dependsOnStoredUsers(_ user: User) -> Bool {
+        guard let token = user.token else { return user.storedSince != nil }
+        let sharesNames =
+            token.claims != nil || tokens.callout?.exempts(account: user.account) == true
+        return sharesNames && mayStore(user.name)
+    }
+
+    private func mayStore(_ name: ByteString) -> Bool {
+        storedUsersRefusal == nil && !reserves(name) && StoredUser.problem(withName: name) == nil
+    }
+
+    /// Whether a stored user has the name of a token's user.
+    ///
+    /// Other accounts do not count, so that a tenant cannot lock out the users of another.
+    func isNameStored(of user: User) -> Bool {
+        stored[user.name]?.account == user.account && !reserves(user.name)
     }
 
     /// The stored user with this name, if the configuration admits it to this port.

@@ -13,9 +13,6 @@ public struct UserGrant: Equatable, Sendable {
     /// Whether the caller manages the users of all accounts.
     public let isClusterAdmin: Bool
 
-    /// The requests that a wildcard does not permit, so that a wildcard cannot grant them either.
-    private static let exactSubjects = ["$JS.API.STANDBY.CLOSE", "$JS.API.STANDBY.USERS"]
-
     private let caller: User
 
     /// Creates the rule for a caller, which must be in its own account and not in a visited one.
@@ -47,13 +44,14 @@ public struct UserGrant: Equatable, Sendable {
             Self.excess(of: given.publish, over: own.publish, verb: "publish"),
             Self.excess(of: given.subscribe, over: own.subscribe, verb: "subscribe"),
             replyExcess(of: given, hasStandardInbox: hasStandardInbox),
-            exactExcess(of: given.publish.allow ?? []),
+            powerExcess(of: given),
         ]
         guard let excess = found.compactMap({ $0 }).first else { return nil }
         return "The user '\(user.name)' has more rights than you: \(excess). Narrow its"
             + " permissions, or ask an admin who has these rights."
     }
 
+    /// Compares each pair of a given and an own rule at most three times.
     private static func excess(
         of given: SubjectRules,
         over own: SubjectRules,
@@ -65,35 +63,27 @@ public struct UserGrant: Equatable, Sendable {
         }
         guard let limits = own.allow else { return nil }
         let rules = given.allow ?? [">"].compactMap { SubjectRule($0) }
+        // Rules that name queues keep the caller out of all other queues of their subjects.
+        let queueLimits = limits.filter { $0.queue != nil }
+        let lifted = queueLimits.filter { limit in
+            !rules.contains { $0.queue != nil && includes($0, limit) }
+        }
         for rule in rules {
-            // Rules that name queues keep the caller out of all other queues of their subjects.
-            let named = limits.filter {
-                $0.queue != nil && Subject.overlaps($0.subject, rule.subject)
+            let named = (rule.queue == nil ? lifted : queueLimits).filter {
+                Subject.overlaps($0.subject, rule.subject)
             }
-            let usable = rule.queue == nil || named.isEmpty ? limits : named
-            let keepsQueues = named.allSatisfy { limit in
-                rule.queue != nil || rules.contains { $0.queue != nil && includes($0, limit) }
-            }
-            guard keepsQueues, usable.contains(where: { includes($0, rule) }) else {
+            // A rule that names a queue never includes one that does not.
+            guard (named.isEmpty ? limits : named).contains(where: { includes($0, rule) }) else {
                 return "it may \(verb) to '\(rule)'"
             }
         }
         return nil
     }
 
-    private func exactExcess(of rules: [SubjectRule]) -> String? {
-        let own = caller.permissions.publish.allow ?? []
-        for exact in Self.exactSubjects.compactMap({ SubjectRule($0) }) {
-            // A client ID can complete a rule, but cannot supply its `$`.
-            let isGiven = rules.contains { rule in
-                guard rule.isFilled else { return rule.subject == exact.subject }
-                return rule.subject.first == exact.subject.first && Self.includes(rule, exact)
-            }
-            if isGiven, !own.contains(where: { $0.subject == exact.subject }) {
-                return "it has a rule for exactly '\(exact)'"
-            }
-        }
-        return nil
+    /// A wildcard gives no power of a server, so it cannot pass one on either.
+    private func powerExcess(of given: Permissions) -> String? {
+        let power = ServerPower.allCases.first { given.grants($0) && !caller.has($0) }
+        return power?.rule.map { "it has a rule for exactly '\($0)'" }
     }
 
     /// Replies reach subjects that the allow list for publishing does not name.

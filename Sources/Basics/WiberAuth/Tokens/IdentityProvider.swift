@@ -150,8 +150,6 @@ extension AccessPolicy {
         let name = try provider.name(in: claims)
         // A connection keeps its account and its name.
         guard rule.account == token.account, name == token.key else { throw .claims }
-        // The name selects subjects and MQTT sessions, which belong to the configured user.
-        guard self[name] == nil else { throw .nameTaken }
         var user = User(
             name: name,
             proof: .none,
@@ -160,6 +158,8 @@ extension AccessPolicy {
             account: rule.account
         )
         user.token = token
+        // The name selects subjects, an inbox and MQTT sessions, so it can have only one owner.
+        guard !isConfigured(name), !isNameStored(of: user) else { throw .nameTaken }
         return user
     }
 

@@ -93,6 +93,11 @@ extension AccessPolicy {
             account: token.account
         )
         user.token = token
+        user.leafAccess = .natsServer
+        // Outside the callout's accounts, stored users are clients, and own their names.
+        if tokens.callout?.exempts(account: user.account) == true, isNameStored(of: user) {
+            throw .nameTaken
+        }
         return user
     }
 

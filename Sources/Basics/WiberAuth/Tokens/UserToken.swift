@@ -70,6 +70,6 @@ public enum TokenRefusal: String, Error, Sendable {
     case name = "the token's name claim is missing, too long or not a single line of text"
     /// The user's name is an address that the provider has not verified.
     case email = "the token's email address or other name is not verified"
-    /// The configuration has a user of the same name.
-    case nameTaken = "a configured user has the token's name, so set name_prefix"
+    /// A configured user, or a stored user of the same account, has the name.
+    case nameTaken = "a configured or stored user has the token's name, so set name_prefix"
 }

@@ -16,6 +16,16 @@ public struct User: Equatable, Sendable {
         case none
     }
 
+    /// The way in which a user can get the power to connect as a leaf node.
+    public enum LeafAccess: Sendable {
+        /// The user needs the rule of ``ServerPower/leaf``.
+        case byRule
+        /// `leafnodes.users` lists the user.
+        case listed
+        /// The user is from a file or a JWT of NATS, and has the leaf node rules of nats-server.
+        case natsServer
+    }
+
     /// The unique name that appears in logs and monitoring.
     public var name: ByteString
     /// The account whose subjects and topics the user has.
@@ -34,6 +44,8 @@ public struct User: Equatable, Sendable {
     ///
     /// Only the users in a file of nats-server have this rule.
     public var acceptsReorderedSubject = false
+    /// Whether the user may connect as a leaf node without a rule for that.
+    public var leafAccess = LeafAccess.byRule
 
     /// Creates a user.
     ///

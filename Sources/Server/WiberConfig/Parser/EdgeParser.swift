@@ -151,7 +151,7 @@ struct EdgeParser {
         configuration.startupSettings["leafnodes"] = configuration.edge.leavesHash
     }
 
-    /// Gives the leaf ports the listed users, or else all users, but never a `no_auth_user`.
+    /// Gives the leaf ports the listed users, or else those with the rule, but no `no_auth_user`.
     private mutating func parseLeafUsers(
         _ node: Node?,
         into configuration: inout ClusterConfiguration
@@ -161,7 +161,8 @@ struct EdgeParser {
             return
         }
         let listed = reader.list(node, "leafnodes.users")?.compactMap { entry in
-            let user = access[ByteString(entry.scalar?.string ?? "")]
+            var user = access[ByteString(entry.scalar?.string ?? "")]
+            user?.leafAccess = .listed
             if user == nil {
                 reader.error(entry, "`leafnodes.users` must list names of the `users`.")
             }

@@ -25,7 +25,7 @@ final class AccessReview {
         let old = sessions.policy
         sessions.policy = new
         sessions.policy.takeStoredUsers(from: old)
-        for name in sessions.connectedStoredUsers { storedUserChanged(name, since: old) }
+        for name in sessions.storedUsers.names { storedUserChanged(name, since: old) }
         for connection in sessions.connections where !gate.holds(connection) {
             guard let session = sessions[connection], let identity = session.identity else {
                 continue
@@ -50,10 +50,18 @@ final class AccessReview {
     }
 
     /// Disconnects or restricts the clients of one stored user, if it differs from that in `old`.
+    ///
+    /// A new stored user also takes its name from the clients that have it through a token.
     func storedUserChanged(_ name: ByteString, since old: AccessPolicy) {
+        for connection in sessions.tokenUsers[name] {
+            guard let session = sessions[connection], let user = session.identity?.user else {
+                continue
+            }
+            if sessions.policy(of: session).current(user) == nil { revoke(session, .nameTaken) }
+        }
         // A fleet can share one user, whose rules must not be parsed for each connection.
         var forms: [(before: User, now: User?)] = []
-        for connection in sessions.storedUserConnections(name) {
+        for connection in sessions.storedUsers[name] {
             guard let session = sessions[connection], let user = session.identity?.user else {
                 continue
             }
@@ -85,14 +93,15 @@ final class AccessReview {
         let text = "This node cannot confirm its stored users. Use another node."
         // A title would become an error, after which some NATS clients do not reconnect.
         let notice = CloseNotice(.authenticationTimeout, title: nil, .overloaded, text)
-        for name in sessions.connectedStoredUsers {
-            for connection in sessions.storedUserConnections(name) {
+        for name in sessions.storedUsers.names {
+            for connection in sessions.storedUsers[name] {
                 if let session = sessions[connection] { close(session, notice) }
             }
         }
     }
 
     private func update(_ session: Session, to user: User?) {
+        guard user?.mayConnect(to: session.port) != false else { return revoke(session) }
         // A connection cannot take its subscriptions to another account.
         if user?.account ?? .global == session.account {
             restrict(session, to: user)

@@ -68,6 +68,7 @@ final class Gatekeeper {
         case missing = "the node requires credentials. Send AUTH <user> <password> first"
         case unknownCertificate = "no user has a name of the client certificate. Add such a user"
         case wrong = "the credentials are wrong. Check them, and connect again"
+        case noLeaf = "the user may not connect as a leaf node"
         case tooLong = "too much input before authentication. Wait for the reply to the credentials"
         case late = "no credentials arrived within auth_timeout. Send them sooner, or raise it"
         case busy = "too many logins are waiting. Try again in a moment"
@@ -267,7 +268,7 @@ final class Gatekeeper {
         let policy = sessions.policy(of: candidate.session)
         let dependsOnStoredUsers: Bool =
             switch verdict {
-            case .accepted(let user): user.storedSince != nil
+            case .accepted(let user): policy.dependsOnStoredUsers(user)
             case .rejected: policy.mayBeStored(login)
             case .busy: false
             }
@@ -344,6 +345,9 @@ final class Gatekeeper {
     }
 
     private func accept(_ candidate: Candidate, as user: User?, _ origin: ClientIdentity.Origin) {
+        guard user?.mayConnect(to: candidate.session.port) != false else {
+            return reject(candidate, .noLeaf, detail: ServerPower.leaf.requirement)
+        }
         let connection = candidate.session.connection
         closed(connection)
         candidate.session.identity?.origin = origin
@@ -372,7 +376,9 @@ final class Gatekeeper {
         // NATS clients retry after a timeout, and give up after a violation.
         let timeouts: [Failure] = [.late, .busy, .unverified, .syncing, .catchingUp, .unanswered]
         let isTimeout = timeouts.contains(failure)
-        let title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
+        var title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
+        // A leaf node gets only the title, and its credentials were right.
+        if failure == .noLeaf { title += ": \(reason)" }
         let code: ErrorCode = isTimeout && failure != .late ? .overloaded : .unauthorized
         // The host must read on to notice when the client closes its side.
         if candidate.greeting != nil { shard.emit(.setReading(session.connection, true)) }

@@ -12,6 +12,8 @@ final class Permit {
     private static let manyRules = 16
 
     var permissions: Permissions { didSet { narrowed = [] } }
+    /// Whether a leaf's `allow` rules skip mappings and the shown subject, as on nats-server.
+    var hasNATSLeafRules = false
     /// The rules for the last subjects, because one message may match many subscriptions.
     private var narrowed: [(subject: [UInt8], permissions: Permissions)] = []
     private var replies: [[UInt8]: (count: Int, deadline: Instant)] = [:]
@@ -51,20 +53,41 @@ final class Permit {
 
     /// Returns whether another server may publish to a subject, as it has `spelled` it.
     ///
-    /// The server applies the same `allow` rules, and knows no mappings. A `deny` rule also holds
-    /// for the mapped subject, and for any other spelling of a JetStream endpoint.
+    /// The server applies the same rules, and knows no mappings. So the rules must permit both the
+    /// subject that it has sent and the one on which this node acts.
     func admitPublish(
         ofServer spelled: UnsafeRawBufferPointer,
         mappedTo subject: UnsafeRawBufferPointer,
         at now: Instant
     ) -> Bool {
-        guard permissions.mayPublish(to: spelled) else {
-            return permissions.responses != nil && admitPublish(to: spelled, at: now)
+        let checked = hasNATSLeafRules ? spelled : subject
+        guard permitsServer(toUse: spelled) else {
+            return permissions.responses != nil && admitPublish(to: checked, at: now)
         }
+        guard checked.isEqual(to: spelled) || permitsServer(toUse: checked) else { return false }
         guard !permissions.publish.deny.isEmpty else { return true }
         return !permissions.deniesPublish(to: subject)
             && JetStreamSubject(subject)?.canonical.withUnsafeBytes(permissions.deniesPublish)
                 != true
+    }
+
+    /// Whether the rules permit another server's subject, both as it is spelled and as it is meant.
+    ///
+    /// The rules of a leaf node name the domain of an API subject, so that part stays.
+    func permitsServer(toUse subject: UnsafeRawBufferPointer) -> Bool {
+        guard permissions.mayPublish(to: subject) else { return false }
+        guard let api = JetStreamSubject(subject), api.domain.isEmpty else { return true }
+        return api.canonical.withUnsafeBytes { permissions.mayPublish(to: $0) }
+    }
+
+    /// Whether another server's delivery to `target` may appear to subscribers under `subject`.
+    func permitsServer(
+        toShow subject: UnsafeRawBufferPointer,
+        on target: UnsafeRawBufferPointer
+    ) -> Bool {
+        guard hasNATSLeafRules else { return permissions.mayPublish(to: subject) }
+        // Only `allow_responses` permits a target that the rules do not.
+        return !permissions.deniesPublish(to: subject) || !permissions.mayPublish(to: target)
     }
 
     /// Returns whether the client may publish to `subject`, which may use up a permitted reply.

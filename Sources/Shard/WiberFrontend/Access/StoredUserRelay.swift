@@ -66,7 +66,7 @@ package final class StoredUserRelay {
         sessions.policy.stored = meta.state.users
         sessions.policy.isCatchingUp = isCatchingUp
         shard.emit(.storedUsers(meta.state.users, isCatchingUp: isCatchingUp))
-        for name in names ?? sessions.connectedStoredUsers {
+        for name in names ?? sessions.storedUsers.names + sessions.tokenUsers.names {
             review.storedUserChanged(name, since: old)
         }
     }

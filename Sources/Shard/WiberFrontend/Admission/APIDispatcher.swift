@@ -1,10 +1,8 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
-import WiberCluster
 import WiberJetStream
 import WiberJetStreamService
-import WiberMeta
 import WiberShardContext
 import WiberSubject
 
@@ -13,12 +11,10 @@ final class APIDispatcher {
     /// The router of JetStream requests; `nil` if the API is disabled.
     let jetStream: RequestRouter?
     private unowned let router: NATSRouter
-    private let meta: MetaStore
 
     init(_ lower: FrontendDependencies, _ router: NATSRouter) {
         jetStream = lower.shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         self.router = router
-        meta = lower.cluster.meta
     }
 
     /// Whether a subject may be a request, which is much cheaper to tell than its meaning.
@@ -57,10 +53,11 @@ final class APIDispatcher {
         {
             return true
         }
-        if client.session.identity?.user?.storedSince != nil, copiesUsers(space),
-            let user = client.session.identity?.user,
-            jetStream.refuseControlOfStandby(message, by: user, in: space.name)
-        {
+        let isRefused = jetStream.powers.refuse(message, in: space.name) {
+            requester(client, admitted.origin)
+        }
+        if isRefused {
+            router.gate.logDenial(of: message.subject, client.session)
             return true
         }
         if admitted.origin.kind == .client,
@@ -79,7 +76,7 @@ final class APIDispatcher {
         }
         // A standby keeps asking while a large response crosses a slow link (decision 111).
         if endpoint == .streamExport { client.ping.progressedAt = router.shard.now }
-        if endpoint.isAdministrative {
+        if endpoint.isAudited {
             let subject = String(decoding: message.subject, as: UTF8.self)
             let action = "publish \(subject)" + (link == nil ? "" : " in \(space.name)")
             router.sessions.accessLog.audit(client.session, action, outcome: "requested")
@@ -90,8 +87,14 @@ final class APIDispatcher {
         return true
     }
 
-    private func copiesUsers(_ space: AccountSpace) -> Bool {
-        meta.state.roles[space.name].map { $0.isFollowing && $0.users.areCopies } ?? false
+    private func requester(_ client: NATSClient, _ origin: MessageOrigin) -> PowerGuard.Requester {
+        let sessions = router.sessions
+        guard sessions.policy.protectsData || sessions.policy(of: client.session).protectsData
+        else { return .anyone }
+        guard origin.kind == .client, let user = client.session.identity?.user else {
+            return .indirect
+        }
+        return .user(user)
     }
 
     /// Whether an account uses the JetStream of another, so that it must not hear that it has none.

@@ -129,7 +129,7 @@ extension MessageGate {
             throw .subject(Array(subject))
         }
         guard draft.shownSubject == nil else {
-            return try checkDelivery(&draft, permit.permissions)
+            return try checkDelivery(&draft, permit)
         }
         guard let client = origin.sender, !origin.hasOwnReply,
             !router.admitsReply(of: draft.message, from: client, permit)
@@ -138,17 +138,16 @@ extension MessageGate {
     }
 
     /// Checks the stored subject and the ack subject of a delivery from another server.
-    private func checkDelivery(_ draft: inout Draft, _ permissions: Permissions) throws(Refusal) {
+    private func checkDelivery(_ draft: inout Draft, _ permit: Permit) throws(Refusal) {
         let space = draft.origin.space
-        // A permitted response has reached only the client that has asked for it.
-        if let shown = draft.shownSubject, permissions.deniesPublish(to: shown),
-            permissions.mayPublish(to: draft.message.subject)
+        if let shown = draft.shownSubject,
+            !permit.permitsServer(toShow: shown, on: draft.message.subject)
         {
             if let session = draft.origin.sender?.session { logDenial(of: shown, session) }
             throw .subject(Array(shown))
         }
         // The receiver's acknowledgement must not finish a job of this cluster.
-        guard let reply = draft.message.reply, !permissions.mayPublish(to: reply),
+        guard let reply = draft.message.reply, !permit.permitsServer(toUse: reply),
             JetStreamSubject(reply).map({ router.hasTopic($0.stream, in: space) }) ?? true
                 || router.isImported(reply, in: space)
         else { return }

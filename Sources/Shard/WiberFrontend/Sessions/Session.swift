@@ -92,6 +92,7 @@ package final class Session {
             return
         }
         if let permit { permit.permissions = permissions } else { permit = Permit(permissions) }
+        permit?.hasNATSLeafRules = user?.leafAccess == .natsServer
     }
 
     /// Whether reading must pause until replies have gone out.

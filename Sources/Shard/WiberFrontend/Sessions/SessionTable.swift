@@ -10,7 +10,9 @@ package final class SessionTable {
     private let clients: ClientTable
 
     private var sessions: [ConnectionID: Session] = [:]
-    private var connectionsOfStoredUser: [ByteString: Set<ConnectionID>] = [:]
+    /// The connections of stored users, and of the users that have a token.
+    private(set) var storedUsers = UserConnections()
+    private(set) var tokenUsers = UserConnections()
     package let clientMemory: ClientMemory
     package let large: LargeMessages
     package let counters = ClientCounters()
@@ -58,28 +60,19 @@ package final class SessionTable {
         sessions.keys.sorted(by: { one, other in one.rawValue < other.rawValue })
     }
 
-    /// The names of the stored users that have a connection, in order.
-    var connectedStoredUsers: [ByteString] { connectionsOfStoredUser.keys.sorted() }
-
-    /// The connections of a stored user, oldest first.
-    func storedUserConnections(_ name: ByteString) -> [ConnectionID] {
-        connectionsOfStoredUser[name]?.sorted { $0.rawValue < $1.rawValue } ?? []
-    }
-
     /// Gives a connection a user, or none, and that user's permissions.
     func assign(_ user: User?, to session: Session) {
         unlist(session)
         session.assign(user)
-        guard let user, user.storedSince != nil else { return }
-        connectionsOfStoredUser[user.name, default: []].insert(session.connection)
+        guard let user else { return }
+        if user.storedSince != nil { storedUsers.insert(session.connection, of: user.name) }
+        if user.token != nil { tokenUsers.insert(session.connection, of: user.name) }
     }
 
     private func unlist(_ session: Session) {
-        guard let user = session.identity?.user, user.storedSince != nil else { return }
-        connectionsOfStoredUser[user.name]?.remove(session.connection)
-        if connectionsOfStoredUser[user.name]?.isEmpty == true {
-            connectionsOfStoredUser[user.name] = nil
-        }
+        guard let name = session.identity?.user?.name else { return }
+        storedUsers.remove(session.connection, of: name)
+        tokenUsers.remove(session.connection, of: name)
     }
 
     /// Adds the session of a new connection.

@@ -24,12 +24,6 @@ extension TopicAccess {
             if (try? StandbyOrigin.field.decode(payload)) != nil { try checkStandby() }
         case .streamExport, .consumerKeys: try checkRead(of: topic, filters: [])
         case .streamImport, .streamPromote, .standbyChange: try checkStandby()
-        case .standbyClose:
-            guard permissions.mayClose else {
-                throw Forbidden(
-                    "closing an account needs an `allow` rule for exactly $JS.API.STANDBY.CLOSE."
-                )
-            }
         case .streamDelete: if topic == TopicConfiguration.supervisorName { try checkStandby() }
         case .consumerCreate, .consumerDurableCreate:
             guard let consumer = ConsumerCreateRequest.uncheckedSettings(payload) else { return }
@@ -76,7 +70,7 @@ extension TopicAccess {
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
             .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk, .standbyInfo,
-            .standbyUsers:
+            .standbyClose, .standbyUsers:
             break
         }
     }

@@ -30,9 +30,10 @@ package final class RequestRouter {
     /// The maximum size of the requests that wait until the topic list is confirmed, in bytes.
     private static let lookupBytesMax = 16 << 20
     /// The longest request in bytes, whatever `max_payload` allows, because one turn parses it.
-    private static let requestBytesMax = MessageSize.standard
+    static let requestBytesMax = MessageSize.standard
 
     package let users: UserExporter
+    package let powers: PowerGuard
     private let domain: [UInt8]
     private var lookupBytes = 0
     /// The result of the last lookup by name, because acknowledgements come in long series.
@@ -57,6 +58,7 @@ package final class RequestRouter {
         directGets = lower.consumers.directGets
         standIns = StandInMirrors(lower)
         users = UserExporter(lower)
+        powers = PowerGuard(lower, responder)
         domain = Array(shard.configuration.jetStream.domain.utf8)
     }
 
@@ -190,22 +192,6 @@ package final class RequestRouter {
         }
         let feature = endpoint == .scheduleCreate ? "schedules" : "dead letters"
         let reason = Forbidden("\(feature) in another account need an export of all of $JS.API.>.")
-        responder.refuse(message, endpoint, in: account, reason)
-        return true
-    }
-
-    /// Refuses a request with which a copied user could keep its removal from reaching a standby.
-    package func refuseControlOfStandby(
-        _ message: NATSPublish,
-        by user: User,
-        in account: AccountName
-    ) -> Bool {
-        guard user.role != .admin, let subject = JetStreamSubject(message.subject),
-            subject.controlsStandby
-        else { return false }
-        let endpoint = subject.endpoint
-        if endpoint == .standbyClose, user.permissions.allowsExactly(endpoint) { return false }
-        let reason = Forbidden("a copied user needs the role admin to control a standby.")
         responder.refuse(message, endpoint, in: account, reason)
         return true
     }

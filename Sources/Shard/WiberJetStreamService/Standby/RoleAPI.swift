@@ -1,4 +1,3 @@
-import WiberAuth
 import WiberBase
 import WiberCluster
 import WiberJetStream
@@ -127,19 +126,5 @@ struct RoleAPI {
 
     private func refuse(_ request: APIRequest, _ text: String) {
         responder.fail(request, APIError(400, 10_003, text))
-    }
-}
-
-extension Permissions {
-    /// Whether the user may close its account, which no wildcard but `>` grants.
-    var mayClose: Bool {
-        mayPublish(toAll: Array(">".utf8)) || allowsExactly(.standbyClose)
-    }
-
-    /// Whether an `allow` rule names an endpoint without a wildcard.
-    func allowsExactly(_ endpoint: Endpoint) -> Bool {
-        let subject = endpoint.subject()
-        return mayPublish(to: subject)
-            && publish.allow?.contains { $0.subject.elementsEqual(subject.utf8) } == true
     }
 }

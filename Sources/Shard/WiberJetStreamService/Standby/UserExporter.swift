@@ -39,7 +39,7 @@ package struct UserExporter {
             subject.endpoint == .standbyUsers,
             subject.domain.isEmpty
                 || subject.domain.elementsEqual(shard.configuration.jetStream.domain.utf8),
-            permissions()?.allowsExactly(.standbyUsers) == true
+            permissions()?.grants(.copyUsers) == true
         else { return nil }
         guard message.payload.count <= 1_024,
             let request = try? UserExportRequest.table.decode(Array(message.payload))

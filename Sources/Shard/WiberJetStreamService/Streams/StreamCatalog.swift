@@ -100,10 +100,11 @@ final class StreamCatalog {
         let role = meta.state.role(of: account)
         json.field("wiber_protocol", StreamNames.currentProtocol)
         json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
-        json.field("wiber_may_close", permissions?.mayClose != false)
+        let mayClose = !shard.filePolicy.protectsData || permissions?.grants(.close) == true
+        json.field("wiber_may_close", mayClose)
         var users = UserSummary()
         users.count = UInt64(meta.state.users.usage(of: account).count)
-        if permissions?.allowsExactly(.standbyUsers) == true {
+        if permissions?.grants(.copyUsers) == true {
             users.isReadable = true
             users.version = meta.userJournal.version(of: account)
         }

@@ -13,7 +13,7 @@ final class SharingPlan {
     static let reloadSpan: UInt64 = 800_000_000
 
     private let region: Region?
-    /// The permissions of the user with which a standby connects; `nil` for no rules.
+    /// The permissions of the user with which a standby connects; `nil` if it only copies topics.
     private let standbyPermissions: Permissions?
     private var states: [Grant: State] = [:]
     /// The host's copy of the stored users, by machine, which lasts as long as its process.
@@ -21,7 +21,7 @@ final class SharingPlan {
 
     init(_ region: Region?, in scenario: Scenario) {
         self.region = region
-        standbyPermissions = scenario == .users ? UserStandby.permissions : nil
+        standbyPermissions = scenario.hasTwin ? UserStandby.permissions : nil
     }
 
     /// The configuration that a starting node reads.
@@ -34,15 +34,15 @@ final class SharingPlan {
                 User(
                     name: vault.description,
                     proof: proof,
+                    role: .operator,
                     permissions: standbyPermissions,
                     account: vault
                 )
             )
         }
-        var policy = AccessPolicy(
-            users: users + [User(name: "guest", proof: .none)],
-            anonymousUser: "guest"
-        )
+        users.append(User(name: "guest", proof: .none, role: .operator))
+        for index in users.indices { users[index].leafAccess = .listed }
+        var policy = AccessPolicy(users: users, anonymousUser: "guest")
         // A leaf node gets the imports and the topics of its hub.
         let teams = Team.allCases.map { region == .edge ? Account($0.account) : account(of: $0) }
         policy.accounts = AccountTable(teams + (region?.accounts ?? []))

@@ -12,14 +12,15 @@ final class UserStandby {
         return route
     }
 
-    /// The permissions of the remote's user, because no wildcard permits reading the hashes.
+    /// The permissions of the remote's user, because no wildcard grants the powers of a standby.
     static var permissions: Permissions {
-        let rules: [SubjectRule] = [">", "$JS.API.STANDBY.USERS"].compactMap { SubjectRule($0) }
+        let subjects = [">", "$JS.API.STANDBY.CLOSE", "$JS.API.STANDBY.USERS"]
+        let rules: [SubjectRule] = subjects.compactMap { SubjectRule($0) }
         return Permissions(publish: SubjectRules(allow: rules))
     }
 
     let cluster: World
-    private let link: WideLink
+    let link: WideLink
     private let session: NATSSession
     private let faultsUntil: UInt64
 

@@ -137,6 +137,7 @@ struct LeafOptions: Equatable, Sendable {
                 account: entry.account
             )
             if case .certificate = user.proof { user.acceptsReorderedSubject = true }
+            user.leafAccess = .natsServer
             if let problem = claims.add(user) {
                 throw OptionError("`leafnodes.authorization`: \(problem).")
             }

@@ -113,7 +113,8 @@ struct AuthorizationOptions: Equatable, Sendable {
         // As on nats-server, a system account alone does not close the server to other clients.
         // Any `authorization` block does (CVE-2023-47090).
         let isOpen = hasNoLogin && !accounts.hasTenants
-        let everyone = User(name: "$G", proof: .none)
+        var everyone = User(name: "$G", proof: .none)
+        everyone.leafAccess = .natsServer
         var users = isOpen ? [everyone] : try ownUsers(mapsCertificates: mapsCertificates)
         for entry in accounts.users {
             users.append(try user(entry, mapsCertificates: mapsCertificates))
@@ -192,6 +193,7 @@ struct AuthorizationOptions: Equatable, Sendable {
             account: entry.account
         )
         if case .certificate = proof { made.acceptsReorderedSubject = true }
+        if !entry.isFromFile { made.leafAccess = .natsServer }
         return made
     }
 }

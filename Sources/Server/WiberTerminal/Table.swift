@@ -1,6 +1,6 @@
 /// Aligned columns that fit 100 characters.
 ///
-/// A cell that is too long continues on the following lines, so nothing is cut off.
+/// A cell that is too long continues on the following lines, unless its column is a summary.
 package struct Table {
     /// How a column is aligned, and whether it may be narrowed.
     package enum Column {
@@ -10,11 +10,14 @@ package struct Table {
         case label
         /// Right-aligned and never wrapped.
         case number
+        /// Left-aligned, and cut off with `...` if the table is too wide.
+        case summary
     }
 
     private static let widthMax = 100
     private static let gap = "  "
     private static let wrappedWidthMin = 4
+    private static let summaryWidthMin = 20
 
     private let columns: [Column]
     /// The rows, which may have fewer cells than the table has columns.
@@ -48,6 +51,10 @@ package struct Table {
             min(Self.widthMax, cells.map { $0[column].count }.max() ?? 0)
         }
         let available = Self.widthMax - indent - Self.gap.count * (columns.count - 1)
+        for column in columns.indices where columns[column] == .summary {
+            let rest: Int = available - widths.reduce(0, +) + widths[column]
+            widths[column] = min(widths[column], max(Self.summaryWidthMin, rest))
+        }
         let wrappable = columns.indices.filter { columns[$0] == .text }
         while widths.reduce(0, +) > available,
             let widest = wrappable.max(by: { widths[$0] < widths[$1] }),
@@ -59,8 +66,15 @@ package struct Table {
     }
 
     private func lines(of row: [String], widths: [Int]) -> [String] {
-        let pieces = columns.indices.map { column in
-            columns[column] == .text ? Self.wrap(row[column], to: widths[column]) : [row[column]]
+        let pieces: [[String]] = columns.indices.map { column in
+            let cell = row[column]
+            let width = widths[column]
+            switch columns[column] {
+            case .text: return Self.wrap(cell, to: width)
+            case .summary:
+                return [cell.count > width ? String(cell.prefix(width - 3)) + "..." : cell]
+            case .label, .number: return [cell]
+            }
         }
         return (0..<(pieces.map(\.count).max() ?? 0)).map { index in
             let cells = columns.indices.map { column in

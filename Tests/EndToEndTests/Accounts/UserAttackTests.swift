@@ -74,6 +74,7 @@ extension EndToEnd {
                 for (request, body) in [
                     ("POST /api/users", #"{"name":"victim",\#(Self.shop)}"#),
                     ("POST /api/backups/users", restore(before)),
+                    ("POST /api/user-removals", #"{"names":["victim"]}"#),
                 ] {
                     try tenants.send(request, body, as: user)
                 }
@@ -102,6 +103,7 @@ extension EndToEnd {
                 ("PATCH /api/users/wide", #"{"generate_password":true}"#),
                 ("PATCH /api/users/wide", "{\(Self.shop)}"),
                 ("DELETE /api/users/wide", ""),
+                ("POST /api/user-removals", #"{"names":["own","wide"]}"#),
             ] {
                 let reply = try tenants.send(request, body, as: "narrow")
                 #expect(reply.status == 403, "\(request) \(body): \(reply.text)")

@@ -35,7 +35,7 @@ struct HTTPRouteCase {
             "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
-        case "backups", "plans", "queues", "user-batches": "account"
+        case "backups", "plans", "queues", "user-batches", "user-removals": "account"
         case "series", "usage", "silences", "config": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
@@ -230,6 +230,7 @@ struct HTTPRouteCase {
         Self("POST /api/user-batches", body: #"{"users":[{"name":"scale"}]}"#, isDenied: true),
         Self("PATCH /api/users/{name}", name: "till", body: #"{"role":"reader"}"#, isDenied: true),
         Self("DELETE /api/users/{name}", name: "till"),
+        Self("POST /api/user-removals", body: #"{"names":["nobody"]}"#),
         Self("POST /api/nodes/{name}/replace", name: "n9", status: 400),
         Self("DELETE /api/nodes/{name}", name: "n9", status: 400),
     ]

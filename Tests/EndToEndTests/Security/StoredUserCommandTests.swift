@@ -116,7 +116,7 @@ extension EndToEnd {
         @Test func `the commands explain their results and common mistakes`() throws {
             try change("add a.b --preset device --allow-pub x --allow-pub y")
             try wait(for: "wiber user info a.b --token ops", toPrint: "devices.a//b.>")
-            try wait(for: "wiber user ls --token ops | xargs", toPrint: "and 1 more;")
+            try wait(for: "wiber user ls --token ops", toPrint: "publish x, y, devices.")
             try change("edit a.b --allow-pub x 2>result")
             let result = try cluster.succeed("cat result")
             #expect(result.contains("replace all") && result.contains("_INBOX_a//b"), "\(result)")

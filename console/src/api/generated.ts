@@ -119,6 +119,7 @@ export type Path =
   | ["topics"]
   | ["usage"]
   | ["user-batches"]
+  | ["user-removals"]
   | ["users", string | number]
   | ["users"];
 
@@ -1377,6 +1378,7 @@ export interface StandbyRoleState {
   remote?: string;
   note?: string;
   users?: string;
+  users_owner?: string;
   superseded?: boolean;
   planned?: boolean;
   owes_notice?: boolean;
@@ -1763,6 +1765,7 @@ export interface UserChangeResult {
 export interface UserChangeResultEntry {
   name: string;
   password?: string;
+  removed?: boolean;
 }
 
 export interface UserCreation {
@@ -1838,6 +1841,10 @@ export interface UserPermissions {
 export interface UserPermissionsRules {
   allow?: string[];
   deny?: string[];
+}
+
+export interface UserRemoval {
+  names: string[];
 }
 
 export interface UserRestore {

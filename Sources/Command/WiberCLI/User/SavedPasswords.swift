@@ -47,18 +47,18 @@ struct SavedPasswords {
         }
     }
 
-    /// Counts the users without an NKey for which the file has no password.
+    /// Counts the users without a credential for which the file has no password.
     func missingCount(among users: [UserCreation]) -> Int {
-        users.count { $0.nkey == nil && passwords[ByteString($0.name)] == nil }
+        users.count { $0.lacksCredential && passwords[ByteString($0.name)] == nil }
     }
 
-    /// Saves a password for each user without an NKey, and returns the users with their hashes.
+    /// Saves a password for each user without a credential, and returns the users with them.
     ///
     /// Only a command that `resumes` uses earlier passwords, which may be those of removed users.
     func assign(to users: [UserCreation], resumes: Bool) throws -> [UserCreation] {
         var users = users
         var added: [UInt8] = []
-        for index in users.indices where users[index].nkey == nil {
+        for index in users.indices where users[index].lacksCredential {
             let name = users[index].name
             guard let saved = passwords[ByteString(name)] else {
                 let made = PasswordHash.generate()
@@ -73,7 +73,8 @@ struct SavedPasswords {
                         + " interrupted command, add --resume. Otherwise remove that line."
                 )
             }
-            users[index].passwordHash = PasswordHash.make(ofGenerated: saved).revealed.text
+            users[index].password = saved.revealed.text
+            try users[index].hashPassword()
         }
         try OutputFile.write(added[...], to: descriptor, path: path)
         guard fsync(descriptor) == 0 else { throw OutputFile.failure(path) }

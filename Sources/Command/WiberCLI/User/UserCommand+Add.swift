@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberConfig
+import WiberCredentials
 import WiberManagementAPI
 import WiberNodeClient
 import WiberTerminal
@@ -20,13 +21,14 @@ extension UserCommand {
 
                 Each line of the file for --from has a name, and optionally a tab and a public \
                 NKey. The file for --save-to gets each other name with a tab and a generated \
-                password, before any user is added.
+                password, before any user is added. --from also reads a password file of Mosquitto.
 
                 Examples:
                   wiber user add shop --preset publisher:orders
                   wiber user add app --preset worker:mail --public-key "$(wiber nkey show app.nk)"
                   wiber user add ada --role operator --password-file -
                   wiber user add --from names.txt --preset device --save-to passwords.tsv
+                  wiber user add --from /etc/mosquitto/passwd --preset device
                 """
         )
 
@@ -39,6 +41,8 @@ extension UserCommand {
             completion: .file()
         )
         var from: String?
+        @Flag(help: "With --from, read a password after each tab, instead of an NKey.")
+        var withPasswords = false
         @Flag(help: "With --from, skip the users that the account already stores.")
         var skipExisting = false
         @Option(
@@ -61,8 +65,10 @@ extension UserCommand {
                         + " --password-file or --public-key."
                 )
             }
-            guard from != nil || !skipExisting && saveTo == nil else {
-                throw ValidationError("--skip-existing and --save-to require --from.")
+            guard from != nil || !skipExisting && !withPasswords && saveTo == nil else {
+                throw ValidationError(
+                    "--skip-existing, --with-passwords and --save-to require --from."
+                )
             }
             guard saveTo != nil || !resume, saveTo != "-" else {
                 throw ValidationError("Name a file with --save-to.")
@@ -72,7 +78,9 @@ extension UserCommand {
         func run() async throws {
             try await client.guarded {
                 if let name { try await add(name) }
-                if let from { try await enroll(Self.users(in: from, with: settings)) }
+                guard let from else { return }
+                let file = try UserFile(reading: from)
+                try await enroll(file.users(hasPasswords: withPasswords, settings.creation(of:)))
             }
         }
 
@@ -104,7 +112,7 @@ extension UserCommand {
         }
 
         private func enroll(_ listed: [UserCreation]) async throws {
-            guard saveTo != nil || listed.allSatisfy({ $0.nkey != nil }) else {
+            guard saveTo != nil || !listed.contains(where: \.lacksCredential) else {
                 throw ClientError.failed(
                     .badArguments,
                     "No user was added. Name a file for the generated passwords with --save-to."
@@ -119,6 +127,7 @@ extension UserCommand {
                         + " If you lack one, use `wiber user edit NAME --generate-password`."
                 ]
             }
+            warnAboutSlowHashes(of: users)
             for start in stride(from: 0, to: users.count, by: UserBatch.usersMax) {
                 let batch = UserBatch(users: Array(users[start...].prefix(UserBatch.usersMax)))
                 let result = try await send(batch, after: start, to: api)
@@ -132,6 +141,16 @@ extension UserCommand {
                 Terminal.printError("Added \(Plural.of(users.count, "user"))\(skipped).\(reminder)")
             }
             try total.conclude(output: client.output)
+        }
+
+        private func warnAboutSlowHashes(of users: [UserCreation]) {
+            let passwords = users.compactMap(\.password).compactMap { ChosenPassword(Secret($0)) }
+            let count = passwords.count { !$0.looksRandom }
+            guard count > 0, client.output == .text else { return }
+            Terminal.printError(
+                "Passwords that do not look random: \(count). Each takes about 0.1 s to hash, now"
+                    + " and after each restart of a node."
+            )
         }
 
         private var skips: Bool { skipExisting || resume }
@@ -171,6 +190,8 @@ extension UserCommand {
             to api: ManagementClient
         ) async throws -> UserChangeResult {
             do {
+                var batch = batch
+                for index in batch.users.indices { try batch.users[index].hashPassword() }
                 return try await api.call(API.access.addUsers, body: batch).value
             } catch let error as ClientError {
                 let failure = error.failure
@@ -179,47 +200,6 @@ extension UserCommand {
                 text += " To continue, repeat the command with \(option)."
                 throw ClientError.failed(failure.code, text)
             }
-        }
-
-        /// Reads the whole list, so that a malformed line adds no user.
-        private static func users(
-            in path: String,
-            with settings: UserOptions
-        ) throws -> [UserCreation] {
-            func failure(_ reason: String) -> ClientError {
-                .file(path: path == "-" ? "standard input" : path, reason: reason)
-            }
-            var bytes = try PayloadFile.read(path)
-            // Spreadsheets write a byte order mark, which would become part of the first name.
-            if bytes.starts(with: "\u{feff}".utf8) { bytes.removeFirst(3) }
-            let lines = bytes.split(separator: 10, omittingEmptySubsequences: false)
-            var users: [UserCreation] = []
-            var names: Set<ByteString> = []
-            for (index, line) in lines.enumerated() {
-                let parts = line.split { $0 == 9 || $0 == 13 }
-                if parts.isEmpty { continue }
-                let fields: [String] = parts.compactMap { String(validating: $0, as: UTF8.self) }
-                let key: String? = fields.dropFirst().first
-                guard fields.count == parts.count, fields.count <= 2, key?.hasPrefix("U") != false,
-                    !fields[0].contains(where: \.isWhitespace)
-                else {
-                    throw failure(
-                        "Line \(index + 1) must have a name without spaces, and optionally a tab"
-                            + " and a public NKey."
-                    )
-                }
-                if let problem = StoredUser.problem(withName: ByteString(fields[0])) {
-                    throw failure("Line \(index + 1): \(problem)")
-                }
-                guard names.insert(ByteString(fields[0])).inserted else {
-                    throw failure("Line \(index + 1) repeats a name. Remove it.")
-                }
-                var user = settings.creation(of: fields[0])
-                user.nkey = key
-                users.append(user)
-            }
-            guard !users.isEmpty else { throw failure("There is no name. Write one on each line.") }
-            return users
         }
     }
 }

@@ -81,6 +81,8 @@ extension UserCommand {
                 This needs the role operator. A user with a JWT or from an auth callout is listed \
                 only while it is connected. The list never has passwords, hashes or tokens.
 
+                Each user has one line. `wiber user info` shows permissions that are cut off.
+
                 Examples:
                   wiber user ls
                   wiber user ls --account billing
@@ -109,7 +111,7 @@ extension UserCommand {
                     "USER", "ACCOUNT", "SOURCE", "CREDENTIAL", "ROLE", "CONNECTIONS", "PERMISSIONS",
                 ]
                 Table(
-                    columns: [.text, .text, .label, .label, .label, .number, .text],
+                    columns: [.label, .label, .label, .label, .label, .number, .summary],
                     rows: [heading] + listing.users.map(\.row)
                 ).print()
                 for note in listing.notes { Terminal.say(Terminal.safe(note)) }
@@ -139,13 +141,10 @@ extension UserListing {
 }
 
 extension UserEntry {
-    private static let listedRulesMax = 3
-
-    private func text(of rules: Rules?, limit: Int = .max) -> String {
+    private func text(of rules: Rules?) -> String {
         guard let rules else { return "all" }
         func list(_ all: [String]) -> String {
-            let shown: String = all.prefix(limit).map { filled($0) }.joined(separator: ", ")
-            return all.count > limit ? "\(shown) and \(all.count - limit) more" : shown
+            all.map { filled($0) }.joined(separator: ", ")
         }
         let allowed: String = rules.allow.map { $0.isEmpty ? "nothing" : list($0) } ?? "all"
         return rules.deny.isEmpty ? allowed : "\(allowed) except \(list(rules.deny))"
@@ -175,8 +174,8 @@ extension UserEntry {
     }
 
     fileprivate var row: [String] {
-        let publish = text(of: permissions?.publish, limit: Self.listedRulesMax)
-        let subscribe = text(of: permissions?.subscribe, limit: Self.listedRulesMax)
+        let publish = text(of: permissions?.publish)
+        let subscribe = text(of: permissions?.subscribe)
         let grants = permissions.map {
             "publish \(publish); subscribe \(subscribe)"
                 + ($0.responses ? "; reply to requests" : "")

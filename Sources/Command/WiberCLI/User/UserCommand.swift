@@ -100,38 +100,4 @@ struct UserCommand: ParsableCommand {
             }
         }
     }
-
-    struct Remove: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "rm",
-            abstract: "Remove a stored user, and close its connections.",
-            discussion: """
-                The command succeeds once every node has confirmed that the account has no such \
-                stored user. If it names a node that has not, repeat it to check again.
-
-                Examples:
-                  wiber user rm shop
-                  wiber user rm bob --account billing --yes
-                """,
-            aliases: ["remove"]
-        )
-
-        @Argument(help: "The user's name.") var name: String
-        @OptionGroup var confirmation: Confirmation
-        @OptionGroup var client: ClientOptions
-
-        func run() async throws {
-            try confirmation.ask(to: "remove user \(name)", output: client.output)
-            try await client.guarded {
-                let api = try ManagementClient(servers: client.serverWithAccount)
-                let result = try await api.call(API.access.removeUser, name).value
-                let absent =
-                    "Nothing was removed: account \(result.account) stores no user \(name)."
-                try result.report(
-                    result.changed ? "Removed user \(name)." : absent,
-                    output: client.output
-                )
-            }
-        }
-    }
 }

@@ -37,11 +37,11 @@ package enum PasswordHash {
             letters[Int.random(in: letters.indices)]
         }
         let secret = Secret(ByteString(bytes: password))
-        return (secret, make(ofGenerated: secret))
+        return (secret, makeFast(secret))
     }
 
-    /// Returns the fast hash of a password from ``generate()``.
-    package static func make(ofGenerated password: Secret) -> Secret {
+    /// Returns salted SHA-512, which other modules get only through ``ChosenPassword``.
+    static func makeFast(_ password: Secret) -> Secret {
         let salt: [UInt8] = (0..<12).map { _ in UInt8.random(in: .min ... .max) }
         let input: [UInt8] = password.revealed.utf8 + salt
         let digest = Data(SHA512.hash(data: input)).base64EncodedString()

@@ -9,11 +9,15 @@ import WiberNATSProtocol
 struct NewCredential: Sendable {
     /// All requests share one thread for bcrypt, and take turns after each password.
     private static let hashing = DispatchQueue(label: "wiber.passwords")
-    private static let passwordLengthMin = 8
 
     let stored: StoredUser.Credentials
     /// The password, if this node has generated it.
     var generated: Secret?
+
+    /// Whether a request's password needs a slow hash.
+    static func isSlow(_ password: String?) -> Bool {
+        password.flatMap { ChosenPassword(Secret($0)) }?.looksRandom == false
+    }
 
     /// Returns the credential of a new user, which is a generated password by default.
     static func of(_ user: UserCreation) async throws -> NewCredential {
@@ -74,16 +78,15 @@ struct NewCredential: Sendable {
         guard HashFormat(password) == nil else {
             throw APIFailure(.badArguments, "The password is a hash. Give it as `password_hash`.")
         }
-        let made: String? = await withCheckedContinuation { continuation in
-            hashing.async { continuation.resume(returning: PasswordHash.make(password)) }
+        let invalid = APIFailure(.badArguments, ChosenPassword.requirements)
+        guard let chosen = ChosenPassword(password) else { throw invalid }
+        let made: Secret? = await withCheckedContinuation { continuation in
+            guard !chosen.looksRandom else {
+                return continuation.resume(returning: chosen.makeHash())
+            }
+            hashing.async { continuation.resume(returning: chosen.makeHash()) }
         }
-        guard let made, password.revealed.utf8.count >= passwordLengthMin else {
-            throw APIFailure(
-                .badArguments,
-                "Invalid password: use \(passwordLengthMin) to \(PasswordHash.lengthMax) bytes,"
-                    + " without NUL."
-            )
-        }
-        return Secret(made)
+        guard let made else { throw invalid }
+        return made
     }
 }

@@ -11,6 +11,7 @@ import WiberShardContext
 /// The routes that add, edit and remove stored users.
 struct UserEditRoutes: Sendable {
     private static let batchBytesMax = 1 << 20
+    private static let removalBytesMax = 64 << 10
     private static let presetsMax = 1_000
 
     private let host: ShardHost
@@ -33,19 +34,22 @@ struct UserEditRoutes: Sendable {
             if StoredUser.problem(withName: ByteString(request.name)) == nil {
                 Caller.current.created.withLock { $0 = request.name }
             }
-            let limit = request.password == nil ? plainCalls : hashingCalls
+            let limit = NewCredential.isSlow(request.password) ? hashingCalls : plainCalls
             return try await limit.respond { .json(try await create([request]).json) }
         }
         router.respond(to: API.access.addUsers) { call in
             let users = try await call.body(upTo: Self.batchBytesMax).users
-            let passwords = users.count { $0.password != nil }
+            let passwords = users.prefix(UserBatch.usersMax).count {
+                NewCredential.isSlow($0.password)
+            }
             guard !users.isEmpty, users.count <= UserBatch.usersMax,
                 passwords <= UserBatch.passwordsMax
             else {
                 throw APIFailure(
                     .badArguments,
                     "A request can add 1 to \(UserBatch.usersMax) users, of which"
-                        + " \(UserBatch.passwordsMax) can have a `password`. Send several requests."
+                        + " \(UserBatch.passwordsMax) can have a `password` that is not long and"
+                        + " random. Send several requests."
                 )
             }
             let limit = passwords == 0 ? plainCalls : hashingCalls
@@ -53,14 +57,30 @@ struct UserEditRoutes: Sendable {
         }
         router.respond(to: API.access.editUser) { call in
             let request = try await call.body()
-            let limit = request.password == nil ? plainCalls : hashingCalls
+            let limit = NewCredential.isSlow(request.password) ? hashingCalls : plainCalls
             return try await limit.respond {
                 .json(try await edit(ByteString(call.name), request).json)
             }
         }
         router.respond(to: API.access.removeUser) { call in
             let limit = Caller.current.overseesCluster ? removals : tenantRemovals
-            return try await limit.respond { .json(try await remove(ByteString(call.name)).json) }
+            return try await limit.respond { .json(try await remove([call.name]).json) }
+        }
+        router.respond(to: API.access.removeUsers) { call in
+            let names = try await call.body(upTo: Self.removalBytesMax).names
+            // The audit log must also show the target of a request that is refused.
+            if let first = names.first, StoredUser.problem(withName: ByteString(first)) == nil {
+                let others = names.count > 1 ? " and \(names.count - 1) more" : ""
+                Caller.current.created.withLock { $0 = first + others }
+            }
+            guard names.count <= UserBatch.usersMax else {
+                throw APIFailure(
+                    .badArguments,
+                    "A request can remove \(UserBatch.usersMax) users. Send several requests."
+                )
+            }
+            let limit = Caller.current.overseesCluster ? removals : tenantRemovals
+            return try await limit.respond { .json(try await remove(names).json) }
         }
     }
 
@@ -107,31 +127,36 @@ struct UserEditRoutes: Sendable {
         )
     }
 
-    private func remove(_ name: ByteString) async throws -> UserChangeResult {
+    private func remove(_ names: [String]) async throws -> UserChangeResult {
         let editor = try await currentEditor(presets: [])
-        let old = try editor.existing(name)
-        let account = Caller.current.account
-        let isSuperseded = try await host.inspect { AppliedUsers.areSuperseded(in: account, $0) }
         // A user must not escape by editing itself. Only a restricted caller depends on its rules.
         let isRestricted = Caller.current.user?.permissions.isUnrestricted == false
-        let revision: UInt64? = old.map { isRestricted ? $0.revision : UserChange.anyRevision }
-        // The name of another account's user gets the same reply as a free one.
-        var result = try await submit(
-            [UserChange.remove(name, revision: revision ?? 0)],
-            [Self.entry(name.text, nil)],
-            action: "remove user",
-            targets: old == nil ? [] : [name.text]
-        )
-        if isSuperseded {
-            result.warnings.append(
-                "Another cluster has taken over this account. Remove the user there too, or it can"
-                    + " log in there, and returns here when this cluster becomes the standby."
-            )
+        var changes: [UserChange] = []
+        var entries: [UserChangeResult.Entry] = []
+        var inFile: [String] = []
+        for name in Set(names.map { ByteString($0) }).sorted() {
+            // The name of another account's user gets the same reply as a free one.
+            let old = try editor.existing(name)
+            let revision: UInt64? = old.map { isRestricted ? $0.revision : UserChange.anyRevision }
+            changes.append(.remove(name, revision: revision ?? 0))
+            var entry = Self.entry(name.text, nil)
+            entry.removed = old != nil
+            entries.append(entry)
+            if editor.isInFile(name) || editor.isInFile(ByteString(old?.nkey ?? name.text)) {
+                inFile.append(name.text)
+            }
+            await Task.yield()
         }
-        if editor.isInFile(name) || editor.isInFile(ByteString(old?.nkey ?? name.text)) {
+        var result = try await submit(
+            changes,
+            entries,
+            action: "remove user",
+            targets: entries.filter { $0.removed == true }.map(\.name)
+        )
+        if !inFile.isEmpty {
             result.warnings.append(
                 "The configuration file has a user with the same name or NKey, which can still"
-                    + " log in."
+                    + " log in: \(Wording.list(inFile))."
             )
         }
         return result
@@ -185,6 +210,8 @@ struct UserEditRoutes: Sendable {
             let advice = isLost ? " If the change has taken effect, generate a new password." : ""
             throw APIFailure(.unknown, text + advice)
         }
+        // A closed account refuses a removal, but still blocks the user's access.
+        if case .failed(.badState, let text) = outcome { record("refused: \(text)") }
         try outcome.reply()
         record(AuditRecord.ok)
         return result
@@ -215,6 +242,9 @@ extension StoredUser {
         }
         if role != old?.role { parts.append("role \(role?.name ?? "none")") }
         if rules != old?.rules { parts.append(rules == nil ? "no permissions" : "permissions") }
+        if rules != old?.rules, let permissions = rules?.permissions {
+            parts += ServerPower.allCases.filter(permissions.grants).compactMap(\.rule)
+        }
         return "\(name) (\(parts.joined(separator: ", ")))"
     }
 }

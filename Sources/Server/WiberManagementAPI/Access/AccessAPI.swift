@@ -96,6 +96,12 @@ package struct AccessAPI: Sendable {
         "Removes a stored user, and closes its connections.",
         access: .manageUsers
     )
+    package let removeUsers = Route<UserRemoval, UserChangeResult>(
+        .post,
+        "/api/user-removals",
+        "Removes several stored users, or none if one is refused.",
+        access: .manageUsers
+    )
     package let connected = Route<NoBody, [UserEntry]>(
         .get,
         "/api/connected",

@@ -50,12 +50,22 @@ package struct UserBatch: RequestDocument {
     package static let checksNestedFields = true
     /// The most users in one request.
     package static let usersMax = 250
-    /// The most users in one request with a `password`, which takes long to hash.
+    /// The most users in one request with a `password` that needs a slow hash.
     package static let passwordsMax = 16
 
     package var users: [UserCreation]
 
     package init(users: [UserCreation]) { self.users = users }
+}
+
+/// Stored users to remove, of which none is removed if one is refused.
+package struct UserRemoval: RequestDocument {
+    package static let example = #"{"names":["sensor-1","sensor-2"]}"#
+
+    /// At most ``UserBatch/usersMax`` names; an empty list only asks the nodes to confirm.
+    package var names: [String]
+
+    package init(names: [String]) { self.names = names }
 }
 
 /// A change to a stored user, which keeps everything that the request does not mention.
@@ -96,6 +106,8 @@ package struct UserChangeResult: Document {
         package let name: String
         /// The password that the node has generated, which no other reply repeats.
         package let password: String?
+        /// In the reply to a removal, whether the account stored this user.
+        package var removed: Bool?
 
         package init(name: String, password: String? = nil) {
             self.name = name

@@ -140,7 +140,7 @@ package struct Failover: Sendable {
             throw ClientError.failed(
                 .badState,
                 "Nothing was promoted, because the primary of account \(state.account) cannot be closed. The"
-                    + " remote's user needs the permission to publish to"
+                    + " remote's user needs an `allow` rule for exactly"
                     + " $JS.API.STANDBY.CLOSE. Or stop the primary's clients and schedules, and add --clients-stopped."
             )
         }
@@ -190,7 +190,9 @@ package struct Failover: Sendable {
 
     /// Refuses a promotion that may undo the removal of a stored user or of a password.
     package func requireCurrentUsers() async throws {
-        guard mode == .afterLoss || mode == .forced, state.role.mayHaveOutdatedUsers,
+        // A primary that stays open can confirm a removal after the last copy.
+        let leavesOpen = mode == .plannedWithoutClients && !status.mayClose
+        guard mode == .afterLoss || mode == .forced || leavesOpen, state.role.mayHaveOutdatedUsers,
             try await standby.hasStoredUsers()
         else { return }
         let time: String = status.completeUntil?.rfc3339 ?? "the last copy"
@@ -321,6 +323,12 @@ package struct Failover: Sendable {
         }
         if let advice = last.advice { return notes + [standby.scoped(advice)] }
         guard !state.isPrimary else { return notes }
+        if last.role.users.areCopies {
+            notes.append(
+                "A user that you remove here can log in to the old primary, unless `wiber standby status`"
+                    + " shows `following` there."
+            )
+        }
         guard !last.role.isFollowed else { return notes + ["The old primary is now the standby."] }
         // After a switchover, the old primary follows by itself if it has a remote.
         let remedy =

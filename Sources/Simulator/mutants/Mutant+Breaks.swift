@@ -143,7 +143,7 @@ extension Mutant {
         case .keyRecordsForgotten: "invariant: Paused and limited keys"
         case .scheduleRunRepeated, .scheduleRunSkipped: "invariant: Scheduled runs"
         case .usersAdmittedBeforeCatchUp, .silentNodeConfirmsRemoval, .removedUserStaysConnected,
-            .checkpointWithoutUsers:
+            .checkpointWithoutUsers, .oldPrimaryConfirmsRemoval:
             "invariant: Stored users"
         case .expiryNotScheduled: "invariant: Idle topics"
         case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"

@@ -174,7 +174,7 @@ extension Mutant {
             .scheduleRunRepeated, .scheduleRunSkipped:
             .nodes(.jobs)
         case .usersAdmittedBeforeCatchUp, .silentNodeConfirmsRemoval, .removedUserStaysConnected,
-            .checkpointWithoutUsers:
+            .checkpointWithoutUsers, .oldPrimaryConfirmsRemoval:
             .nodes(.users)
         default: .nodes(.swarm)
         }

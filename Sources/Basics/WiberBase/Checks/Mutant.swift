@@ -487,4 +487,6 @@ package enum Mutant: String, CaseIterable, Sendable {
     case removedUserStaysConnected
     /// A checkpoint of the metadata leaves out the stored users.
     case checkpointWithoutUsers
+    /// An old primary confirms the removal of a user that its successor keeps.
+    case oldPrimaryConfirmsRemoval
 }

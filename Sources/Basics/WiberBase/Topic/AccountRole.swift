@@ -72,6 +72,10 @@ public struct AccountRole: Equatable, Sendable {
     public var remote: ByteString = ""
     /// The reason why the current step does not end; empty if none is known.
     public var note: ByteString = ""
+    /// The name of the cluster that takes over a closed account's stored users; empty for none.
+    ///
+    /// In a message that closes an account, it is the name of the sender's cluster.
+    public var usersOwner: ByteString = ""
     /// Whether the account has been closed since it was last a primary.
     public var isDemoted = false
     /// Whether a closed account knows that another cluster has been promoted.

@@ -126,6 +126,7 @@ extension AccountRole {
             Field("followed", \.followed, .unsigned), Field("peer", \.peer, .unsigned),
             Field("ticket", \.ticket, .unsigned), Field("skipped", \.skippedCount, .unsigned),
             Field("remote", \.remote, .text), Field("note", \.note, .text),
+            Field("users_owner", \.usersOwner, .text),
             Field("superseded", \.isSuperseded, .flag), Field("planned", \.isPlanned, .flag),
             Field("owes_notice", \.owesNotice, .flag), Field("has_standby", \.isFollowed, .flag),
         ]

@@ -48,7 +48,7 @@ package struct StandbyRole: Document {
         let state: String
         let epoch: UInt64
         let newestEpoch, version, site, identity, family, followed, peer, ticket, skipped: UInt64?
-        let remote, note, users: String?
+        let remote, note, users, usersOwner: String?
         let superseded, planned, owesNotice, hasStandby: Bool?
     }
 

@@ -89,11 +89,39 @@ package final class UserCommands {
     private func begin(_ token: UInt64, _ requested: UserCommand) {
         var command = requested
         command.basis = meta.cursor.index
-        guard command.changes.isEmpty else { return commands.begin(token, .changeUsers(command)) }
-        if let cause = checks.refusal(byConfiguration: command) {
+        guard command.changes.isEmpty else { return commit(token, command) }
+        // After a lockout, nothing is left to remove here, but the other cluster has the users.
+        if let cause = checks.refusal(byLeader: command) {
             return shard.finishCommand(token, AdminOutcome(cause))
         }
         barrier.confirm(command.basis) { [unowned self] in shard.finishCommand(token, $0) }
+    }
+
+    private func commit(_ token: UInt64, _ command: UserCommand) {
+        let inner = shard.commandToken { [unowned self] outcome in
+            // This node has applied the entries on which the leader has based a refusal.
+            guard case .failed(.badState, let refusal) = outcome, command.onlyRemoves,
+                meta.state.roles[command.account]?.state == .closed
+            else { return shard.finishCommand(token, outcome) }
+            lockOut(token, command, after: refusal)
+        }
+        commands.begin(inner, .changeUsers(command))
+    }
+
+    /// Removes users from a closed account, and still reports the refusal of their removal.
+    ///
+    /// Clients can read a closed account, and one of these users may have closed it.
+    private func lockOut(_ token: UInt64, _ removal: UserCommand, after refusal: String) {
+        var command = removal
+        command.isLockout = true
+        let inner = shard.commandToken { [unowned self] outcome in
+            let result =
+                outcome == .done
+                ? "Each named user is blocked here, but only until this cluster follows that one."
+                : "The named users may still log in here. Repeat the command to block them."
+            shard.refuse(token, .badState, "\(refusal) \(result)")
+        }
+        commands.begin(inner, .changeUsers(command))
     }
 
     var metrics: [Metric] {

@@ -12,7 +12,7 @@ import WiberShardContext
 /// old primary instead looks for the remote through which it can follow.
 final class RoleMessenger: RoleTask {
     private static let noPermission =
-        "The other cluster cannot be closed. It must allow the remote's user to publish to"
+        "The other cluster cannot be closed. The remote's user needs an `allow` rule for exactly"
         + " $JS.API.STANDBY.CLOSE."
 
     private var clients: [ByteString: PrimaryClient] = [:]
@@ -67,11 +67,13 @@ final class RoleMessenger: RoleTask {
     }
 
     private func tell(_ other: AccountRole, on remote: ByteString, mayClose: Bool) {
+        var message = role
+        message.usersOwner = ByteString(context.shard.configuration.cluster)
         var expected = other
-        expected.learn(of: role)
-        guard expected != other else { return conclude(from: other) }
+        expected.learn(of: message)
+        guard expected != other else { return conclude(from: other, on: remote) }
         guard mayClose else { return giveUp(on: other, because: Self.noPermission) }
-        client(remote).ask(Endpoint.standbyClose.path(), AccountRole.table.encode(role)) {
+        client(remote).ask(Endpoint.standbyClose.path(), AccountRole.table.encode(message)) {
             [unowned self] response in
             guard case .failure(let failure) = response else {
                 return retry(because: role.note.text)
@@ -93,7 +95,7 @@ final class RoleMessenger: RoleTask {
     }
 
     /// Takes the next step, once a message would change nothing in the other cluster.
-    private func conclude(from other: AccountRole) {
+    private func conclude(from other: AccountRole, on remote: ByteString) {
         change { role in
             switch role.state {
             case .switching where other.isClosed(for: role): role.note = ""
@@ -104,7 +106,10 @@ final class RoleMessenger: RoleTask {
                 let reason = initial.note
                 role.abandonSwitchover()
                 role.note = reason
-            case .primary where other.outranks(role): role.learn(of: other)
+            case .primary where other.outranks(role):
+                var winner = other
+                winner.usersOwner = remote
+                role.learn(of: winner)
             case .primary:
                 // The old primary may still be about to follow, or to take writes again.
                 guard other.state != .promoting,

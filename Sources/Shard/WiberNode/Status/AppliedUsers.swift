@@ -25,10 +25,4 @@ public struct AppliedUsers: Sendable {
         let role = core.cluster.meta.state.role(of: account)
         return role.isFollowing && role.users.areCopies
     }
-
-    /// Whether another cluster has taken over the account, so that its users will replace these.
-    public static func areSuperseded(in account: AccountName, _ core: ShardCore) -> Bool {
-        let role = core.cluster.meta.state.role(of: account)
-        return role.state == .closed && role.isSuperseded
-    }
 }

@@ -34,9 +34,11 @@ extension AccountRole {
     }
 
     /// Whether this primary is closed for the current switchover of `standby`.
+    ///
+    /// If the standby copies the stored users, the primary must have stopped changing them too.
     public func isClosed(for standby: AccountRole) -> Bool {
         state == .closed && !isSuperseded && identity == standby.followed && peer == standby.site
-            && ticket == standby.ticket
+            && ticket == standby.ticket && (standby.users == .own || !usersOwner.isEmpty)
     }
 
     /// Whether `other` must give way to this account; of equal epochs, the higher site wins.
@@ -225,7 +227,12 @@ extension AccountRole {
             return
         }
         switch other.state {
-        case .switching where !isSamePeer || other.ticket > ticket: enter(.closed)
+        case .switching where !isSamePeer || other.ticket > ticket:
+            enter(.closed)
+            if other.users != .own { handUsers(to: other) }
+        case .switching where state == .closed && other.ticket == ticket && usersOwner.isEmpty:
+            // The standby can begin to copy the users during its switchover.
+            if other.users != .own { handUsers(to: other) }
         case .cancelling where !isSamePeer || other.ticket >= ticket:
             if state == .closed { enter(.primary) }
         case .switching, .cancelling, .primary, .closed, .standby, .promoting: return
@@ -243,6 +250,13 @@ extension AccountRole {
         newestEpoch = max(newestEpoch, other.epoch)
         peer = other.site
         remote = ""
+        // Without a plan, a stopped standby may be promoted with copies that count as its own.
+        if other.users != .own || !other.isPlanned { handUsers(to: other) }
+    }
+
+    private mutating func handUsers(to other: AccountRole) {
+        let name = other.usersOwner.utf8.prefix(64).filter { (0x21..<0x7f).contains($0) }
+        usersOwner = name.isEmpty ? "\(other.site)" : ByteString(bytes: name)
     }
 
     // MARK: Helpers
@@ -255,6 +269,7 @@ extension AccountRole {
     /// Changes the state, and clears what belonged to the old one.
     private mutating func enter(_ new: State) {
         state = new
+        usersOwner = ""
         note = ""
         isSuperseded = false
         isPlanned = false

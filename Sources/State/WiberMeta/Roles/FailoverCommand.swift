@@ -101,20 +101,22 @@ extension AccountRole {
 
     /// Appends the state and the flags as 8 bits each, the numbers, the time and the two texts.
     ///
-    /// The upper half of the state's byte has ``users``.
+    /// Bits 4 to 6 of the state's byte have ``users``. Bit 7 says that ``usersOwner`` follows.
     func encode(into bytes: inout [UInt8]) {
-        bytes.append(state.rawValue | users.rawValue << 4)
+        bytes.append(state.rawValue | users.rawValue << 4 | (usersOwner.isEmpty ? 0 : 0x80))
         for path in Self.flags { bytes.append(self[keyPath: path] ? 1 : 0) }
         for path in Self.numbers { bytes.appendInteger(self[keyPath: path]) }
         bytes.appendInteger(promotedAt.rawValue)
         bytes.appendString(remote)
         bytes.appendString(note)
+        if !usersOwner.isEmpty { bytes.appendString(usersOwner) }
     }
 
     init(_ reader: inout ByteReader) throws(CodecError) {
         self.init(site: 0)
         let number = try reader.integer(UInt8.self)
-        guard let known = State(rawValue: number & 0x0f), let users = Users(rawValue: number >> 4)
+        guard let known = State(rawValue: number & 0x0f),
+            let users = Users(rawValue: number >> 4 & 7)
         else {
             throw .invalid(field: "role", value: UInt64(number))
         }
@@ -125,6 +127,7 @@ extension AccountRole {
         promotedAt = try reader.identifier()
         remote = try reader.byteString(limit: 255)
         note = try reader.byteString(limit: Self.noteLengthMax)
+        if number & 0x80 != 0 { usersOwner = try reader.byteString(limit: 255) }
     }
 }
 

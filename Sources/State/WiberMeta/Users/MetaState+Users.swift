@@ -23,14 +23,11 @@ extension MetaState {
             return isCurrent ? nil : "Another command has changed the role of the account."
         }
         guard let role = roles[command.account] else { return nil }
-        if role.state == .closed {
-            // Clients can still read an old primary, so an admin must be able to lock them out.
-            return role.isSuperseded && command.onlyRemoves ? nil : Self.closedText
-        }
+        if role.state == .closed { return role.refusalWhileClosed(of: command) }
         guard role.isFollowing, role.users.areCopies, supervisor(of: command.account) != nil
         else { return nil }
-        return "This account is a standby, and has the stored users of its primary. Change them"
-            + " there, or promote or stop the standby first."
+        return "This account is a standby, and has the stored users of its primary, the remote"
+            + " \(role.remote). Change them there, or promote or stop the standby first."
     }
 
     /// Applies a command without regard to limits, which can differ between nodes.
@@ -49,6 +46,26 @@ extension MetaState {
             roles[command.account]?.users = .own
         }
         return [.usersChanged(names)]
+    }
+}
+
+extension AccountRole {
+    /// A closed account confirms no change that the cluster which takes it over could undo.
+    fileprivate func refusalWhileClosed(of command: UserCommand) -> String? {
+        if command.onlyRemoves, command.isLockout { return nil }
+        if Mutant.oldPrimaryConfirmsRemoval.isOn, command.onlyRemoves, isSuperseded {
+            return nil
+        }
+        guard !usersOwner.isEmpty else {
+            // A standby that has found no users to copy would miss a new one.
+            let adds = command.changes.contains { if case .add = $0 { true } else { false } }
+            return adds ? MetaState.closedText : nil
+        }
+        let cluster = "The other cluster (\(usersOwner))"
+        return isSuperseded
+            ? "\(cluster) has taken over this account and its stored users. Run the command there."
+            : "\(cluster) is taking over this account and its stored users. Run the command there"
+                + " after the switchover. `wiber standby status` shows how to open this one again."
     }
 }
 
@@ -128,7 +145,13 @@ extension StoredUsers {
                     + " Remove some users, or give the nodes more `memory`."
             )
         }
-        guard new.bytes > max(old.bytes, limits.userBytesMax) else { return nil }
+        // A full account can still replace a password, although the new hash may be longer.
+        let addsPassword = command.changes.contains {
+            ($0.user?.proofs.count ?? 0) > (self[$0.name]?.proofs.count ?? 0)
+        }
+        guard changesRules || addsPassword, new.bytes > max(old.bytes, limits.userBytesMax) else {
+            return nil
+        }
         return CommandRefusal(
             .quota,
             "The account's stored users can take at most \(limits.userBytesMax) bytes. Remove"

@@ -10,6 +10,7 @@ public import WiberBase
 ///              1 (add) or 2 (replace), and the user
 ///              3 (remove), the name, and the revision in 64 bits
 ///     role     64 bits, only in the command of a standby
+///     lockout  the byte 1 in place of the role, only in a lockout
 public struct UserCommand: Equatable, Sendable {
     /// The account of all the users.
     public var account: AccountName
@@ -21,6 +22,10 @@ public struct UserCommand: Equatable, Sendable {
     public var changes: [UserChange]
     /// The version of the role in which a standby has copied the changes; `nil` for a request.
     public var roleVersion: UInt64?
+    /// Whether a closed account makes the removals, although another cluster keeps the users.
+    ///
+    /// The sender must not report them as confirmed (decision 137).
+    public var isLockout = false
 
     /// Creates a command.
     public init(_ changes: [UserChange], in account: AccountName, basis: LogIndex) {
@@ -60,7 +65,11 @@ public struct UserCommand: Equatable, Sendable {
         bytes.appendInteger(basis.rawValue)
         bytes.appendInteger(UInt32(changes.count))
         for change in changes { change.encode(into: &bytes) }
-        if let roleVersion { bytes.appendInteger(roleVersion) }
+        if let roleVersion {
+            bytes.appendInteger(roleVersion)
+        } else if isLockout {
+            bytes.append(1)
+        }
         return bytes
     }
 
@@ -70,6 +79,7 @@ public struct UserCommand: Equatable, Sendable {
         for _ in 0..<(try MetaCommand.count(&reader)) {
             command.changes.append(try UserChange.decode(&reader))
         }
+        if reader.remaining == 1 { command.isLockout = try reader.flag() }
         if reader.remaining > 0 { command.roleVersion = try reader.integer(UInt64.self) }
         return command
     }

@@ -108,7 +108,9 @@ async def fail_over_without_an_admin(east, west):
         assert "keep_users" in client.refused(f"POST /api/standby/{path}", 400, "BAD_STATE", body).json["error"]
     promotion = await west.run("standby", "promote", "--force", "--keep-users", *SHOP, status=None)
     assert "Promoted account" not in promotion or "repeat such changes" in promotion
-    await until("a warning", lambda: prints("Remove the user there too", east, "user", "rm", "anna", *SHOP))
+    await until("a refusal", lambda: prints("has taken over", east, "user", "rm", "anna", *SHOP))
+    assert "is blocked" in " ".join((await east.run("user", "rm", "boss", *SHOP, status=1)).split())
+    assert not await east.names()
 
 
 async def main():

@@ -43,6 +43,18 @@ extension NodeHarness {
         }
     }
 
+    /// A connection about which the host has verified something.
+    func connect(to nodeIndex: Int, port: ClientPort, as identity: ConnectionIdentity) -> TestClient
+    {
+        let client = connect(to: nodeIndex, port: port)
+        run(for: .milliseconds(50))
+        if let connection = machines[nodeIndex].core?.frontend.sessions.connections.last {
+            handle(nodeIndex, .identified(connection, identity))
+        }
+        run(for: .milliseconds(50))
+        return client
+    }
+
     /// A NATS client that is subscribed to its inbox.
     func logIn(_ user: String, at nodeIndex: Int = 0) -> TestClient {
         let client = connect(to: nodeIndex)

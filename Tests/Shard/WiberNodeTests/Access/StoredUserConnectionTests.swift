@@ -46,6 +46,7 @@ struct StoredUserConnectionTests {
     }
 
     @Test func `a removal closes MQTT, leaf and HTTP connections, and drops the will`() throws {
+        try edit { $0.rules = UserRules(publish: .init(allow: [">", "$LEAF.CONNECT"])) }
         let watcher = device(of: "root").connect(to: 0).subscribe("gone")
         let sensor = device(of: "ann")
         sensor.will = ("gone", 0)
@@ -63,6 +64,47 @@ struct StoredUserConnectionTests {
         #expect(sensor.isClosed && leaf.isClosed && browser.isClosed)
         harness.run(for: .seconds(2))
         #expect(watcher.isConnected && watcher.messages.isEmpty)
+    }
+
+    @Test(arguments: [false, true])
+    func `a will ends with the password that has left it`(keepsOld: Bool) throws {
+        let watcher = device(of: "root").connect(to: 0).subscribe("gone")
+        let sensor = device(of: "ann")
+        sensor.will = ("gone", 2)
+        sensor.connect(to: 1).drop()
+        let new = NodeHarness.hash(of: "next")
+        try edit { $0.credentials = .passwords((keepsOld ? $0.passwords : []) + [new]) }
+        harness.run(for: .seconds(6))
+        #expect(watcher.messages.count == (keepsOld ? 1 : 0))
+    }
+
+    @Test func `a leaf node connection needs its grant, and ends with it`() throws {
+        let refused = harness.tenantLeaf("ann")
+        #expect(refused.isClosed && refused.replies.contains { $0.contains("$LEAF.CONNECT") })
+        #expect(harness.tenantLeaf("root").isClosed)
+        try edit { $0.rules = UserRules(publish: .init(allow: ["$LEAF.CONNECT"])) }
+        let leaf = harness.tenantLeaf("ann")
+        #expect(!leaf.isClosed)
+        try edit { $0.rules = UserRules(publish: .init(allow: [">", "$LEAF.*"])) }
+        #expect(leaf.isClosed && harness.tenantLeaf("ann").isClosed)
+    }
+
+    @Test func `a new stored user takes its name from the clients with a token`() throws {
+        var provider = IdentityProvider(issuer: "idp")
+        provider.audiences = ["wiber"]
+        provider.rules = [IdentityProvider.Rule()]
+        var policy = AccessPolicy(users: [])
+        policy.tokens.providers = [provider]
+        for index in harness.machines.indices { harness.handle(index, .accessReloaded(policy)) }
+        let clients = try ["eve", "zoe", "ann"].map { (name: ByteString) in
+            let claims = ProviderClaims(["aud": ["wiber"], "sub": [name]])
+            let user = try policy.user(with: claims, from: "idp", until: .max)
+            return harness.connect(to: 1, port: .standard, as: .inProcess(user))
+        }
+        #expect(clients.map(\.isClosed) == [false, false, true])
+        add("eve")
+        harness.run(for: .milliseconds(100))
+        #expect(clients.map(\.isClosed) == [true, false, true])
     }
 
     @Test func `an MQTT session follows an edit, and does not pass to a new user`() throws {

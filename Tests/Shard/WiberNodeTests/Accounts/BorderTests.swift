@@ -117,6 +117,18 @@ struct BorderTests {
         #expect(worker.lastReplySubject.hasPrefix("$JS.ACK.") == isDelivered)
     }
 
+    @Test func `a leaf's response cannot show a subject that the leaf may not use`() {
+        let rules = Permissions(publish: .allowing(["lights.>"]), responses: .init())
+        let harness = NodeHarness.tenantsWithAllPorts(permissions: rules) { _ in }
+        let (reader, leaf) = (harness.tenant("B"), harness.tenantLeaf("bob"))
+        harness.say(leaf, "LS+ ask")
+        for stored in ["valves.open", "lights.on"] {
+            harness.tenantRequest(reader, "ask")
+            harness.sendFromLeaf(leaf, "_INBOX.x $JS.ACK.a.b.1.1.1.1.0@\(stored)")
+        }
+        #expect(reader.receivedSubjects == ["lights.on"])
+    }
+
     @Test func `a leaf's delivery cannot show a denied subject`() {
         let rules = Permissions(publish: .allowing(denying: "valves.>"))
         let harness = NodeHarness.tenantsWithAllPorts(permissions: rules) { _ in }

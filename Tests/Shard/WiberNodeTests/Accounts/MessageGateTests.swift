@@ -8,7 +8,7 @@ import WiberSubject
 struct MessageGateTests {
     private static let ack = "$JS.ACK.a.b.1.1.1.1.1"
 
-    private static func mapping(_ source: String, to subjects: String...) -> [SubjectMapping] {
+    static func mapping(_ source: String, to subjects: String...) -> [SubjectMapping] {
         let destinations = subjects.map {
             SubjectMapping.Destination($0, weight: 100 / subjects.count)
         }

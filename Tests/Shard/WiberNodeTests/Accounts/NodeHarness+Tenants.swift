@@ -4,7 +4,7 @@ import WiberBase
 import WiberNode
 import WiberShardContext
 
-/// Clusters with the accounts `A`, `B` and `C`, each of which has a user of the same name.
+/// Clusters with the accounts `A`, `B` and `C`, each of which has an operator of the same name.
 extension NodeHarness {
     /// A ready cluster whose accounts `change` has edited.
     static func tenants(
@@ -77,7 +77,7 @@ extension NodeHarness {
         for name in ["A", "B", "C"] { accounts[name] = Account(.tenant(name), hasJetStream: true) }
         change(&accounts)
         var users = accounts.keys.sorted().map {
-            User(name: $0, proof: .password(Secret("pw")), account: .tenant($0))
+            User(name: $0, proof: .password(Secret("pw")), role: .operator, account: .tenant($0))
         }
         users.append(
             User(
@@ -88,6 +88,7 @@ extension NodeHarness {
             )
         )
         users.append(User(name: "root", proof: .password(Secret("pw"))))
+        for index in users.indices { users[index].leafAccess = .listed }
         var policy = AccessPolicy(users: users)
         policy.accounts = AccountTable(Array(accounts.values))
         #expect(policy.accounts.problems == [])

@@ -33,19 +33,23 @@ struct ClosedPrimaryTests {
         harness.machines[0].core?.meta.role(of: .tenant("B"))
     }
 
-    /// Presents the role of a standby.
+    /// Presents the role of a standby, by default as a user that has the grant.
     @discardableResult
     private func tell(
         _ harness: NodeHarness,
         _ state: AccountRole.State,
-        as user: String = "B"
+        as user: String? = nil
     ) -> String {
+        if user == nil {
+            harness.reloadTenants(permissions: Permissions(publish: .allowing([Self.close]))) { _ in
+            }
+        }
         var standby = AccountRole(site: 7)
         standby.state = state
         standby.followed = role(harness)?.identity ?? 0
         standby.ticket = 1
         let json = String(decoding: AccountRole.table.encode(standby), as: UTF8.self)
-        return harness.tenantRequest(harness.tenant(user), Self.close, json)
+        return harness.tenantRequest(harness.tenant(user ?? "bob"), Self.close, json)
     }
 
     private func finalOutline(_ harness: NodeHarness) -> String {
@@ -65,7 +69,7 @@ struct ClosedPrimaryTests {
     }
 
     @Test(arguments: [
-        (close, true), (">", true), ("$JS.API.>", false), ("$JS.API.STANDBY.*", false),
+        (close, true), (">", false), ("$JS.API.>", false), ("$JS.API.STANDBY.*", false),
     ])
     func `closing needs a permission of its own`(rule: String, isGranted: Bool) {
         let harness = primary(nodes: 1)

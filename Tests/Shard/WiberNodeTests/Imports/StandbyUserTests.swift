@@ -13,10 +13,14 @@ import WiberShardContext
 struct StandbyUserTests {
     private static let subject = "$JS.API.STANDBY.USERS"
     private static let secret = String(repeating: "a", count: 53)
-    private static var copying: Permissions { Permissions(publish: .allowing([">", subject])) }
+    private static var copying: Permissions {
+        Permissions(publish: .allowing([">", subject, "$JS.API.STANDBY.CLOSE"]))
+    }
 
     private func connect(_ setting: RemoteRoute.Users, isPermitted: Bool = true) -> StandbyLink {
-        let rules = isPermitted ? Self.copying : Permissions(publish: .allowing([">"]))
+        let rules =
+            isPermitted
+            ? Self.copying : Permissions(publish: .allowing([">", "$JS.API.STREAM.EXPORT.*"]))
         let link = StandbyLink(nodes: 1, topics: ["s"], permissions: rules)
         link.run(seconds: 2)
         link.reload(storedUsers: setting)
@@ -170,6 +174,35 @@ struct StandbyUserTests {
         #expect(link.primary.administer(late, in: "B")?.refusal != nil)
         #expect(link.standby.administer(late, in: "B") == .done)
         #expect(names(link.standby) == ["ann", "late"])
+    }
+
+    @Test func `an old primary refuses a removal, but blocks the user`() throws {
+        let link = connect(.copied(upTo: nil))
+        change(link.primary, [.add(user("eve"))])
+        #expect(try settle(link) == "")
+        let removal = AdminCommand.changeUsers([.remove("eve", revision: UserChange.anyRevision)])
+        #expect(link.standby.administer(removal, in: "B")?.refusal?.contains("remote p") == true)
+        changeRole(RoleRequest(.switchOver), link)
+        link.run(seconds: 8)
+        let name = try #require(link.standby.machines[0].core?.shard.configuration.cluster)
+        for _ in 0..<2 {
+            let text = link.primary.administer(removal, in: "B")?.refusal ?? ""
+            #expect(text.contains("(\(name)) has taken over") && text.contains("is blocked"))
+        }
+        #expect(link.primary.administer(.changeUsers([]), in: "B")?.refusal != nil)
+        #expect(names(link.primary).isEmpty && names(link.standby) == ["eve"])
+    }
+
+    @Test func `an old primary changes the users that its successor does not copy`() throws {
+        let link = connect(.ignored)
+        change(link.primary, [.add(user("eve"))])
+        changeRole(RoleRequest(.switchOver), link)
+        link.run(seconds: 8)
+        #expect(link.primary.machines[0].core?.meta.role(of: .tenant("B")).isSuperseded == true)
+        var eve = try #require(table(link.primary)["eve"])
+        eve.credentials = .passwords([NodeHarness.hash(of: "new")])
+        change(link.primary, [.replace(eve)])
+        remove("eve", on: link.primary)
     }
 
     @Test func `a user that the successor has removed stays removed on the way back`() throws {

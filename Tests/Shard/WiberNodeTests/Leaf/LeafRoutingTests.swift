@@ -135,7 +135,7 @@ struct LeafRoutingTests {
         let lab = LeafLab().started()
         lab.harness.restrict(
             Permissions(
-                publish: .allowing(["up.>"], denying: "up.x"),
+                publish: .allowing(["up.>", "$LEAF.CONNECT"], denying: "up.x"),
                 subscribe: .allowing(["down.>"], denying: "down.x")
             )
         )
@@ -144,7 +144,9 @@ struct LeafRoutingTests {
         #expect(lab.leaf("edge", #","user":"bob","pass":"wrong""#).isClosed)
         let leaf = lab.leaf("edge", #","user":"bob","pass":"pw""#)
         #expect(
-            leaf.notices.last?.contains(#""export":{"allow":["up.>"],"deny":["up.x"]}"#) == true
+            leaf.notices.last?.contains(
+                #""export":{"allow":["up.>","$LEAF.CONNECT"],"deny":["up.x"]}"#
+            ) == true
         )
         #expect(leaf.replies.filter { $0.hasPrefix("LS+") && !$0.contains("$LDS") } == ["LS+ up.*"])
         let forbidden = ["up.x", "else", "up.a _W_.r"].map { "LMSG \($0) 0\r\n\r\n" }.joined()

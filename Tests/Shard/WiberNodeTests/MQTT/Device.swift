@@ -36,6 +36,7 @@ final class Device {
     /// The delay is in seconds.
     var will: (topic: String, delay: UInt32)?
     var user: String?
+    var port = ClientPort.mqtt
     /// The protocol level: 5, 4 for MQTT 3.1.1, or 0x84 for a bridge of Mosquitto.
     var level: UInt8 = 5
     /// The user properties of each publish.
@@ -61,7 +62,7 @@ final class Device {
     // MARK: Connections
 
     func beginConnecting(to nodeIndex: Int, isCleanStart: Bool = false) {
-        let client = harness.connect(to: nodeIndex, port: .mqtt)
+        let client = harness.connect(to: nodeIndex, port: port)
         (client.rawInput, self.client, connack, disconnectCode) = ([], client, nil, nil)
         let flags: UInt8 =
             (isCleanStart ? 2 : 0) | (will == nil ? 0 : 0x0C) | (user == nil ? 0 : 0xC0)

@@ -93,6 +93,10 @@ package struct Statistics: Sendable {
         package var revoked = 0
         /// The number of passwords that the standby has copied, and removed again.
         package var copiedRemovals = 0
+        /// The numbers of planned switchovers, and of the revocations confirmed and refused in them.
+        package var switchovers = 0
+        package var confirmedInSwitchover = 0
+        package var refusedInSwitchover = 0
     }
 
     /// The numbers of simulator events, of node turns, and of injected faults.

@@ -117,6 +117,9 @@ final class UserWorkload {
         }
         awaitClients(world)
         awaitAgreement(of: nodes, world)
+        guard let standby else { return }
+        for client in clients { client.session.disconnect(world) }
+        UserSwitchover(from: world, to: standby, checker).run { wait(world, for: $0) }
     }
 
     /// Adds the standby to the run's hash.

@@ -26,6 +26,8 @@ struct SimulationTests {
         #expect(users.confirmed > 2 && users.unconfirmed > 2)
         #expect(users.admitted > 20 && users.refused > 5 && users.revoked > 3)
         #expect(users.copiedRemovals > 0)
+        #expect(users.switchovers == 2)
+        #expect(users.confirmedInSwitchover > 5 && users.refusedInSwitchover > 5)
         #expect(counts.metaCheckpoints > 0)
     }
 

@@ -19,6 +19,9 @@ final class UserChecker {
     /// The time that a node has to notice the end of its lease, in nanoseconds.
     private static let leaseMargin: UInt64 = 500_000_000
 
+    /// Takes over the checks of the meta logs once the clusters begin to swap their roles.
+    var revocations: RevocationChecker?
+
     private let lease: Instant.Span?
     /// When each process first served a stored user, which is after the start of its first lease.
     private var firstServed: [Int: (epoch: Int, at: UInt64)] = [:]
@@ -58,7 +61,9 @@ final class UserChecker {
 
     /// Checks the metadata of either cluster after an entry, when the first node applies it.
     func committed(_ state: MetaState, in cluster: World) {
-        if let primary = cluster.leading {
+        if let revocations {
+            revocations.check(state, in: cluster)
+        } else if let primary = cluster.leading {
             copied(state.users, primary)
         } else {
             stored(state.users, cluster)

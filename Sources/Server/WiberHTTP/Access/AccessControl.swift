@@ -11,7 +11,7 @@ import WiberNIO
 /// Authenticates each request before its body is read, checks its role and account, and audits.
 ///
 /// Rules apply to the route that the router has matched, so no spelling of a path avoids them.
-/// Each request continues on the thread of its party. Only probes stay on the listener's thread.
+/// Each request continues on the thread of its party. Only plain probes stay on the listener's.
 struct AccessControl: RouterMiddleware {
     typealias Context = BasicRequestContext
 
@@ -19,8 +19,6 @@ struct AccessControl: RouterMiddleware {
     let tickets: NodeTickets
     let settings: HTTPSettings
     private let threads = PartyThreads()
-    /// Finds the users of requests, whose party is not known before that.
-    private let identifying = RequestExecutor()
 
     /// Whether the port refuses all routes but those for monitoring.
     var isMonitoringOnly: Bool {
@@ -49,11 +47,8 @@ struct AccessControl: RouterMiddleware {
                 try await next($0, context)
             }
         }
-        let (isNode, verdict) = await withTaskExecutorPreference(route.isProbe ? nil : identifying)
-        {
-            let isNode = await isFromNode(request, route)
-            return (isNode, isNode ? Verdict.rejected : await logins.identify(request))
-        }
+        let isNode = await isFromNode(request, route)
+        let verdict = isNode ? Verdict.rejected : await logins.identify(request)
         var user: User?
         if case .accepted(let found) = verdict, found.role != nil { user = found }
         let isAdmitted = isNode || user != nil
@@ -136,7 +131,7 @@ struct AccessControl: RouterMiddleware {
         limitedTo page: PublicPage? = nil,
         _ answer: (Request) async throws -> Response
     ) async throws -> Response {
-        if route.isProbe { return try await audited(request, route, user, page, answer) }
+        if request.isPlainProbe { return try await audited(request, route, user, page, answer) }
         return try await threads.run(for: party) {
             try await audited(request, route, user, page, answer)
         }

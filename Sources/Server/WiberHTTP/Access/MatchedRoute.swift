@@ -9,8 +9,6 @@ struct MatchedRoute: Sendable {
     let access: RouteAccess
     let options: RouteRow.Options
 
-    var isProbe: Bool { HealthRoutes.paths.contains { name == "GET " + $0 } }
-
     init(_ request: Request, _ context: BasicRequestContext) {
         let method = request.method == .head ? .get : request.method
         self.init(context.endpointPath.map { "\(method.rawValue) \($0)" })

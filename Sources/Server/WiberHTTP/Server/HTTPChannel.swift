@@ -22,6 +22,8 @@ struct HTTPChannel: ServerChildChannel {
     /// `nil` for a server outside a node, whose connections each get a thread.
     let listener: RequestExecutor?
     let responder: HTTPChannelHandler.Responder
+    /// Finds the routes and the users of requests, whose party is not known before that.
+    private let sorting = RequestExecutor()
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
         let connection = HTTPConnection(channel, listener: listener)
@@ -82,6 +84,10 @@ struct HTTPChannel: ServerChildChannel {
                 // Ignore the requests that were pipelined behind the last one.
                 guard !connection.isEnding else { return }
                 if !connection.isAdmitted { connection.report(.requested) }
+                if listener != nil, !request.isPlainProbe {
+                    connection.executor.borrowQueue(of: sorting)
+                    await Task.yield()
+                }
                 try await responder(request, writer, channel)
                 // A proxy may send a probe or the request of another party next.
                 connection.executor.borrowQueue(of: nil)

@@ -34,7 +34,7 @@ package final class HTTPServer: Sendable {
         let logger = Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
         let started = AsyncStream<Result<Int, ListenError>>.makeStream()
         let connections = connections
-        // This thread only accepts connections, finds routes and answers probes.
+        // This thread only accepts connections, and answers probes without credentials.
         let listener = host == nil ? nil : RequestExecutor()
         let application = Application(
             responder: LazyResponder(router),

@@ -61,8 +61,8 @@ extension EndToEnd {
                               - { stream: { account: shop, subject: "deliver.>" } }
                         authorization:
                           users:
-                            - { user: shop, token: shop, account: shop }
-                            - { user: audit, token: audit, account: audit }
+                            - { user: shop, token: shop, role: operator, account: shop }
+                            - { user: audit, token: audit, role: operator, account: audit }
 
                         """
                 ),

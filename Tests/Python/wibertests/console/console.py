@@ -123,8 +123,9 @@ class Steps:
         expect(other.get_by_text("Waiting for messages")).to_be_visible()
         fields = {"Subject": "orders.eu", "Payload": '{"id":9007199254740993}'}
         fields |= {"Message ID": "order-1", "Headers": "Region: eu"}
+        toast = record_toasts(self.page)
         submit(fill_dialog(self.page, "Publish message", fields), "Publish")
-        expect(self.page.get_by_text("Published message 1.")).to_be_visible()
+        expect(toast).to_have_attribute("data-last", "Published message 1.")
         message_rows(other).click()
         expect(other.locator("pre")).to_have_text('{\n  "id": 9007199254740993\n}')
         expect(figure(other, "Region")).to_have_text("eu")

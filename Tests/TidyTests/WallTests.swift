@@ -31,9 +31,9 @@ struct WallTests {
             "forEachMessage",
             [
                 "BackupSession", "ClusterRebuild", "FilterIndex", "GapReader", "MarkerWriter",
-                "OriginLinks",
-                "RangeIndexer", "RecentMessages", "RemoteOperation", "Republisher",
-                "ShardInspector", "SubjectIndexer", "TopicReports", "TopicSalvage",
+                "OriginLinks", "RangeIndexer", "RecentMessages", "RemoteOperation",
+                "ReplacedMessages", "Republisher", "ShardInspector",
+                "SubjectIndexer", "TopicReports", "TopicSalvage",
             ]
         ),
         // These take only validated data, or the node's own.
@@ -56,6 +56,7 @@ struct WallTests {
         // These are part of WiberReplica, which fills them before it tells the components.
         let exceptions = [
             "GroupTable.swift", "SweepSchedule.swift", "RaftDriver.swift", "CommitLatency.swift",
+            "CampaignPacer.swift", "LinkEvents.swift", "VisitQueue.swift",
         ]
         for file in try Project.swiftFiles(under: "Sources/Shard")
         where file.text.contains("TypedArray<GroupSlot") && !exceptions.contains(file.name) {

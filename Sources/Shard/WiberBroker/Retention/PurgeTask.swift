@@ -38,6 +38,8 @@ struct PurgeTask {
     /// its state is stale (docs/invariants.md, "Linearizable reads").
     var confirmation: UInt64?
 
+    /// The messages that must go before a single message does; `nil` until they are first sought.
+    var replaced: ReplacedMessages?
     /// The last round in which a purge by subject has taken a step.
     var round: UInt64?
     /// The read of the index files that its last step has started.

@@ -219,7 +219,9 @@ package final class Purger: TopicComponent {
             switch states[slot].purges[index].work {
             case .head, .refused: break
             case .message(let sequence, let isReading):
-                guard !isReading, groups[slot].topic.isLive(sequence) else { continue }
+                guard !isReading, removeReplaced(by: sequence, index, slot),
+                    groups[slot].topic.isLive(sequence)
+                else { continue }
                 switch groups.locate(of: sequence, slot) {
                 case .chunk(let chunk): remove(sequence, slot, from: [chunk])
                 case .plan(let plan):
@@ -228,7 +230,7 @@ package final class Purger: TopicComponent {
                 case .gap, .end: break  // It is not committed yet.
                 }
             case .erasure(let sequence, let stage):
-                guard stage == .waiting else { continue }
+                guard stage == .waiting, removeReplaced(by: sequence, index, slot) else { continue }
                 states[slot].purges[index].work = .erasure(sequence, advanceErasure(sequence, slot))
             case .subject(_, let progress):
                 guard !progress.isDecided, progress.pendingRead == nil else { continue }
@@ -241,6 +243,15 @@ package final class Purger: TopicComponent {
         }
         // A purge that finds no more messages appends no entry, so no commit would answer it.
         answerPurges(slot)
+    }
+
+    /// Continues to delete the messages that one has replaced, and returns whether they are gone.
+    private func removeReplaced(by sequence: Sequence, _ index: Int, _ slot: GroupSlot) -> Bool {
+        let replaced =
+            states[slot].purges[index].replaced
+            ?? ReplacedMessages(by: sequence, shard, diskReads, groups, topics)
+        states[slot].purges[index].replaced = replaced
+        return replaced.remove(slot)
     }
 
     /// Queues the next removals of a purge by subject, and returns the number of steps taken.

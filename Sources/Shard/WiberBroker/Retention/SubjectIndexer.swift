@@ -127,7 +127,7 @@ package final class SubjectIndexer: TopicComponent {
     /// Adds the uncommitted chunks if they are next, and returns the committed message to read.
     private func nextToRead(_ slot: GroupSlot) -> Sequence? {
         let next = topics[slot].indexNeeds()
-        guard groups.withTopic(slot, { $0.lacksUncommitted && !$0.awaitsIndexWrite }) else {
+        guard groups.withTopic(slot, { $0.lacksUncommitted && !$0.pausesIndexing }) else {
             return next
         }
         let id = groups[slot].id

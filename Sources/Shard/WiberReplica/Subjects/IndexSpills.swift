@@ -143,7 +143,7 @@ final class IndexSpills {
         budget.isDiskFull = false
         topic.group.topic.didStoreRows(before: topic.set.end)
         if victims?.isEmpty == true { victims = nil }
-        for slot in others + [topic.slot] where !waits(slot) {
+        for slot in others + [topic.slot] where slot == topic.slot || !waits(slot) {
             groups.markDirty(slot)
             store.onSpace(slot)
         }

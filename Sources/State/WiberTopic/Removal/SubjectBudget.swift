@@ -86,15 +86,20 @@ public final class SubjectBudget {
     public var filterShare: Int { limit / 2 }
     /// The usual limit on ``unwrittenBytes``, beyond which the topics with the most of them wait.
     public var unwrittenShare: Int { limit / 4 }
+    /// The limit on ``unwrittenBytes`` for rows that are read from the log.
+    ///
+    /// Each file costs several syncs, so with a small budget, the size of the files limits the rows
+    /// per second. An index that is behind gains on the publishers only if its files are larger.
+    public var loadingShare: Int { max(unwrittenShare, min(limit, 16 << 20)) }
     /// Whether the topic with the most unwritten rows should write a file.
     public var needsWrite: Bool { unwrittenBytes > unwrittenShare / 2 }
     /// Whether subjects should be evicted.
     public var needsEviction: Bool { cacheBytes > cacheShare }
 
-    /// Whether too many rows are unwritten, and a topic has more than an equal share of them.
-    func hasTooManyUnwritten(_ charge: Charge) -> Bool {
-        guard unwrittenBytes > unwrittenShare else { return false }
-        let share = isDiskFull ? max(limit, 64 << 20) : unwrittenShare
+    /// Whether over `usual` bytes are unwritten, and a topic has more than an equal share of them.
+    func hasTooManyUnwritten(_ charge: Charge, over usual: Int) -> Bool {
+        guard unwrittenBytes > usual else { return false }
+        let share = isDiskFull ? max(limit, 64 << 20) : usual
         return unwrittenBytes > share && charge.unwritten * totals.topicCounts.writing > share
     }
 

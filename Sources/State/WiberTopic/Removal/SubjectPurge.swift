@@ -49,6 +49,22 @@ public struct SubjectPurge: Equatable, Sendable {
         self.keep = keep
     }
 
+    /// Returns the purge of the messages of one subject that exceed a limit, and its start.
+    ///
+    /// The subject is literal, even if it looks like a pattern.
+    public static func excess(
+        of subject: [UInt8],
+        over limit: UInt64,
+        before end: Sequence
+    ) -> (purge: Self, progress: Progress) {
+        var purge = Self(pattern: subject, before: end, keep: limit)
+        purge.countsHeld = true
+        var progress = Progress()
+        let walk = SubjectWalk(literal: subject)
+        progress.cursor = SubjectCursor(walk, .newestFirst, seesUncommitted: true)
+        return (purge, progress)
+    }
+
     /// Queues the next batch of removals in a topic.
     func advance(_ progress: inout Progress, in topic: inout TopicState) {
         // The last part of a step may exceed its budget.

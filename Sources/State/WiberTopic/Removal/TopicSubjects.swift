@@ -148,8 +148,15 @@ struct TopicSubjects {
 
     var stored: (any StoredRows)? { loader?.files }
 
-    /// Whether the index must not grow until some of its rows are in a file.
-    var awaitsWrite: Bool { loader != nil && budget.hasTooManyUnwritten(charged) }
+    /// Whether publishes must wait until some of the index's rows are in a file.
+    var holdsPublishes: Bool {
+        loader != nil && budget.hasTooManyUnwritten(charged, over: budget.unwrittenShare)
+    }
+
+    /// Whether the index must not take messages from the log until some of its rows are in a file.
+    var awaitsWrite: Bool {
+        loader != nil && budget.hasTooManyUnwritten(charged, over: budget.loadingShare)
+    }
 
     /// Attaches the files that have the rows before `end`, and keeps the memory if it joins them.
     mutating func use(_ files: (any StoredRows)?, before end: Sequence) {

@@ -7,6 +7,8 @@ public import WiberBase
 /// 1. A leader that has finished a pass logs its `SweptLimit`.
 ///
 /// 2. A chunk has the flag `isSwept` only if no subject exceeds the last logged limit after it.
+///
+/// A topic with TTLs logs this even without files, because its messages expire only afterwards.
 public struct LimitSweep {
     /// An entry with a limit.
     struct Record {
@@ -97,9 +99,33 @@ public struct LimitSweep {
 
     // MARK: Sweeping
 
+    /// Whether any subject may have more messages than its limit allows, apart from queued removals.
+    ///
+    /// Deleting a newer message of such a subject would bring back a replaced one (decision 142).
+    public static func mayHaveExcess(in topic: borrowing TopicState) -> Bool {
+        topic.configuration.retention.maxPerSubject != nil
+            && (awaitsPass(in: topic) || topic.hasDeferredRemovals)
+    }
+
+    /// Whether messages with a TTL expire only while no subject can exceed its limit.
+    ///
+    /// Imports and a retention hold leave excess all the time, so expiry cannot wait for that.
+    static func holdsExpiry(in topic: borrowing TopicState) -> Bool {
+        topic.deadlineCount > 0 && topic.limitSweep.limit != nil && topic.floor == Sequence(.max)
+            && !topic.configuration.importsMessages
+    }
+
+    /// Whether a subject may exceed its limit, and only a pass would find it.
+    static func awaitsPass(in topic: borrowing TopicState) -> Bool {
+        guard !topic.limitSweep.isEnforced else { return false }
+        // The sweep of the subjects in memory has found all excess if it has seen the whole index.
+        return !topic.isIndexComplete || !topic.isIndexInMemory || topic.subjects.hasUnswept
+    }
+
     /// Whether the leader of a topic has a pass to make, or its result to log.
     public static func hasWork(in topic: borrowing TopicState) -> Bool {
-        guard let limit = topic.limitSweep.limit, topic.storedBefore > .zero, !topic.limitsWait
+        guard let limit = topic.limitSweep.limit, !topic.limitsWait,
+            topic.storedBefore > .zero || holdsExpiry(in: topic)
         else { return false }
         guard topic.limitSweep.isEnforced, topic.tail.isSwept else { return true }
         return topic.limitSweep.logged?.limit != limit

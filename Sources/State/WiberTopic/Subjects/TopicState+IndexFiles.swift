@@ -13,8 +13,10 @@ extension TopicState {
     public var indexBytes: Int { subjects.charged.total }
     /// The part of ``indexBytes`` that cannot be evicted until it is in a file.
     public var unwrittenIndexBytes: Int { subjects.charged.unwritten }
-    /// Whether publishes and indexing wait until some of this topic's rows are in a file.
-    public var awaitsIndexWrite: Bool { subjects.awaitsWrite }
+    /// Whether publishes wait until some of this topic's rows are in a file.
+    public var awaitsIndexWrite: Bool { subjects.holdsPublishes }
+    /// Whether the indexing of the log waits for that too.
+    public var pausesIndexing: Bool { subjects.awaitsWrite }
 
     /// Whether no row of a retained message has been evicted, so that memory alone answers.
     public var isIndexInMemory: Bool {

@@ -215,6 +215,15 @@ struct SubjectCacheTests {
 
         let follower = CachingLeader(sharing: budget)
         for chunk in large.log { follower.topic.follow(chunk) }
+        // A follower may have more unwritten rows than its leader, or it could never gain on it.
+        #expect(follower.topic.awaitsIndexWrite)
+        #expect(follower.topic.isIndexComplete)
+        for number in 40..<240 {
+            large.publish("t.\(number)")
+            large.commit()
+            if number.isMultiple(of: 10) { large.spill() }
+        }
+        for chunk in large.log.dropFirst(40) { follower.topic.follow(chunk) }
         #expect(!follower.topic.isIndexComplete)
         follower.spill()
         while let next = follower.topic.indexNeeds() {

@@ -1,0 +1,48 @@
+import Testing
+import WiberBase
+import WiberLog
+import WiberShardContext
+
+@Suite("Values that are replaced while the subject index loads (decision 142)")
+struct ReplacedValueTests {
+    /// A node that has just restarted with slow reads, and whose subjects `s.n` have the message n.
+    private func loadingNode(_ settings: String = "") -> NodeHarness {
+        let harness = NodeHarness.single(#""max_msgs_per_subject":1\#(settings)"#) {
+            $0.limits.checksConsistency = false
+            $0.log.segmentSize = 1 << 20
+        }
+        for start in stride(from: 1, to: 3_000, by: 500) {
+            harness.store(subjects: (start..<start + 500).map { "s.\($0)" })
+        }
+        harness.run(for: .seconds(2))
+        harness.kill(0)
+        harness.slowReads = .seconds(2)
+        harness.start(0)
+        #expect(harness.run { harness.isSettled("S") })
+        return harness
+    }
+
+    private func expectEmpty(_ subject: String, _ harness: NodeHarness) {
+        harness.slowReads = nil
+        harness.run(for: .seconds(8))
+        let response = harness.streams("MSG.GET.S", #"{"last_by_subj":"\#(subject)"}"#)
+        #expect(response.number(of: "code") == 404, "\(response)")
+        #expect(harness.streams("INFO.S").number(of: "messages") == 2_999)
+    }
+
+    @Test(arguments: [true, false])
+    func `deleting the new value leaves the subject empty`(erases: Bool) {
+        let harness = loadingNode()
+        #expect(harness.publish(harness.natsClient(0), "s.7").number(of: "seq") == 3_001)
+        let request = #"{"seq":3001,"no_erase":\#(!erases)}"#
+        #expect(harness.streams("MSG.DELETE.S", request).contains(#""success":true"#))
+        expectEmpty("s.7", harness)
+    }
+
+    @Test func `the expiry of the new value leaves the subject empty`() {
+        let harness = loadingNode(#","allow_msg_ttl":true"#)
+        let reply = harness.publish(harness.natsClient(0), "s.7", "Nats-TTL: 1s")
+        #expect(reply.number(of: "seq") == 3_001)
+        expectEmpty("s.7", harness)
+    }
+}

@@ -1,3 +1,4 @@
+import WiberBase
 package import WiberLog
 package import WiberShardContext
 package import WiberStorage
@@ -38,6 +39,9 @@ package final class Replicas {
         lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus, ids)
         readIndex = ReadIndex(lower, groups, consensus)
         storage.diskReads.findInArchive = { [unowned groups] in groups.findInArchive($0) }
+        storage.diskReads.findAccount = { [unowned groups] id in
+            groups.slotOfGroup[id].map { groups[$0].account } ?? .global
+        }
     }
 
     /// For the broker alone, which `WallTests` checks.

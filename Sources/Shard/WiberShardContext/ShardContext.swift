@@ -53,6 +53,7 @@ package final class ShardContext {
     /// The values that all components read, which need no exclusivity check while they are private.
     private var current: (time: ShardTime, selfID: NodeID, isStopping: Bool)
     private var pendingEffects: [ShardEffect] = []
+    private let reads = ReadScheduler()
     private var commandCompletions: [UInt64: (AdminOutcome) -> Void] = [:]
     private var nextToken: UInt64
     private var nextDialedConnection: UInt64 = 1
@@ -169,6 +170,21 @@ package final class ShardContext {
 
     /// Queues an effect, which the host performs after the turn.
     package func emit(_ effect: ShardEffect) { pendingEffects.append(effect) }
+
+    /// Queues an effect that reads from the disk, as soon as its topic's turn has come.
+    ///
+    /// The caller must pass the token to ``didFinishRead(_:)`` when the result arrives.
+    package func emit(read: ShardEffect, token: UInt64, of group: GroupID, in account: AccountName)
+    {
+        reads.add(read, token: token, of: group, in: account)
+        while let next = reads.next() { emit(next) }
+    }
+
+    /// Starts the next waiting read, if the token is that of a read.
+    package func didFinishRead(_ token: UInt64) {
+        reads.didEnd(token)
+        while let next = reads.next() { emit(next) }
+    }
 
     /// Removes the queued effects that `perform` has handled, so that the host does not get them.
     ///

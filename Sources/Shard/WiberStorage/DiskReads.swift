@@ -12,6 +12,8 @@ package final class DiskReads {
 
     /// Plans the same read from the archive, if the segment has left the disk or is corrupt.
     package var findInArchive: (ReadPlan) -> ReadPlan? = { _ in nil }
+    /// Returns the account of a group, whose turn its reads use.
+    package var findAccount: (GroupID) -> AccountName = { _ in .global }
 
     /// The error text for a client whose read from the disk has failed.
     package static let failureText =
@@ -74,6 +76,7 @@ package final class DiskReads {
 
     /// Takes the host's result for a `.runRead` effect.
     package func readCompleted(_ token: UInt64, _ result: Result<[Chunk], LogError>) {
+        shard.didFinishRead(token)
         guard let read = reads.removeValue(forKey: token) else { return }
         if let archived = read.archived { return finish(read, archived, token) }
         switch result {
@@ -95,7 +98,8 @@ package final class DiskReads {
         let (token, plan) = (shard.token(), read.plan)
         reads[token] = read
         guard plan.archived != nil else {
-            shard.emit(.runRead(token: token, plan))
+            let effect = ShardEffect.runRead(token: token, plan)
+            shard.emit(read: effect, token: token, of: plan.group, in: findAccount(plan.group))
             return token
         }
         archive.read(plan) { [unowned self] result in

@@ -23,7 +23,8 @@ struct GuestTests {
                 _ = try await node.storeNote()
                 let added = try ProcessState.resources(beyond: resources)
                 #expect(added.contains(node.directory + "/n1/lock"))
-                #expect(added.count(where: ProcessState.isThread) == 5)
+                // An event loop, 3 threads that write, and 16 that read.
+                #expect(added.count(where: ProcessState.isThread) == 20)
             }
             await #expect(throws: EmbeddedNodeError.self) {
                 try await withWiberNode { node in

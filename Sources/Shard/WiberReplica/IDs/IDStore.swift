@@ -167,17 +167,24 @@ package final class IDStore: TopicComponent {
             let (queries, through) = (older.takeQueries(), older.files.through)
             guard isCurrent(older), !queries.isEmpty else { continue }
             older.isLookingUp = true
-            run(.lookup(queries)) { [unowned self] result in
-                older.isLookingUp = false
-                guard isCurrent(older) else { return }
-                groups.markDirty(older.slot)
-                if case .damaged(let path) = result { didFindDamage(in: path, of: older) }
-                guard case .found(let records) = result else { return }
-                for (query, record) in zip(queries, records) {
-                    older.didLookUp(query.digest, found: record, through: through)
+            // Several jobs overlap on a slow disk. The topic goes on when all of them have ended.
+            let size = max(16, queries.count / ReadScheduler.threadCount)
+            var unfinished = (queries.count + size - 1) / size
+            for start in stride(from: 0, to: queries.count, by: size) {
+                let part = Array(queries[start...].prefix(size))
+                lookUp(.lookup(part), older.slot) { [unowned self] result in
+                    unfinished -= 1
+                    if unfinished == 0 { older.isLookingUp = false }
+                    guard isCurrent(older) else { return }
+                    if unfinished == 0 { groups.markDirty(older.slot) }
+                    if case .damaged(let path) = result { didFindDamage(in: path, of: older) }
+                    guard case .found(let records) = result else { return }
+                    for (query, record) in zip(part, records) {
+                        older.didLookUp(query.digest, found: record, through: through)
+                    }
+                    counters.lookups += UInt64(records.count)
+                    counters.falseMatches += UInt64(records.count { $0 == nil })
                 }
-                counters.lookups += UInt64(records.count)
-                counters.falseMatches += UInt64(records.count { $0 == nil })
             }
         }
     }
@@ -200,7 +207,7 @@ package final class IDStore: TopicComponent {
             (digest: $0, files: older.files.candidates(for: $0, after: .zero))
         }
         guard queries.contains(where: { !$0.files.isEmpty }) else { return completion(recent) }
-        run(.lookup(queries)) { [unowned self] result in
+        lookUp(.lookup(queries), slot) { [unowned self] result in
             if case .damaged(let path) = result, isCurrent(older) {
                 didFindDamage(in: path, of: older)
             }
@@ -215,8 +222,21 @@ package final class IDStore: TopicComponent {
         shard.emit(.runIDs(token: token, job))
     }
 
+    /// Runs a lookup, once its topic has its turn among all reads.
+    private func lookUp(
+        _ job: IDJob,
+        _ slot: GroupSlot,
+        completion: @escaping (IDJob.Result) -> Void
+    ) {
+        let token = shard.token()
+        completions[token] = completion
+        let effect = ShardEffect.runIDs(token: token, job)
+        shard.emit(read: effect, token: token, of: groups[slot].id, in: groups[slot].account)
+    }
+
     /// Takes the host's result for a `.runIDs` effect.
     package func jobCompleted(_ token: UInt64, _ result: IDJob.Result) {
+        shard.didFinishRead(token)
         completions.removeValue(forKey: token)?(result)
     }
 

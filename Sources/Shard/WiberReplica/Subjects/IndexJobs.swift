@@ -1,3 +1,4 @@
+import WiberBase
 import WiberIndexFiles
 import WiberShardContext
 
@@ -16,7 +17,20 @@ final class IndexJobs {
         shard.emit(.runIndex(token: lastToken, job))
     }
 
+    /// Runs lookups in the files of a topic, once it has its turn among all reads.
+    func lookUp(
+        _ lookups: [IndexLookup],
+        in group: Group,
+        completion: @escaping (IndexJob.Result) -> Void
+    ) {
+        lastToken = shard.token()
+        completions[lastToken] = completion
+        let effect = ShardEffect.runIndex(token: lastToken, .lookup(lookups))
+        shard.emit(read: effect, token: lastToken, of: group.id, in: group.account)
+    }
+
     func didComplete(_ token: UInt64, _ result: IndexJob.Result) {
+        shard.didFinishRead(token)
         guard let completion = completions.removeValue(forKey: token) else { return }
         completion(result)
     }

@@ -27,12 +27,14 @@ final class IndexReads {
     fileprivate enum Kind: Int, CaseIterable {
         case subject, walk
 
-        var jobsMax: Int { self == .subject ? 4 : 2 }
-        var readsPerJob: Int { self == .subject ? 128 : 1 }
+        /// There are more jobs than threads, so that a thread never waits for the end of a turn.
+        var jobsMax: Int { self == .subject ? 2 * ReadScheduler.threadCount : 4 }
+        /// The lookups of a job run one after the other, so small jobs overlap best.
+        var readsPerJob: Int { self == .subject ? 16 : 1 }
     }
 
     /// The number of requested rows from which a job takes no further read.
-    private static let rowsPerJob = 256 << 10
+    private static let rowsPerJob = 32 << 10
 
     private let shard: ShardContext
     private let groups: GroupTable
@@ -79,7 +81,7 @@ final class IndexReads {
             let lookups = topic.isAttached ? reads.map { lookup($0.query, in: topic) } : []
             let requests = reads.map { Request(read: $0) }
             lanes[lane].running += 1
-            jobs.run(.lookup(lookups)) { [unowned self] result in
+            jobs.lookUp(lookups, in: topic.group) { [unowned self] result in
                 lanes[lane].running -= 1
                 finish(requests, of: topic, result)
             }
@@ -99,7 +101,7 @@ final class IndexReads {
                 topic.reads.atGaps.append(request)
             } else {
                 reads.append(read)
-                rows += min(read.query.rowsMax, Self.rowsPerJob / 4)
+                rows += min(read.query.rowsMax, Self.rowsPerJob)
             }
         }
         return reads

@@ -1,12 +1,15 @@
 import WiberBase
 
-/// The topics that wait for some work on their files, in order of arrival and without duplicates.
+/// The topics that wait for some work on their files, without duplicates.
+///
+/// Accounts take turns, and the topics of one account keep their order of arrival.
 struct TopicQueue {
-    private var order = RingBuffer<TopicFiles>()
+    private let order = FairQueue<TopicFiles>()
     private var members: Set<ObjectIdentifier> = []
 
     mutating func add(_ topic: TopicFiles) {
-        if members.insert(ObjectIdentifier(topic)).inserted { order.append(topic) }
+        guard members.insert(ObjectIdentifier(topic)).inserted else { return }
+        order.append(topic, for: topic.group.account)
     }
 
     mutating func next() -> TopicFiles? {

@@ -220,6 +220,7 @@ public struct FrameReader: Sendable {
         (heartbeat.space, heartbeat.isLameDuck) = (space, flags & 8 != 0)
         if flags & 2 != 0 { heartbeat.certificate = try CertificateExpiry(from: &reader) }
         if flags & 4 != 0 { heartbeat.exhaustedBudgets = BudgetSet(rawValue: try reader.integer()) }
+        if flags & 16 != 0 { heartbeat.graceMilliseconds = try reader.integer() }
         return heartbeat
     }
 

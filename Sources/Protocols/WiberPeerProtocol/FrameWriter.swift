@@ -206,6 +206,7 @@ public enum FrameWriter {
         if heartbeat.certificate != nil { flags |= 2 }
         if !budgets.isEmpty { flags |= 4 }
         if heartbeat.isLameDuck { flags |= 8 }
+        if heartbeat.graceMilliseconds > 0 { flags |= 16 }
         bytes.append(flags)
         bytes.append(heartbeat.formation.rawValue)
         bytes.appendInteger(heartbeat.level.rawValue)
@@ -216,6 +217,7 @@ public enum FrameWriter {
         bytes.append(heartbeat.space.rawValue)
         heartbeat.certificate?.encode(into: &bytes)
         if !budgets.isEmpty { bytes.appendInteger(budgets.rawValue) }
+        if heartbeat.graceMilliseconds > 0 { bytes.appendInteger(heartbeat.graceMilliseconds) }
     }
 
     private static func write(_ stamp: LogicalTime, _ bytes: inout [UInt8]) {

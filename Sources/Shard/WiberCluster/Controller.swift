@@ -37,6 +37,8 @@ package final class Controller {
     private var requestedNames: Set<TopicName> = []
     /// The earliest time at which this node may resend its tags to the meta leader.
     private var nextTagReport = Instant.zero
+    /// The position in the configured topics at which the search for a missing one begins.
+    private var nextConfigured = 0
 
     init(
         _ lower: ClusterDependencies,
@@ -123,11 +125,16 @@ package final class Controller {
         guard meta.mayDecide, meta.state.isFormed,
             !placement.awaitsZones(electedAt: groups.meta.electedAt)
         else { return }
-        for topic in shard.configuration.topics
-        where meta.state.group(named: topic.qualifiedName) == nil
-            && !topicSync.deletedByCommand.contains(topic.qualifiedName)
-        {
-            if create(topic) { return }
+        // The search continues after the last new topic, or thousands would take quadratic time.
+        let topics = shard.configuration.topics
+        for step in topics.indices {
+            let position = (nextConfigured + step) % topics.count
+            let name = topics[position].qualifiedName
+            guard groups.slotOfName[name] == nil, meta.state.group(named: name) == nil,
+                !topicSync.deletedByCommand.contains(name), create(topics[position])
+            else { continue }
+            nextConfigured = position + 1
+            return
         }
     }
 
@@ -152,20 +159,20 @@ package final class Controller {
                 meta.state.group(named: topic.qualifiedName) == nil,
                 quotas.refusal(ofImplicit: topic, besides: planned) == nil
             else { continue }
-            if create(topic) { planned.append(topic) }
+            // A configured topic of the same name overrides the requested settings.
+            let configured = shard.configuration.topics.first {
+                $0.qualifiedName == topic.qualifiedName
+            }
+            if create(configured ?? topic) { planned.append(topic) }
         }
     }
 
     /// Proposes a topic.
     ///
-    /// A configured topic of the same name overrides the requested settings.
-    ///
     /// - Returns: `false` if the topic cannot be placed yet, or waits for a promotion.
     @discardableResult
     private func create(_ requested: TopicConfiguration) -> Bool {
-        var topic =
-            shard.configuration.topics.first { $0.qualifiedName == requested.qualifiedName }
-            ?? requested
+        var topic = requested
         guard meta.state.refusal(byRoleOfImplicit: topic) == nil else { return false }
         let replicas = placement.place(replicas: topic.replicas, on: topic.placement)
         if let reason = placement.refusal(ofNew: topic, on: replicas) {

@@ -12,6 +12,14 @@ package struct AccountOutput {
         output.outlet?.reach(of: subject, audience, in: account) ?? .none
     }
 
+    /// Returns a check of whether the client that now waits for a reply has left since.
+    ///
+    /// It is `nil` if the reply has no subscriber to watch, as in the requests of a node itself.
+    package func departureCheck(for reply: [UInt8]) -> (() -> Bool)? {
+        guard reach(of: reply) != .none else { return nil }
+        return { reach(of: reply) == .none }
+    }
+
     /// Sends a message to the subscribers of `target`.
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer) {
         output.outlet?.send(message, to: target, in: account)

@@ -73,7 +73,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         directGets = DirectGets(context)
         broker.connect(to: self)
         cluster.reports.troubles.findUnmatched = { [unowned self] in
-            topics[$0].flatMap(UnmatchedJobs.find)
+            self[$0].flatMap(UnmatchedJobs.find)
         }
     }
 
@@ -81,7 +81,12 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     package var output: ClientOutput { context.output }
 
     /// The consumers of a topic, or `nil` unless this node leads it and has taken them over.
-    package subscript(slot: GroupSlot) -> TopicConsumers? { topics[slot] }
+    package subscript(slot: GroupSlot) -> TopicConsumers? {
+        topics[slot].flatMap { $0.isTakingOver ? nil : $0 }
+    }
+
+    /// Lets the takeover of a topic go before those of others, because a request waits for it.
+    package func hurry(_ slot: GroupSlot) { topics[slot]?.takeover?.isAwaited = true }
 
     // MARK: - Group events
 
@@ -98,8 +103,9 @@ package final class ConsumerService: InterestOracle, TopicComponent {
             logged.count == 0 || context.shard.clock.isReady(electedAt: group.electedAt)
         else { return }
         let copied = copies.removeValue(forKey: slot)?.consumers ?? ConsumerState()
-        let running = group.configuration.hasStoredSettings ? ConsumerState() : logged
-        topics[slot] = TopicConsumers(context, slot, logged: running, copied: copied)
+        let topic = TopicConsumers(context, slot, logged: logged, copied: copied)
+        topics[slot] = topic
+        topic.takeover?.begin()
     }
 
     /// Follows a change of a topic's settings.
@@ -139,6 +145,11 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         topics[slot] = nil
         context.cache.drop(groups[slot].id)
         // This node may be elected again before another leader sends its copies.
+        if topic.isTakingOver, let copied = topic.takeover?.copied {
+            copies[slot] = (.zero, copied)
+            _ = topic.close()
+            return
+        }
         for records in topic.close() { Self.apply(records, term: .zero, to: &copies[slot]) }
     }
 

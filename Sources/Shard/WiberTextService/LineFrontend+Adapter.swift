@@ -60,13 +60,17 @@ extension LineFrontend: ClientAdapter {
 
     func subscriptionCount(of session: Session) -> Int { subscriptions.count(of: session) }
 
-    var hasLeftovers: Bool { history.hasYielded }
+    var hasLeftovers: Bool { history.hasYielded || requests.lists.hasWork }
 
-    func resume() { history.resumeYielded() }
+    func resume() {
+        history.resumeYielded()
+        requests.lists.resume()
+    }
 
     func closed(_ session: Session) {
         subscriptions.removeAll(of: session)
         proxy.cancelReads(of: session.connection, topic: nil)
         history.cancelAll(of: session.connection)
+        requests.lists.cancelAll(of: session.connection)
     }
 }

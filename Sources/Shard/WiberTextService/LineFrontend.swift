@@ -19,7 +19,7 @@ final class LineFrontend {
     let nats: any ClientAdapter
     let review: SubscriptionReview
     private let meter: SessionMeter
-    private let requests: LineRequests
+    let requests: LineRequests
     let subscriptions: TopicSubscriptions
     let history: HistoryReader
 

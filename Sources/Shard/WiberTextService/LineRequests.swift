@@ -25,6 +25,7 @@ final class LineRequests {
     private let proxy: ReadProxy
     private let history: HistoryReader
     private let listing: TopicListing
+    let lists: TopicLists
 
     /// A request that names a topic.
     private enum TopicRequest {
@@ -54,6 +55,7 @@ final class LineRequests {
         self.proxy = proxy
         self.history = history
         self.listing = listing
+        lists = TopicLists(shard.work, clients)
     }
 
     /// Performs a request, whose reply follows those to the earlier requests of the connection.
@@ -325,18 +327,15 @@ final class LineRequests {
     }
 
     private func listTopics(_ connection: ConnectionID) {
-        let access = sessions[connection]?.permissions.map {
-            TopicAccess($0, groups, in: account(of: connection))
+        let account = account(of: connection)
+        let access = sessions[connection]?.permissions.map { TopicAccess($0, groups, in: account) }
+        let begin = { [listing, groups] in
+            listing.topicsPage(in: account, search: "", offset: 0, limit: .max) {
+                access?.maySee(groups[$0].configuration) != false
+            }.map { Self.line($0.json) }
         }
-        let page = listing.topicsPage(
-            in: account(of: connection),
-            search: "",
-            offset: 0,
-            limit: .max
-        ) { [groups] in
-            access?.maySee(groups[$0].configuration) != false
-        }
-        replyJSON(connection, page.complete().json)
+        guard groups.areMany else { return sessions.reply(connection, begin().complete()) }
+        lists.add(for: connection, in: account, begin)
     }
 
     // MARK: Permissions
@@ -458,10 +457,6 @@ final class LineRequests {
     }
 
     // MARK: Formatting
-
-    private func replyJSON(_ connection: ConnectionID, _ json: [UInt8]) {
-        sessions.reply(connection, Self.line(json))
-    }
 
     private static func line(_ json: [UInt8]) -> [UInt8] {
         Array("OK ".utf8) + json + Array("\r\n".utf8)

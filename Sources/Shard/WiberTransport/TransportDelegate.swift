@@ -10,6 +10,8 @@ package protocol TransportDelegate: AnyObject {
     var formationStage: Heartbeat.Formation { get }
     /// The cluster's feature level, for heartbeats.
     var featureLevel: FeatureLevel { get }
+    /// Whether this node has so many groups that their work can delay its heartbeats.
+    var hasManyGroups: Bool { get }
     /// The handshake to send on a new connection to a peer.
     func hello(to peerIndex: PeerIndex) -> Hello
 

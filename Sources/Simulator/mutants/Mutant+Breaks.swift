@@ -146,6 +146,7 @@ extension Mutant {
             .checkpointWithoutUsers, .oldPrimaryConfirmsRemoval:
             "invariant: Stored users"
         case .expiryNotScheduled: "invariant: Idle topics"
+        case .groupWorkUnlimited, .takeoverInOneTurn: "invariant: Many groups"
         case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"
         }
     }

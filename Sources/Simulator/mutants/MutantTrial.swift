@@ -176,6 +176,7 @@ extension Mutant {
         case .usersAdmittedBeforeCatchUp, .silentNodeConfirmsRemoval, .removedUserStaysConnected,
             .checkpointWithoutUsers, .oldPrimaryConfirmsRemoval:
             .nodes(.users)
+        case .groupWorkUnlimited, .takeoverInOneTurn: .nodes(.scale)
         default: .nodes(.swarm)
         }
     }

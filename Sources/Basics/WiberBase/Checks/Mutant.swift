@@ -446,10 +446,14 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A start does not replay the first removals after its checkpoint.
     case checkpointSkipsRemovals
 
-    // MARK: Idle topics
+    // MARK: Idle topics, and many topics
 
     /// An idle topic sleeps although messages or IDs are about to expire.
     case expiryNotScheduled
+    /// A node visits all of its groups in one turn.
+    case groupWorkUnlimited
+    /// A new leader takes over all consumers of a topic in one turn.
+    case takeoverInOneTurn
 
     // MARK: Job queues
 

@@ -36,7 +36,12 @@ extension ConsumerCommand {
                 var reports: [ConsumerReport] = []
                 let topics = try await server.topicsWithConsumers()
                 var missing = topics.filter { !$0.hasLeader }.map(\.name)
-                for (topic, hasLeader) in topics where hasLeader {
+                var skippedCount = 0
+                for (topic, hasLeader, count) in topics where hasLeader {
+                    guard !skips(topic, consumerCount: count) else {
+                        skippedCount += count
+                        continue
+                    }
                     do {
                         reports += try await server.list(topic: topic)
                     } catch ClientError.unavailable {
@@ -45,7 +50,9 @@ extension ConsumerCommand {
                         continue
                     }
                 }
-                if missing.isEmpty || !reports.isEmpty { print(reports) }
+                if missing.isEmpty || !reports.isEmpty {
+                    print(reports, skippedCount: skippedCount)
+                }
                 guard !missing.isEmpty else { return }
                 throw ClientError.unavailable(
                     "The consumers of these topics are missing, because no leader answered: "
@@ -55,14 +62,29 @@ extension ConsumerCommand {
             }
         }
 
-        private func print(_ all: [ConsumerReport]) {
+        /// Whether a topic has a fleet's sessions, which the list would fetch only to hide them.
+        ///
+        /// A few are fetched, because the list shows those that are stuck. The doctor finds all.
+        private func skips(_ topic: String, consumerCount: Int) -> Bool {
+            let isHidden =
+                filter.kind.map { $0 != .internal }
+                ?? (filter.hidesInternal && client.output == .text)
+            return isHidden && consumerCount > 256 && TopicKind(name: topic) == .mqtt
+        }
+
+        private func print(_ all: [ConsumerReport], skippedCount: Int = 0) {
             let reports = all.filter { filter.kind == nil || filter.kind == .init(of: $0) }
             switch client.output {
             case .json: Terminal.say("[\(reports.map(\.json).joined(separator: ","))]")
-            case .text where reports.isEmpty && !all.isEmpty:
+            case .text where reports.isEmpty && filter.kind != nil && all.count + skippedCount > 0:
                 Terminal.say("There are no consumers of this kind.")
             case .text:
-                ConsumerTable.print(reports, topic: topic, hidesInternal: filter.hidesInternal)
+                ConsumerTable.print(
+                    reports,
+                    topic: topic,
+                    hidesInternal: filter.hidesInternal,
+                    skippedCount: filter.hidesInternal ? skippedCount : 0
+                )
             }
         }
     }

@@ -43,9 +43,7 @@ struct MQTTSessionCommand: ParsableCommand {
         func run() async throws {
             try await client.guarded {
                 let api = try ManagementClient(servers: client.serverWithAccount)
-                let sessions = try await api.mqttSessions(prefix: prefix ?? "").filter {
-                    !offline || !$0.connected
-                }
+                let sessions = try await api.mqttSessions(prefix: prefix ?? "", offline: offline)
                 guard client.output == .text else { return Terminal.printJSON(sessions) }
                 guard !sessions.isEmpty else { return Terminal.say("No MQTT sessions found.") }
                 let heading = [
@@ -155,12 +153,17 @@ extension ManagementClient {
     /// Returns all sessions whose client IDs start with `prefix`, sorted by client ID and user.
     ///
     /// - Throws: ``ClientError``
-    fileprivate func mqttSessions(prefix: String) async throws -> [MQTTSession] {
+    fileprivate func mqttSessions(
+        prefix: String,
+        offline: Bool = false
+    ) async throws -> [MQTTSession] {
         // A session that changes meanwhile appears again on a later page.
         var sessions: [String: MQTTSession] = [:]
         var next: UInt64? = 1
         while let start = next {
-            let query = ["limit": "500", "from": "\(start)", "prefix": prefix]
+            let query = [
+                "limit": "500", "from": "\(start)", "prefix": prefix, "offline": "\(offline)",
+            ]
             let page = try await call(API.cluster.mqttSessions, query: query).value
             for session in page.sessions { sessions[session.id] = session }
             next = page.next

@@ -16,12 +16,19 @@ enum ConsumerTable {
     }
 
     /// Prints the consumers of `topic`, or of all topics if it is `nil`.
-    static func print(_ all: [ConsumerReport], topic: String?, hidesInternal: Bool) {
+    ///
+    /// `skippedCount` further internal consumers have not been fetched.
+    static func print(
+        _ all: [ConsumerReport],
+        topic: String?,
+        hidesInternal: Bool,
+        skippedCount: Int = 0
+    ) {
         let reports = all.filter {
             !hidesInternal || Kind(of: $0) != .internal || $0.info.activity?.isStuck == true
         }
-        defer { Terminal.sayHidden(all.count - reports.count, "consumer") }
-        guard !all.isEmpty else {
+        defer { Terminal.sayHidden(skippedCount + all.count - reports.count, "consumer") }
+        guard all.count + skippedCount > 0 else {
             let problem = topic.map { "Topic \($0) has no consumers." } ?? "There are no consumers."
             return Terminal.say(
                 "\(problem) Create one with `wiber consumer add \(topic ?? "TOPIC") NAME`."

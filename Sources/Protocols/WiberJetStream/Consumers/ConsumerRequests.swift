@@ -7,10 +7,15 @@ public struct ConsumerQuery: Equatable, Sendable {
     public var offset: Int
     /// Whether the client asked for the consumers' conditions, with Wiber's `wiber_explain`.
     public var explains: Bool
+    /// The most consumers that the client wants, from Wiber's `wiber_limit`; `nil` for a full page.
+    public var limit: Int?
 
-    private static let table = FieldTable<(offset: Int64, explains: Bool)>(
-        (0, false),
-        [Field("offset", \.offset, .signed), Field("wiber_explain", \.explains, .flag)]
+    private static let table = FieldTable<(offset: Int64, explains: Bool, limit: Int64)>(
+        (0, false, 0),
+        [
+            Field("offset", \.offset, .signed), Field("wiber_explain", \.explains, .flag),
+            Field("wiber_limit", \.limit, .signed),
+        ]
     )
 
     /// Parses a payload, which may be empty.
@@ -18,6 +23,7 @@ public struct ConsumerQuery: Equatable, Sendable {
         let fields = try Self.table.decodeOptional(ConsumerRequests.bounded(payload))
         offset = max(0, Int(Int32(clamping: fields.offset)))
         explains = fields.explains
+        limit = fields.limit > 0 ? Int(clamping: fields.limit) : nil
     }
 }
 

@@ -111,7 +111,12 @@ final class JetStreamCalls: Sendable {
             try budget.check()
             let offset = slice.range.lowerBound + page.consumers.count
             let reply = try await call(
-                .list(topic: slice.topic.text, offset: offset, explains: explains)
+                .list(
+                    topic: slice.topic.text,
+                    offset: offset,
+                    limit: slice.range.upperBound - offset,
+                    explains: explains
+                )
             )
             let found = reply.elements("consumers").prefix(slice.range.upperBound - offset)
             budget.spend(found.reduce(0) { $0 + $1.count })

@@ -25,8 +25,17 @@ struct MQTTRoutes: Sendable {
                 )
             }
             let prefix = Array((call.query("prefix") ?? "").utf8)
+            let offline = call.query("offline") ?? "false"
+            guard let isOfflineOnly = Bool(offline) else {
+                throw APIFailure(.badArguments, "Invalid `offline`: expected true or false.")
+            }
             return try await perform(
-                .listSessions(prefix: prefix, from: UInt64(max(1, start)), limit: limit)
+                .listSessions(
+                    prefix: prefix,
+                    from: UInt64(max(1, start)),
+                    limit: limit,
+                    isOfflineOnly: isOfflineOnly
+                )
             )
         }
         router.respond(to: API.cluster.removeMQTTSession) { call in

@@ -137,6 +137,7 @@ package struct ClusterAPI: Sendable {
         access: .readAccount,
         query: [
             RouteParameter("prefix", .text, "The start of the client IDs to list."),
+            RouteParameter("offline", .flag, "List only the sessions without a connection."),
             RouteParameter("from", .unsigned, "The `next` of the previous page."),
             RouteParameter("limit", .unsigned, "The maximum number of sessions, from 1 to 500."),
         ],

@@ -85,7 +85,8 @@ package struct ConsumerClient: Sendable {
     }
 
     /// Returns the topics that may have consumers, in the order of their names.
-    package func topicsWithConsumers() async throws -> [(name: String, hasLeader: Bool)] {
+    package func topicsWithConsumers() async throws -> [(name: String, hasLeader: Bool, count: Int)]
+    {
         let topics: [Topic.Info]
         do {
             topics = try await jetStream.topics()
@@ -97,7 +98,7 @@ package struct ConsumerClient: Sendable {
         }
         let areFew = topics.count <= Self.topicsAskedMax
         return topics.filter { areFew && !$0.isLeaderless || $0.consumers > 0 }
-            .map { ($0.configuration.name, !$0.isLeaderless) }
+            .map { ($0.configuration.name, !$0.isLeaderless, Int($0.consumers)) }
     }
 
     private static func failure(of request: ConsumerRequest, _ error: APIError) -> ClientError {

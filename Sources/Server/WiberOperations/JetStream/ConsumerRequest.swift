@@ -45,8 +45,16 @@ package struct ConsumerRequest: Sendable {
     }
 
     /// Asks for a page of consumers, in the order of their names.
-    package static func list(topic: String, offset: Int, explains: Bool = true) -> Self {
-        let payload = #"{"offset":\#(offset)\#(explains ? #","wiber_explain":true"# : "")}"#
+    package static func list(
+        topic: String,
+        offset: Int,
+        limit: Int? = nil,
+        explains: Bool = true
+    ) -> Self {
+        var fields = [#""offset":\#(offset)"#]
+        if explains { fields.append(#""wiber_explain":true"#) }
+        if let limit { fields.append(#""wiber_limit":\#(limit)"#) }
+        let payload = "{\(fields.joined(separator: ","))}"
         return Self(.consumerList, topic: topic, consumer: nil, payload: Array(payload.utf8))
     }
 

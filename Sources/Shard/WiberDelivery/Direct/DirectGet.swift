@@ -17,6 +17,8 @@ final class DirectGet: Job {
     private let output: AccountOutput
     private let request: DirectGetRequest
     private let reply: [UInt8]
+    /// `nil` until a search takes more than one step.
+    private var hasClientLeft: (() -> Bool)?
     /// The request as the client sent it, in case it must go on to the leader.
     private let original: (subject: [UInt8], payload: [UInt8])
 
@@ -237,6 +239,8 @@ final class DirectGet: Job {
             return finish(.tooManyResults)
         }
         guard search?.isDone == true else {
+            hasClientLeft = hasClientLeft ?? output.departureCheck(for: reply)
+            guard hasClientLeft?() != true else { return finish(nil) }
             if let read { return wait(for: read) }
             return cost > 0 ? context.scheduler.requeue(self) : awaitIndex(slot)
         }

@@ -29,6 +29,27 @@ final class BacklogSearch: Job {
     private static let indexWait = Instant.Span.seconds(2)
     private static let retryPause = Instant.Span.milliseconds(20)
 
+    /// The messages, or else their bytes, from which a search can be too long to wait for.
+    private static let long = (messages: UInt64(100_000), bytes: UInt64(256 << 20))
+    /// The steps in the subject index, or else the time, after which no request waits for it.
+    private static let patience = (steps: 32_768, time: Instant.Span.seconds(1))
+    /// The number of sequences up to which a search costs less than the question of coverage.
+    private static let coverageSpanMin: UInt64 = 256
+
+    /// Whether the filters match all messages, so that no subject has to be looked at.
+    private enum Coverage {
+        case unknown
+        /// The subject index is being asked for the few subjects that would not match.
+        case checking
+        case all(in: Range<Sequence>)
+        case some
+    }
+
+    private var coverage = Coverage.unknown
+    private var indexSteps = 0
+    private var isLong = false
+    /// Tells whether the client that has created the consumer no longer waits for the response.
+    var hasCreatorLeft: (() -> Bool)?
     /// The sequences that are being searched.
     private var range: Range<Sequence>
     /// Whether the results belong to a review, and not to the scan.
@@ -68,6 +89,18 @@ final class BacklogSearch: Job {
     /// Orders searches by their position.
     var order: (Sequence, UInt64) { (position, consumer.number) }
 
+    /// Whether requests get an upper bound of the pending messages, instead of waiting (decision 143).
+    ///
+    /// A watcher or a key list waits for a message that says "0 pending", unless the response says
+    /// so. Its consumer must therefore be sure to deliver at least one.
+    var allowsEstimate: Bool {
+        // Without the index, this search may yet refuse the consumer for lack of memory.
+        guard isLong, !(hasReadLatest && wantsLatest && isPerSubject) else { return false }
+        if case .checking = coverage { return false }
+        return consumer.dispatcher.foundCount > 0 || indexSearch?.count ?? 0 > 0
+            || consumer.definition.configuration.ackPolicy != .none
+    }
+
     /// Ends the search, and releases its memory.
     func close() {
         context.scheduler.cancel(self)
@@ -76,6 +109,16 @@ final class BacklogSearch: Job {
     }
 
     override func run() {
+        if isLong, consumer.isNew, hasCreatorLeft?() == true { return filters.refuse(consumer) }
+        // The consumer of a watcher that has left only waits for its inactivity threshold.
+        if allowsEstimate, consumer.isVolatile, consumer.dispatcher.stop == .noClient,
+            consumer.definition.configuration.isPush
+        {
+            filters.endOverdraft(of: consumer)
+            filters.indexer.remove(self)
+            filters.didAdvance(consumer)
+            return retryLater()
+        }
         if chargedBytes <= Self.smallBytes {
             filters.endOverdraft(of: consumer)
         } else if !filters.memory.hasSpare, !filters.allowsOverdraft(of: consumer) {
@@ -88,6 +131,7 @@ final class BacklogSearch: Job {
         }
         context.scheduler.charge(steps: steps)
         guard consumer.needsSearch else { return filters.finish(self) }
+        if !isLong { isLong = hasBecomeLong }
         filters.didAdvance(consumer)
         charge(indexSearch?.byteCount ?? 0)
         consumer.charge()
@@ -98,6 +142,16 @@ final class BacklogSearch: Job {
             return filters.refuse(consumer)
         }
         if !isWaiting { context.scheduler.requeue(self) }
+    }
+
+    private var hasBecomeLong: Bool {
+        guard
+            indexSteps >= Self.patience.steps
+                || context.shard.now.since(startTime) >= Self.patience.time
+        else { return false }
+        let next = groups.withTopic(slot) { $0.appliedNextSequence }
+        let size = size(of: min(range.lowerBound, next)..<next)
+        return size.messages >= Self.long.messages || size.bytes >= Self.long.bytes
     }
 
     /// Returns the number of steps taken, or `nil` if the search waits until it is woken.
@@ -118,10 +172,12 @@ final class BacklogSearch: Job {
             advance(to: start)
             return 0
         }
-        let isLong = exceedsSegment(start..<max(start, next))
-        let needsFiles = isLong && justifiesIndex
+        if let steps = useCoverage() { return steps }
+        let segmentSize = context.lower.storage.log.groups.segmentSize
+        let exceedsSegment = size(of: start..<max(start, next)).bytes > segmentSize
+        let needsFiles = exceedsSegment && justifiesIndex
         if needsFiles { groups.askForIndex(slot) }
-        guard start < recentFrom || isLong, !(wantsLatest && hasReadLatest) else {
+        guard start < recentFrom || exceedsSegment, !(wantsLatest && hasReadLatest) else {
             return beginRangeSearch()
         }
         if groups.withTopic(slot, { $0.isIndexComplete }) {
@@ -136,13 +192,59 @@ final class BacklogSearch: Job {
         return nil
     }
 
-    /// Estimates whether the messages in a range take more than one segment.
-    private func exceedsSegment(_ range: Range<Sequence>) -> Bool {
+    /// Estimates the number and the size of the messages in a range.
+    private func size(of range: Range<Sequence>) -> (messages: UInt64, bytes: UInt64) {
         let span = range.upperBound.rawValue - range.lowerBound.rawValue
-        let bytes = groups.withTopic(slot) {
-            $0.liveBytes / max(1, $0.liveMessages) * min(span, $0.liveMessages)
+        return groups.withTopic(slot) { topic in
+            let count = min(span, topic.liveMessages)
+            return (count, topic.liveBytes / max(1, topic.liveMessages) * count)
         }
-        return bytes > context.lower.storage.log.groups.segmentSize
+    }
+
+    // MARK: Filters that match everything
+
+    /// Takes a step without looking at subjects, or returns `nil` if the range needs a search.
+    private func useCoverage() -> Int? {
+        guard !wantsLatest else { return nil }
+        if case .all(let covered) = coverage, covered.contains(range.lowerBound) {
+            return addAll(before: min(covered.upperBound, range.upperBound))
+        }
+        if case .some = coverage { return nil }
+        guard span > Self.coverageSpanMin, areSettingsCurrent else { return nil }
+        let patterns = consumer.definition.configuration.filters
+        let names = groups.withSettings(slot) { FilterCoverage.exceptions(to: patterns, in: $0) }
+        guard let names, names.isEmpty || groups.withTopic(slot, { $0.isIndexComplete }) else {
+            if names == nil { coverage = .some }
+            return nil
+        }
+        filters.indexer.remove(self)
+        coverage = names.isEmpty ? .all(in: range) : .checking
+        guard !names.isEmpty else { return 0 }
+        indexSearch = MessageSearch(
+            .oldest,
+            walks: names.map { SubjectWalk(literal: $0) },
+            in: range
+        )
+        return 0
+    }
+
+    /// Whether this node can have missed no subject that an earlier leader has stored.
+    private var areSettingsCurrent: Bool {
+        groups.meta.leader != nil && groups.meta.visible == groups.meta.lastEntry.index
+            && !groups.withTopic(slot) { $0.limitsWait }
+    }
+
+    /// Gives the next messages to the consumer, and returns the number of steps that this took.
+    private func addAll(before end: Sequence) -> Int {
+        var (position, steps) = (range.lowerBound, 0)
+        while position < end, steps < Self.runSteps {
+            let word = position.word
+            add(position.bitsOnward(inWord: word) & ~end.bitsOnward(inWord: word), inWord: word)
+            position = groups.withTopic(slot) { $0.firstKept(from: Sequence(word: word + 1)) }
+            steps += 4
+        }
+        advance(to: min(position, end))
+        return steps
     }
 
     // MARK: The subject index
@@ -180,8 +282,16 @@ final class BacklogSearch: Job {
         // If the topic has dropped its index, the range is begun again.
         guard var search = indexSearch.take(),
             search.isDone || groups.withTopic(slot, { $0.isIndexComplete })
-        else { return 0 }
+        else {
+            if case .checking = coverage { coverage = .unknown }
+            return 0
+        }
         var steps = groups.withTopic(slot) { search.advance(in: $0, most: most) }
+        indexSteps += steps
+        if search.isDone, case .checking = coverage {
+            coverage = search.count == 0 ? .all(in: range) : .some
+            return steps
+        }
         if search.isDone {
             steps += addResults(of: &search, most: most)
             if search.count > 0 { indexSearch = search }

@@ -87,7 +87,7 @@ final class FilterIndex: Job {
         var awaited: [(consumer: ConsumerRunner, ticket: UInt64)] = []
         for consumer in consumers where self.consumers[consumer.number] != nil {
             let ticket = recounts ? consumer.requestRecount() : 0
-            if !consumer.isCounted(for: ticket) { awaited.append((consumer, ticket)) }
+            if !mayAnswer(about: consumer, ticket) { awaited.append((consumer, ticket)) }
         }
         guard !awaited.isEmpty else { return completion(true) }
         guard waiterCount < Self.waitersMax else { return completion(false) }
@@ -197,7 +197,8 @@ final class FilterIndex: Job {
         if overdrawing == consumer.number { overdrawing = nil }
     }
 
-    /// Deletes a consumer that is being created, because its backlog does not fit into memory.
+    /// Deletes a consumer that is being created, because its backlog does not fit into memory or
+    /// its client has left.
     func refuse(_ consumer: ConsumerRunner) {
         failWaiters(of: consumer.number)
         topic.remove(consumer)
@@ -221,8 +222,15 @@ final class FilterIndex: Job {
 
     private func hasReadyWaiter(_ number: UInt64) -> Bool {
         guard let ticket = waiters[number]?.first?.ticket else { return false }
-        return consumers[number]?.isCounted(for: ticket) ?? true
+        return consumers[number].map { mayAnswer(about: $0, ticket) } ?? true
     }
+
+    private func mayAnswer(about consumer: ConsumerRunner, _ ticket: UInt64) -> Bool {
+        consumer.isCounted(for: ticket) || search(of: consumer)?.allowsEstimate == true
+    }
+
+    /// Returns a consumer's unfinished search, if it has one.
+    func search(of consumer: ConsumerRunner) -> BacklogSearch? { searches[consumer.number] }
 
     /// Starts a search if the consumer needs one, unless one is under way.
     func startSearch(for consumer: ConsumerRunner, isRecent: Bool) {

@@ -15,7 +15,9 @@ package final class ChunkCache: Job {
     private let groups: GroupTable
     private let scheduler: Scheduler
 
-    private static let readsMax = 8
+    private static let readsMax = ReadScheduler.threadCount
+    /// The share of a key below which its pages are cut, in bytes.
+    private static let wholePageBytes = 64 << 10
     /// The further reads that may wait for the archive, which must not hold up those from the disk.
     private static let archiveReadsMax = 64
     private static let readAheadBytes = 1 << 20
@@ -27,6 +29,8 @@ package final class ChunkCache: Job {
         let start: Sequence
         let isPage: Bool
         let isArchived: Bool
+        /// The bytes of the page that the cache keeps, or `nil` for all.
+        var keptBytes: Int?
         var waiters: [Job] = []
 
         init(_ plan: ReadPlan, start: Sequence) {
@@ -47,7 +51,7 @@ package final class ChunkCache: Job {
     private var nextExpiry = Instant.zero
     private var reads: [Read] = []
     /// The jobs that wait until fewer reads are in progress.
-    private var blocked = RingBuffer<Job>()
+    private let blocked = FairQueue<Job>()
     /// The jobs that are in `blocked` or wait for a read.
     private var waiting: Set<ObjectIdentifier> = []
 
@@ -76,16 +80,28 @@ package final class ChunkCache: Job {
 
     /// Returns a cursor that can reach a message that exists, or `nil` if it must be read first.
     ///
-    /// In that case `job` is woken later, and must ask again.
+    /// In that case `job` is woken later, and must ask again. If `keyCount` keys take turns, each
+    /// keeps only its share of the cache. Whole pages would evict each other in every round.
     func cursor(
         at sequence: Sequence,
         _ slot: GroupSlot,
         readsAhead: Bool,
+        keyCount: Int = 0,
         for job: Job
     ) -> MessageCursor? {
-        cached(sequence, slot, readsAhead: readsAhead)?.cursor(containing: sequence)
-            ?? load(sequence, slot, byteBudget: readsAhead ? Self.readAheadBytes : nil, for: job)
-            .map { MessageCursor($0) }
+        let found = cached(sequence, slot, readsAhead: readsAhead)?.cursor(containing: sequence)
+        if let found { return found }
+        let budget = readsAhead ? Self.readAheadBytes : nil
+        if let chunk = load(sequence, slot, byteBudget: budget, for: job) {
+            return MessageCursor(chunk)
+        }
+        let share = extents.bytesMax / 2 / max(1, keyCount)
+        if keyCount > 1, share < Self.wholePageBytes, let read = reads.last, read.isPage,
+            read.group == groups[slot].id, read.start == sequence
+        {
+            read.keptBytes = share
+        }
+        return nil
     }
 
     /// Wakes a job after a pause, because its message cannot be read now.
@@ -139,7 +155,7 @@ package final class ChunkCache: Job {
         let isArchived = plan.archived != nil
         let nearby = reads.first { $0.isArchived == isArchived && $0.mayCover(sequence, of: group) }
         guard let read = nearby ?? start(plan, sequence, of: group) else {
-            guard isArchived else { return blocked.append(job) }
+            guard isArchived else { return blocked.append(job, for: job.owner) }
             waiting.remove(ObjectIdentifier(job))
             return scheduler.wake(job, by: shard.now + .milliseconds(50))
         }
@@ -187,7 +203,10 @@ package final class ChunkCache: Job {
     /// Ends a read; `chunks` is `nil` if retention has deleted the file.
     private func finish(_ read: Read, _ chunks: [Chunk]?) {
         reads.removeAll { $0 === read }
-        let extent = chunks.flatMap { Extent(read.group, $0, isPage: read.isPage, now: shard.now) }
+        var extent = chunks.flatMap { Extent(read.group, $0, isPage: read.isPage, now: shard.now) }
+        if let page = extent, let limit = read.keptBytes {
+            extent = Extent(page, from: read.start, byteLimit: limit)
+        }
         if let extent { extents.insert(extent) }
         let hasFailed = chunks != nil && extent?.cursor(containing: read.start) == nil
         for job in read.waiters {
@@ -215,9 +234,10 @@ package final class ChunkCache: Job {
         extents.checkConsistency()
         // The jobs whose read waits for a repair are only in `waiting`.
         var unseen = waiting
-        for job in reads.flatMap(\.waiters) + (0..<blocked.count).map({ blocked[$0] }) {
+        for job in reads.flatMap(\.waiters) {
             let isListed = unseen.remove(ObjectIdentifier(job)) != nil
             invariant(isListed, "a job waits for two reads, or is not listed as waiting")
         }
+        invariant(blocked.count <= unseen.count, "a blocked job also waits for a read")
     }
 }

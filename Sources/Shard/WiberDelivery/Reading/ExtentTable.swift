@@ -29,6 +29,32 @@ final class Extent {
         if sequences.isEmpty { return nil }
     }
 
+    /// Keeps the first `byteLimit` bytes of a page from one message on, for a key's next turns.
+    init?(_ page: Extent, from first: Sequence, byteLimit: Int) {
+        guard let cursor = page.cursor(containing: first) else { return nil }
+        var space = byteLimit
+        let whole = page.chunks.drop { $0.header.nextSequence <= first }.prefix { chunk in
+            space -= chunk.bytes.count
+            return space >= 0
+        }
+        if page.excerpt == nil, let last = whole.last {
+            chunks = Array(whole)
+            excerpt = nil
+            sequences = cursor.sequences.lowerBound..<last.header.nextSequence
+            byteCount = chunks.reduce(0) { $0 + $1.bytes.count + 160 }
+        } else {
+            let part = cursor.part(from: first, byteLimit: byteLimit)
+            chunks = []
+            excerpt = part
+            sequences = part.sequences
+            byteCount = part.byteCount + 256
+        }
+        group = page.group
+        // One round over thousands of keys can take long.
+        lifetime = .seconds(120)
+        lastUsed = page.lastUsed
+    }
+
     /// Returns a cursor for the chunk with a sequence, which is not positioned yet.
     func cursor(containing sequence: Sequence) -> MessageCursor? {
         guard sequences.contains(sequence) else { return nil }
@@ -53,7 +79,7 @@ final class Extent {
 
 /// A limited set of extents, which finds the one with a sequence in logarithmic time.
 struct ExtentTable {
-    private static let countMax = 4_096
+    private static let countMax = 32_768
 
     private struct Entry {
         let group: GroupID
@@ -61,7 +87,7 @@ struct ExtentTable {
         let extent: Extent
     }
 
-    private let bytesMax: Int
+    let bytesMax: Int
     /// Sorted by group and start, and also by end because no extent lies within another.
     private var entries: [Entry] = []
     /// The position at which the search for an extent to evict continues.

@@ -6,6 +6,25 @@ extension ConsumerRunner {
     var needsSearch: Bool { dispatcher.needsSearch }
     var countedFrom: Sequence? { dispatcher.countedFrom }
 
+    /// Whether a long search is under way, so that ``info()`` has an upper bound of the matches.
+    package var isPendingEstimated: Bool { topic.filters?.search(of: self)?.allowsEstimate == true }
+
+    /// The most matches that the rest of the scan can find.
+    var unsearchedCount: UInt64 {
+        guard let scanPosition else { return 0 }
+        let wantsOne = definition.configuration.deliverPolicy == .last
+        guard wantsOne, scanPosition < definition.latestBefore else {
+            return host.liveCount(from: scanPosition)
+        }
+        return 1 + host.liveCount(from: definition.latestBefore)
+    }
+
+    /// Deletes a new consumer if the request that creates it waits for a long search in vain.
+    package func endSearch(ifCreatorLeaves reply: [UInt8]?) {
+        guard let reply, let search = topic.filters?.search(of: self) else { return }
+        search.hasCreatorLeft = context.output[account].departureCheck(for: reply)
+    }
+
     func countedEnd(from sequence: Sequence) -> Sequence? { dispatcher.countedEnd(from: sequence) }
 
     func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {

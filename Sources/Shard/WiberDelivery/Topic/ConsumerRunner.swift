@@ -93,6 +93,7 @@ package final class ConsumerRunner: Job {
     package func info() -> ConsumerInfo {
         forgetMissedDeletions()
         var info = dispatcher.info(host)
+        if isPendingEstimated { info.pending += unsearchedCount }
         chargePulls()
         context.shard.work.charge(bytes: 8 * progress.ackPendingCount)
         if info.configuration.deadLetterTopic != nil, let problem = courier?.problem {
@@ -275,13 +276,14 @@ package final class ConsumerRunner: Job {
     package func report(_ event: ConsumerEvent) { host.report(event) }
 
     package override func run() {
+        guard !topic.isTakingOver else { return }  // The takeover wakes it again.
         let scheduler = context.scheduler
         forgetMissedDeletions()
         guard topic.mayDeliver else {
             return scheduler.wake(self, by: context.shard.now + .milliseconds(50))
         }
         context.counters.runs += 1
-        host.beginRun()
+        host.beginRun(keyCount: dispatcher.keyCount)
         dispatcher.run(host)
         if dispatcher.hasBacklogToLimit { limitBacklog() }
         host.endRun()

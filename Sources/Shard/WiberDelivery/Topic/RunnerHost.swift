@@ -27,6 +27,8 @@ final class RunnerHost: DispatchHost {
     unowned var job: Job?
     private unowned let topic: TopicConsumers
     private var sendsHeadersOnly: Bool
+    /// The number of keys that took turns when the run began.
+    private var keyCount = 0
     /// The ack subject of the last delivery, whose prefix the next one reuses.
     private var ackSubject: [UInt8]
     /// The chunk of the last message, which is kept until the run ends.
@@ -67,7 +69,8 @@ final class RunnerHost: DispatchHost {
         scheduling.hasPriorities = configuration.scheduling.hasPriorities
     }
 
-    func beginRun() {
+    func beginRun(keyCount: Int) {
+        self.keyCount = keyCount
         watchesLeaves =
             announcement == nil && takesAcks && context.output.outlet?.hasLeaves == true
     }
@@ -162,7 +165,13 @@ final class RunnerHost: DispatchHost {
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
         if cursor?.contains(sequence) != true {
             guard let job else { return false }
-            cursor = context.cache.cursor(at: sequence, slot, readsAhead: readsAhead, for: job)
+            cursor = context.cache.cursor(
+                at: sequence,
+                slot,
+                readsAhead: readsAhead,
+                keyCount: keyCount,
+                for: job
+            )
             guard cursor != nil else { return false }
         }
         cursor?.move(to: sequence)

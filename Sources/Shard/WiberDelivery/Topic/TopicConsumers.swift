@@ -21,6 +21,8 @@ package final class TopicConsumers {
     private var consumers: [[UInt8]: ConsumerRunner] = [:]
     /// The consumers in the order of their arrival, including some that have ended.
     private var ordered: [ConsumerRunner] = []
+    /// The consumers by name; `nil` until a list needs them, and after a change.
+    private var sortedCache: [ConsumerRunner]?
     /// The result of the last lookup, because acknowledgements come in long series.
     private var lastFound: ConsumerRunner?
     /// The consumers that run at the next commit, because a client waits for messages.
@@ -43,8 +45,10 @@ package final class TopicConsumers {
     private var copies: CopySender?
     private(set) var filters: FilterIndex?
     private(set) var reaper: Reaper?
+    /// `nil` once all inherited consumers have started.
+    private(set) var takeover: Takeover?
 
-    /// Takes over the consumers in the log, and the copies of volatile ones.
+    /// Prepares to take over the consumers in the log, and the copies of volatile ones.
     init(
         _ context: DeliveryContext,
         _ slot: GroupSlot,
@@ -58,23 +62,20 @@ package final class TopicConsumers {
         groups = context.lower.replicas.groups
         isStandby = groups[slot].configuration.hasStoredSettings
         flow = TopicFlow(groups, slot)
-        let last = context.lower.broker.consumerLog.lastEntry(slot)
-        let isHandover = last?.isHandover(at: context.shard.clock.estimate) == true
-        for stored in logged.all { insert(stored, origin: isHandover ? .handover : .failover) }
-        for stored in copied.all where logged[stored.definition.configuration.name] == nil {
-            noteDefinition(of: insert(stored, origin: .copy))
-        }
-        let election = ElectionAnnouncer(context, slot)
-        election?.announce()
-        for consumer in ordered {
-            consumer.didDelete(from: .zero, to: flow.firstSequence)
-            if !consumer.isVolatile {
-                election?.announce(consumer: consumer.definition.configuration.name)
-            }
-        }
-        context.lower.cluster.reports.setConsumerCount(count, slot)
-        followPolicy(isTakeover: true)
+        takeover = Takeover(self, logged: logged, copied: copied)
     }
+
+    /// Whether some inherited consumers are missing, so that none may run or be logged.
+    var isTakingOver: Bool { takeover?.isInserting == true }
+
+    @discardableResult
+    func inherit(_ stored: StoredConsumer, origin: Dispatcher.Origin) -> ConsumerRunner {
+        let consumer = insert(stored, origin: origin)
+        consumer.didDelete(from: .zero, to: flow.firstSequence)
+        return consumer
+    }
+
+    func endTakeover() { takeover = nil }
 
     // MARK: Finding consumers
 
@@ -101,7 +102,12 @@ package final class TopicConsumers {
 
     /// All consumers, sorted by name.
     package var sorted: [ConsumerRunner] {
-        consumers.values.sorted { $0.nameBytes.lexicographicallyPrecedes($1.nameBytes) }
+        if let sortedCache { return sortedCache }
+        context.shard.work.charge(steps: 16 * count)
+        sortedCache = consumers.values.sorted {
+            $0.nameBytes.lexicographicallyPrecedes($1.nameBytes)
+        }
+        return sortedCache ?? []
     }
 
     package subscript(name: ByteString) -> ConsumerRunner? { consumers[Array(name.utf8)] }
@@ -219,6 +225,7 @@ package final class TopicConsumers {
     ///
     /// It gets `false` if this node stops leading first, or if too many requests wait.
     /// With `recounts`, the numbers also reflect all deletions so far, which may take a search.
+    /// A long search is not awaited, and the number is then an estimate (decision 143).
     package func whenScanned(
         _ consumers: [ConsumerRunner],
         recounts: Bool,
@@ -261,7 +268,7 @@ package final class TopicConsumers {
         var new = groups[slot].configuration.stream.retentionPolicy
         // A node that has just started may not know that the topic has left interest retention.
         if new == .interest, groups.withTopic(slot, { $0.limitsWait }) { new = .limits }
-        guard new != policy else { return }
+        guard new != policy, !isTakingOver else { return }
         policy = new
         if let reaper { context.scheduler.cancel(reaper) }
         reaper = new == .limits ? nil : Reaper(self, isWorkQueue: new == .workQueue)
@@ -374,10 +381,11 @@ package final class TopicConsumers {
         for consumer in ordered where !consumer.isCancelled { consumer.clockDidStep() }
     }
 
-    func sweep() { copies?.checkMembers() }
+    func sweep() { if !isTakingOver { copies?.checkMembers() } }
 
     /// Logs and copies all changes, because leadership is about to move or the node to stop.
     func handOver() {
+        guard !isTakingOver else { return }
         isHandingOver = true
         writer?.handOver()
         copies?.run()
@@ -393,6 +401,9 @@ package final class TopicConsumers {
             )
             consumer.close(isDeleted: false)
         }
+        if let takeover = takeover.take() { context.scheduler.cancel(takeover) }
+        Disposal.begin(ordered, context.scheduler)
+        sortedCache = nil
         (consumers, ordered, waiting, lastFound) = ([:], [], [], nil)
         (unfiltered, holders) = ([:], [])
         if let reaper = reaper.take() { context.scheduler.cancel(reaper) }
@@ -409,6 +420,7 @@ package final class TopicConsumers {
         let consumer = ConsumerRunner(stored, origin: origin, in: self)
         nextID = max(nextID, stored.definition.id &+ 1)
         consumers[consumer.nameBytes] = consumer
+        sortedCache = nil
         ordered.append(consumer)
         noteHolder(consumer)
         consumer.listFinished(reaper != nil)
@@ -423,7 +435,7 @@ package final class TopicConsumers {
         }
         index(consumer)
         context.pushTargets.add(consumer, subject: consumer.definition.configuration.push.subject)
-        context.scheduler.wake(consumer)
+        if !isTakingOver { context.scheduler.wake(consumer) }
         return consumer
     }
 
@@ -440,6 +452,7 @@ package final class TopicConsumers {
         )
         consumer.close(isDeleted: isDeleted)
         consumers[consumer.nameBytes] = nil
+        sortedCache = nil
         lastFound = nil
         if consumer.isVolatile {
             copies?.remove(consumer)
@@ -474,12 +487,5 @@ package final class TopicConsumers {
     func noteDefinition(of consumer: ConsumerRunner) {
         guard consumer.isVolatile else { return noteChanges(of: consumer) }
         copies?.noteChanges(of: consumer, isDefinition: true)
-    }
-}
-
-extension [UInt8] {
-    /// Returns whether the array has the same bytes as a buffer.
-    package func isEqual(to other: UnsafeRawBufferPointer) -> Bool {
-        count == other.count && withUnsafeBytes { $0.elementsEqual(other) }
     }
 }

@@ -190,6 +190,7 @@ final class ConsumerAPI {
             (wanted.start ?? foundStart).map { ($0, .zero) }
             ?? start(of: wanted.configuration, horizon: request.horizon, slot)
         let consumer = topic.create(configuration, start: start, latestBefore: latestBefore)
+        if configuration.ackPolicy == .none { consumer.endSearch(ifCreatorLeaves: request.reply) }
         describe(consumer, topic, slot, request) { isCommitted in
             consumer.start()
             if isCommitted { consumer.report(.created) }
@@ -361,9 +362,9 @@ final class ConsumerAPI {
         _ topic: TopicConsumers,
         _ slot: GroupSlot
     ) {
-        shard.work.charge(steps: 16 * topic.count)  // The consumers are sorted.
         let isNames = request.endpoint == .consumerNames
-        let (total, limit) = (topic.count, isNames ? Self.pageLimits.names : Self.pageLimits.infos)
+        let most = isNames ? Self.pageLimits.names : Self.pageLimits.infos
+        let (total, limit) = (topic.count, min(query.limit ?? most, most))
         let page = Array(topic.sorted.dropFirst(query.offset).prefix(limit))
         let scanned = isNames || query.explains ? [] : page
         whenDue(request, scanned: scanned, topic, slot) { [unowned self] error in
@@ -429,6 +430,7 @@ final class ConsumerAPI {
             now: shard.clock.estimate,
             explains: explains
         )
+        if consumer.isPendingEstimated { json.field("wiber_pending_is_estimate", true) }
         json.object("cluster", stream.writeCluster)
     }
 

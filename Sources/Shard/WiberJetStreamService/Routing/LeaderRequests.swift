@@ -95,6 +95,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             if let consumer = topic[subject.consumer] { return perform(request, subject, consumer) }
             guard request.reply != nil else { return }
         }
+        consumers.hurry(slot)
         let stored = StoredRequest(request)
         guard budget.admits(stored.byteCount, in: groups[slot].account) else {
             return responder.refuse(

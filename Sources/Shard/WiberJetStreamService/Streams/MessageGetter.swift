@@ -105,7 +105,8 @@ final class MessageGetter {
             return read(next, job, searchedFrom: start, slot)
         }
         let subject = isLast ? job.query.lastSubject : job.query.nextSubject
-        scans.find(isLast ? .newest : .oldest, SubjectPattern(subject), from: start, slot) {
+        let goal: MessageSearch.Goal = isLast ? .newest : .oldest
+        scans.find(goal, SubjectPattern(subject), from: start, slot, for: job.request.reply) {
             [unowned self] result, best in
             switch (result, best) {
             case (.failure(let error), _): responder.fail(job.request, error)

@@ -86,7 +86,8 @@ final class StreamInspector {
             return scans.awaitCheapIndex(slot) { [unowned self] in countSubjects(job, .recent, $0) }
         }
         let scan = SubjectScan(pattern: key.filter, for: .count, from: start?.subject)
-        scans.run(scan, in: .zero..<Sequence(.max), within: IndexDeadline.readTimeMax, slot) {
+        let all = Sequence.zero..<Sequence(.max)
+        scans.run(scan, in: all, within: IndexDeadline.readTimeMax, slot, for: request.reply) {
             job.subjects.add($0)
             return !job.subjects.hasEnough
         } completion: { [unowned self] result in

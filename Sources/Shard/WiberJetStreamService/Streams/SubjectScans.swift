@@ -1,4 +1,5 @@
 import WiberBase
+import WiberDelivery
 import WiberJetStream
 import WiberPeerProtocol
 import WiberReplica
@@ -22,6 +23,8 @@ final class SubjectScans {
         let completion: Completion
         var deadline: IndexDeadline
         var read: IndexRead?
+        /// Tells whether the only client that wants the result has left, if there is such a client.
+        var hasClientLeft: (() -> Bool)?
         /// Whether progress postpones the deadline, which must not let one topic keep all places.
         var mayLast = false
 
@@ -54,12 +57,14 @@ final class SubjectScans {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let output: ClientOutput
     /// The walks in progress, in the order in which they get their next step.
     private var walks: [Walk] = []
 
     init(_ lower: JetStreamDependencies) {
         shard = lower.shard
         groups = lower.replicas.groups
+        output = lower.output
     }
 
     var isBusy: Bool { !walks.isEmpty }
@@ -69,11 +74,14 @@ final class SubjectScans {
     }
 
     /// Shows `visit` the messages in `range` of each subject, until soon after it returns `false`.
+    ///
+    /// Here and below, a walk for a `reply` ends once that subject has lost its subscriber.
     func run(
         _ scan: SubjectScan,
         in range: Range<Sequence>,
         within total: Instant.Span?,
         _ slot: GroupSlot,
+        for reply: [UInt8]? = nil,
         visit: @escaping (SubjectMessages) -> Bool,
         completion: @escaping Completion
     ) {
@@ -85,7 +93,7 @@ final class SubjectScans {
             let cost = scan.advance(in: topic, range, most: most) { wantsMore = visit($0) }
             return (cost, scan.isDone || !wantsMore, scan.pendingRead)
         }
-        begin(walk, most: promptStep)
+        begin(walk, most: promptStep, for: reply)
     }
 
     /// Finds the oldest or newest message from `start` on whose subject matches.
@@ -94,6 +102,7 @@ final class SubjectScans {
         _ pattern: SubjectPattern,
         from start: Sequence,
         _ slot: GroupSlot,
+        for reply: [UInt8]?,
         completion: @escaping (Result<GroupSlot, APIError>, Sequence?) -> Void
     ) {
         guard pattern.isValid else { return completion(.success(slot), nil) }
@@ -105,7 +114,7 @@ final class SubjectScans {
             let cost = search.advance(in: topic, most: most * MessageIndex.subjectSteps)
             return (cost, search.isDone, search.pendingRead)
         }
-        begin(walk, most: promptStep)
+        begin(walk, most: promptStep, for: reply)
     }
 
     /// The number of subjects that a walk looks at outside a sweep.
@@ -159,11 +168,12 @@ final class SubjectScans {
         )
     }
 
-    private func begin(_ walk: Walk, most: Int) {
+    private func begin(_ walk: Walk, most: Int, for reply: [UInt8]? = nil) {
         if let result = advance(walk, most: most) { return walk.completion(result) }
         guard hasPlace(in: walk.account) else {
             return walk.completion(.failure(.tooManyRequests))
         }
+        walk.hasClientLeft = reply.flatMap { output[walk.account].departureCheck(for: $0) }
         walk.mayLast = walks.count < Self.walksMax / 4
         walks.append(walk)
         if !walk.isReading { shard.requestSweep() }
@@ -196,6 +206,7 @@ final class SubjectScans {
         groups.askForIndex(slot)
         var hasMoved = false
         if most > 0 {
+            guard walk.hasClientLeft?() != true else { return .failure(.unavailable) }
             let (cost, isDone, read) = groups.withTopic(slot) { step($0, most) }
             shard.work.charge(steps: cost)
             if isDone { return .success(slot) }

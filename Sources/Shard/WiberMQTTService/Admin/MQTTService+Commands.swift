@@ -11,10 +11,11 @@ extension MQTTService: MQTTCommandPerformer {
         }
         let isUsed = context.groups.slot(named: MQTTTopic.sessions.name.utf8, in: account) != nil
         switch command {
-        case .listSessions(let prefix, let start, let limit):
+        case .listSessions(let prefix, let start, let limit, let isOfflineOnly):
             guard isUsed else { return finish(SessionListing.page([], total: 0, next: nil)) }
             let listing = SessionListing(
                 prefix: prefix,
+                isOfflineOnly: isOfflineOnly,
                 limit: limit,
                 in: space(of: account),
                 completion: finish

@@ -22,6 +22,7 @@ final class SessionListing {
 
     private let space: MQTTSpace
     private let prefix: [UInt8]
+    private let isOfflineOnly: Bool
     private let limit: Int
     private let deadline: Instant
     private let completion: (AdminOutcome) -> Void
@@ -30,12 +31,14 @@ final class SessionListing {
 
     init(
         prefix: [UInt8],
+        isOfflineOnly: Bool,
         limit: Int,
         in space: MQTTSpace,
         completion: @escaping (AdminOutcome) -> Void
     ) {
         self.space = space
         self.prefix = prefix
+        self.isOfflineOnly = isOfflineOnly
         self.limit = limit
         self.completion = completion
         deadline = space.context.shard.now + Self.timeout
@@ -76,7 +79,7 @@ final class SessionListing {
             next = sequence + 1
             space.context.shard.work.charge(bytes: 4_096 + 32 * message.payload.count)
             guard let record = SessionRecord.decode(message.payload),
-                record.clientID.starts(with: prefix)
+                record.clientID.starts(with: prefix), !isOfflineOnly || record.endedAt != nil
             else { continue }
             guard rows.count < limit else { return finish(next: sequence) }
             rows.append(

@@ -115,6 +115,14 @@ package final class ShardInspector {
         return queue.map { "\($0.name): \($0.count) exceeds the limit of \($0.limit)" }
     }
 
+    /// The work of the last turn's activities, and the work for groups since the start.
+    package var work: (lastTurn: Int, groups: Int) {
+        (shard.work.lastTurn?.total ?? 0, shard.work.groupWork)
+    }
+
+    /// Whether the node spreads the work for its groups over several turns.
+    package var hasManyGroups: Bool { replicas.groups.areMany }
+
     /// Describes the last turn if its work and its `effects` together exceed the limit of a turn.
     package func turnOverLimit(_ effects: [ShardEffect]) -> String? {
         let (written, turn) = (effects.reduce(0) { $0 + $1.writtenBytes }, shard.work.lastTurn)

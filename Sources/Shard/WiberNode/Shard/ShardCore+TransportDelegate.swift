@@ -17,6 +17,8 @@ extension ShardCore: TransportDelegate {
 
     package var featureLevel: FeatureLevel { cluster.meta.level }
 
+    package var hasManyGroups: Bool { replicas.groups.areMany }
+
     package func hello(to peerIndex: PeerIndex) -> Hello { cluster.handshake.hello(to: peerIndex) }
 
     package func received(_ hello: Hello, on connection: ConnectionID) {
@@ -107,19 +109,13 @@ extension ShardCore: TransportDelegate {
     }
 
     package func incomingLinkEnded(_ node: NodeID) {
-        broker.publisher.failForwards(to: node)
-        jetStream.pulls.linkEnded(node)
-        copies.linkEnded(node)
-        transport.tunnels.linkEnded(node)
+        outgoingLinkEnded(node)  // A request needs both links, so either end fails it.
         frontend.router.forgetInterest(of: node)
         frontend.quotas.forgetCounts(of: node)
     }
 
     package func linksDropped(_ peerIndex: PeerIndex) {
-        broker.publisher.failForwards(to: transport.peers[peerIndex].id)
-        jetStream.pulls.linkEnded(transport.peers[peerIndex].id)
-        copies.linkEnded(transport.peers[peerIndex].id)
-        transport.tunnels.linkEnded(transport.peers[peerIndex].id)
+        outgoingLinkEnded(transport.peers[peerIndex].id)
         frontend.router.forgetPeer(peerIndex)
         frontend.quotas.forgetCounts(of: transport.peers[peerIndex].id)
     }

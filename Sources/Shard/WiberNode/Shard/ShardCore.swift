@@ -236,12 +236,13 @@ public final class ShardCore {
             jetStream.resumeLeftovers()
         }
         consumers.beginTurn()
+        let slice = replicas.groups.slice()
         var rounds = 0
         while hasUnfinishedTurn, rounds < Self.roundsPerTurn {
             rounds += 1
             if replicas.groups.hasDirty {
                 shard.work.perform(.topics) {
-                    for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
+                    replicas.groups.forEachDirty(within: slice) { endTurn(of: $0) }
                 }
             }
             if consumers.hasWork { shard.work.perform(.deliveries) { consumers.run() } }
@@ -263,7 +264,10 @@ public final class ShardCore {
         storage.log.updateClosingBatchDeadline()
         sweeper.endTurn()
         turnCount += 1
-        if !isPartial { shard.work.renew() }
+        if !isPartial {
+            shard.work.renew()
+            replicas.consensus.endTurn()
+        }
         shard.takeEffects(into: &effects)
     }
 
@@ -296,7 +300,6 @@ public final class ShardCore {
     }
 
     private func endTurn(of slot: GroupSlot) {
-        replicas.groups.markClean(slot)
         cluster.endTurn(of: slot)
         consumers.endTurn(of: slot)
         copies.endTurn(of: slot)

@@ -37,6 +37,8 @@ final class Sweeper {
     private let shutdown: Shutdown
     private let condition: NodeCondition
     private var lastActivity: Instant
+    /// The time of the next slice of visits that the last sweep had no time for.
+    private var nextVisits = Instant.distantFuture
     /// Whether the next sweep and the next round of heartbeats have been postponed.
     private var isQuiet = false
     /// Gets each sleeping topic that turns out to have work, and the component that has it.
@@ -67,7 +69,7 @@ final class Sweeper {
     var nextDeadline: Instant {
         min(
             min(transport.detector.nextHeartbeat, transport.links.nextDial, shard.nextSweep),
-            min(replicas.consensus.nextDeadline, storage.log.closingBatchAt)
+            min(replicas.consensus.nextDeadline, storage.log.closingBatchAt, nextVisits)
         )
     }
 
@@ -103,6 +105,7 @@ final class Sweeper {
         } else if transport.links.nextDial <= now {
             transport.links.dialPeers()
         }
+        if nextVisits <= now { visitTopics() }
         storage.log.writeClosingBatchIfDue()
         if replicas.consensus.nextDeadline <= now { replicas.consensus.runDeadlines() }
     }
@@ -176,7 +179,8 @@ final class Sweeper {
         replicas.subjectUpkeep.sweep()
         cluster.checkpoints.sweep()
         if !condition.checkIsSteady() { replicas.groups.requestSweepOfAll() }
-        replicas.groups.forEachDue(sweepTopic)
+        replicas.groups.queueVisits(isAwaited: broker.hasWaitingRequests)
+        visitTopics()
         if let onOversleep { checkSleepingTopics(onOversleep) }
         cluster.reassigner.sweepMembers()
         cluster.controller.sweepTags()
@@ -188,6 +192,16 @@ final class Sweeper {
             shard.emit(.trace(event))
         }
         cluster.membership.warnOfUnknownNodes()
+    }
+
+    /// Visits the next due topics.
+    ///
+    /// The others follow after a pause, and elections go before them.
+    private func visitTopics() {
+        let (groups, isRecovering) = (replicas.groups, replicas.consensus.isRecovering)
+        groups.visit(within: groups.slice(isRecovering ? .small : .normal), sweepTopic)
+        let continues = groups.hasQueuedVisits && !isRecovering
+        nextVisits = continues ? shard.now + .milliseconds(20) : .distantFuture
     }
 
     /// Advances the timeouts, retention and moves of one topic.

@@ -145,7 +145,7 @@ package final class Eraser: TopicComponent {
     ///
     /// Those beyond the limit are merged into the last.
     func takeErasures(_ slot: GroupSlot) {
-        guard groups[slot].topic.hasErasures else { return }
+        guard groups.withTopic(slot, { $0.hasErasures }) else { return }
         for erasure in groups.takeErasures(slot) {
             if states[slot].erasures.count < PendingErasure.countMax {
                 states[slot].erasures.append(PendingErasure(erasure: erasure))

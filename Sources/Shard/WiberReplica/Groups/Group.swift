@@ -69,6 +69,8 @@ package final class Group {
     @exclusivity(unchecked) package internal(set) var stepCount: UInt64 = 0
     /// The total size of the entries that this process has proposed, in bytes.
     @exclusivity(unchecked) package internal(set) var proposedBytes: UInt64 = 0
+    /// The time until which the topic counts as in use, because its log has got messages.
+    @exclusivity(unchecked) var inUseUntil = Instant.zero
     /// The time at which the group lost its leader, for error messages.
     var leaderlessSince: Timestamp?
     /// The last known leader, on a node without an active replica.
@@ -242,6 +244,19 @@ package final class Group {
         case .preCandidate, .candidate: true
         case .follower, .leader, nil: false
         }
+    }
+
+    /// Whether no leader is known, or the leader has been silent since its peer link closed.
+    var isLeaderGone: Bool {
+        // Reading through `inout` avoids a copy of the whole state.
+        func isGone(_ raft: inout Raft?) -> Bool { raft?.isLeaderGone ?? true }
+        return isGone(&raft)
+    }
+
+    /// The configuration in the local log, or `nil` without an active replica.
+    var voters: Configuration? {
+        func configuration(_ raft: inout Raft?) -> Configuration? { raft?.configuration }
+        return configuration(&raft)
     }
 
     /// Whether this node campaigns in the first election of a new topic, which it expects to win.

@@ -22,6 +22,8 @@ package final class GroupTable {
 
     /// The time before an exact deadline from which its group is kept active.
     private static let deadlineLead = Instant.Span.seconds(2)
+    /// The number of groups up to which any work for all of them fits into one turn.
+    private static let fewGroupsMax = 64
 
     /// Groups are references, so no access to this array can overlap another.
     @usableFromInline @exclusivity(unchecked)
@@ -39,6 +41,7 @@ package final class GroupTable {
     /// The memory limit for per-message TTLs, shared by all topics.
     let deadlineBudget: DeadlineBudget
     private var schedule = SweepSchedule()
+    private var visits = VisitQueue()
     private var dirtySlots: [GroupSlot] = []
     /// Groups whose forwarded publishes were refused.
     ///
@@ -66,6 +69,14 @@ package final class GroupTable {
 
     /// The number of topics that were deleted since the node started.
     package var deletedCount: UInt64 { counters.topicsDeleted }
+
+    /// Whether work for all groups must be spread over several turns (decision 140).
+    package var areMany: Bool { groups.count > Self.fewGroupsMax }
+
+    /// Begins the part of this turn for one loop over groups.
+    package func slice(_ size: WorkSlice.Size = .normal) -> WorkSlice {
+        WorkSlice(shard.work, areMany ? size : .unlimited)
+    }
 
     /// The meta group.
     package var meta: Group { groups[GroupSlot.meta] }
@@ -110,6 +121,7 @@ package final class GroupTable {
         if slot == groups.endIndex {
             groups.append(group)
             schedule.add(at: shard.now)
+            visits.addSlot()
         } else {
             group.stepCount = groups[slot].stepCount &+ 1
             groups[slot] = group
@@ -276,11 +288,24 @@ package final class GroupTable {
     /// The slots of the active groups, and of the idle ones that are due and whose turn it is.
     package var dueSlots: [GroupSlot] { schedule.dueSlots(at: shard.now) }
 
-    /// Advances the rotation, and calls `body` for each of the ``dueSlots``.
-    package func forEachDue(_ body: (_ slot: GroupSlot) -> Void) {
+    /// Advances the rotation, and queues the ``dueSlots`` for ``visit(within:_:)``.
+    package func queueVisits(isAwaited: (GroupSlot) -> Bool) {
         schedule.beginSweep()
         for slot in dueSlots {
+            let isUrgent = !areMany || slot == .meta || isAwaited(slot)
+            visits.append(slot, to: isUrgent ? .awaited : isActive(slot) ? .active : .idle)
+        }
+    }
+
+    /// Whether any group waits for its visit.
+    package var hasQueuedVisits: Bool { !visits.isEmpty }
+
+    /// Calls `body` for the next queued groups, for as long as the slice has time.
+    package func visit(within slice: WorkSlice, _ body: (GroupSlot) -> Void) {
+        while slice.hasTime, let (slot, lane) = visits.popFirst() {
+            if lane == .active { schedule.keepActive(slot, at: shard.now) }
             schedule.beginVisit(slot, at: shard.now)
+            shard.work.charge(.visit)
             body(slot)
         }
     }
@@ -308,17 +333,20 @@ package final class GroupTable {
     /// Whether any group has work to do before the turn ends.
     package var hasDirty: Bool { !dirtySlots.isEmpty }
 
-    /// Empties the list of groups with work to do.
-    ///
-    /// The caller passes each to ``markClean(_:)`` just before it does the work.
-    package func takeDirty() -> [GroupSlot] {
+    /// Calls `body` for the groups that are dirty now, and keeps those for which the slice has no time.
+    package func forEachDirty(within slice: WorkSlice, _ body: (GroupSlot) -> Void) {
+        guard slice.hasTime else { return }
         let slots = dirtySlots
         dirtySlots.removeAll(keepingCapacity: true)
-        return slots
+        for (position, slot) in slots.enumerated() {
+            guard slice.hasTime else {
+                return dirtySlots.insert(contentsOf: slots[position...], at: 0)
+            }
+            groups[slot].isDirty = false
+            shard.work.charge(.endOfTurn)
+            body(slot)
+        }
     }
-
-    /// Lets ``markDirty(_:)`` list a group again.
-    package func markClean(_ slot: GroupSlot) { groups[slot].isDirty = false }
 
     /// Marks a group as dirty at the next sweep.
     package func retryLater(_ slot: GroupSlot) { retrySlots.insert(slot) }

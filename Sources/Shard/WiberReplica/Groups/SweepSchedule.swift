@@ -33,6 +33,12 @@ struct SweepSchedule {
         entries[slot] = Entry(activeUntil: lastActiveUntil, dueAt: now)
     }
 
+    /// Keeps a group active for one visit, which may come after its activity has ended.
+    mutating func keepActive(_ slot: GroupSlot, at now: Instant) {
+        entries[slot].activeUntil = max(entries[slot].activeUntil, now)
+        lastActiveUntil = max(lastActiveUntil, now)
+    }
+
     mutating func wake(_ slot: GroupSlot, by deadline: Instant) {
         entries[slot].dueAt = min(entries[slot].dueAt, deadline)
     }

@@ -9,13 +9,50 @@ import WiberTransport
 extension RaftDriver {
     // MARK: Receiving
 
-    /// Decodes and validates a Raft message from a peer, and steps its group.
+    /// Handles a Raft message from a peer, in a later turn if it is one of very many for idle topics.
+    package func receive(_ group: GroupID, _ body: UnsafeRawBufferPointer, from node: NodeID) {
+        if !inputSlice.hasTime, mayDefer(body.count, of: group), let index = peers.index(of: node) {
+            let incarnation = peers[index].incarnation
+            let message = DeferredMessages.Message(
+                node: node,
+                incarnation: incarnation,
+                body: Array(body)
+            )
+            return deferred.append(message, of: group)
+        }
+        if deferred.contains(group) { receiveDeferred(of: group) }
+        receiveNow(group, body, from: node)
+    }
+
+    private func mayDefer(_ length: Int, of group: GroupID) -> Bool {
+        guard deferred.hasSpace(for: length), let slot = groups.slotOfGroup[group] else {
+            return false
+        }
+        return groups[slot].inUseUntil <= shard.now && !isAwaited(slot)
+    }
+
+    func receiveDeferred(within slice: WorkSlice) {
+        while slice.hasTime, let group = deferred.popGroup() { receiveDeferred(of: group) }
+    }
+
+    private func receiveDeferred(of group: GroupID) {
+        for message in deferred.take(of: group) {
+            // The group has already learned of a restart, and must not trust earlier promises.
+            guard let index = peers.index(of: message.node),
+                peers[index].incarnation == message.incarnation
+            else { continue }
+            message.body.withUnsafeBytes { receiveNow(group, $0, from: message.node) }
+        }
+    }
+
+    /// Decodes and validates a Raft message, and steps its group.
     ///
     /// The message is dropped if it is corrupt, or if this node has no active replica.
-    package func receive(_ group: GroupID, _ body: UnsafeRawBufferPointer, from node: NodeID) {
+    private func receiveNow(_ group: GroupID, _ body: UnsafeRawBufferPointer, from node: NodeID) {
         guard let slot = groups.slotOfGroup[group], let member = groups[slot].memberID else {
             return
         }
+        shard.work.charge(.message)
         guard let envelope = RaftEnvelope(body), envelope.sender.node == node,
             var (message, chunks) = try? RaftMessageCodec.decode(envelope.message, group: group)
         else {
@@ -238,8 +275,9 @@ extension RaftDriver {
 
     /// Returns a group's view of the other nodes, which includes large frames only at a deadline.
     func liveness(for input: Input, _ slot: GroupSlot) -> Liveness {
-        guard case .deadline = input else { return peers.liveness }
         var liveness = peers.liveness
+        liveness.pacesCampaigns = groups.areMany
+        guard case .deadline = input else { return liveness }
         let id = groups[slot].id
         liveness.isTransferring = peers.indices.contains { index in
             peers[index].isTransferring

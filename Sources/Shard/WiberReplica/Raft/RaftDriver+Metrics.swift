@@ -19,6 +19,16 @@ extension RaftDriver {
                 "Elections won by this node.",
                 counters.elections
             ),
+            .gauge(
+                "wiber_raft_campaigns_waiting",
+                "Topics without a leader whose campaign waits for its turn on this node.",
+                pacer.waitingCount
+            ),
+            .gauge(
+                "wiber_raft_messages_deferred",
+                "Raft messages of idle topics that wait for a later turn of the event loop.",
+                deferred.count
+            ),
             .counter("wiber_raft_role_changes_total", "Raft role changes.", counters.roleChanges),
             .counter(
                 "wiber_raft_truncations_total",

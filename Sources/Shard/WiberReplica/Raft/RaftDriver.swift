@@ -22,26 +22,27 @@ package final class RaftDriver {
     private let clocks: TopicClocks
     unowned var delegate: (any ReplicaDelegate)?
 
-    /// The maximum number of campaigns that start in 10 ms.
-    ///
-    /// The same number again is allowed for groups with waiting clients. Without a limit, thousands
-    /// of groups that lose their leaders together would delay each other's elections.
-    private static let campaignsMax = 16
-    /// How long a node with an outlier clock delays its campaign: two more election timeouts.
-    private static let outlierPatience = Instant.Span.milliseconds(1_600)
+    /// How long a topic counts as in use after its log has got messages.
+    private static let useTime = Instant.Span.seconds(2)
 
     private var watcher: ((RaftStep) -> Void)?
     /// An empty array, whose capacity the next step uses for its effects.
     private var spareEffects: [Effect] = []
-    /// The slot at which ``runDeadlines()`` resumes, so that all groups get to campaign in turn.
-    private var nextCampaignSlot: GroupSlot?
+    let pacer: CampaignPacer
+    var linkEvents = LinkEvents()
+    var deferred = DeferredMessages()
+    /// The part of this turn for the messages of idle topics.
+    private(set) var inputSlice: WorkSlice
+    /// The slot at which ``runDeadlines()`` begins, so that all groups get their turn.
+    var scanStart = GroupSlot.meta
     /// The next Raft deadline of each group, by slot.
     ///
     /// It is the distant future if there is none.
-    private var deadlines = TypedArray<GroupSlot, Instant>()
-    /// A lower bound for the time at which ``runDeadlines()`` next has work to do.
-    package var nextDeadline: Instant { earliestDeadline }
-    private var earliestDeadline = Instant.zero
+    var deadlines = TypedArray<GroupSlot, Instant>()
+    /// A lower bound for the deadlines that need attention.
+    var earliestDeadline = Instant.zero
+    /// The earliest time of the next search for expired deadlines.
+    var nextScan = Instant.zero
     /// The appends that wait for a peer's link to become writable, by peer index and group.
     ///
     /// Raft has one outstanding per group and term, and the latest term wins.
@@ -70,7 +71,12 @@ package final class RaftDriver {
         links = lower.transport.links
         self.groups = groups
         self.clocks = clocks
+        pacer = CampaignPacer(shard, peers, groups)
+        inputSlice = groups.slice()
     }
+
+    /// Renews the time for the messages that arrive in the next turn.
+    package func endTurn() { inputSlice = groups.slice() }
 
     // MARK: Stepping
 
@@ -80,8 +86,14 @@ package final class RaftDriver {
     ///
     /// If `input` is an append from the leader, `chunks` are its entries.
     package func step(_ slot: GroupSlot, _ input: Input, chunks: [Chunk] = []) {
+        if !linkEvents.isEmpty { applyLinkEvents(slot) }
+        stepNow(slot, input, chunks: chunks)
+    }
+
+    func stepNow(_ slot: GroupSlot, _ input: Input, chunks: [Chunk] = []) {
         let group = groups[slot]
         guard group.hasReplica else { return }
+        shard.work.charge(.step)
         if case .transfer = input { delegate?.willTransfer(slot) }
         var effects: [Effect] = []
         swap(&effects, &spareEffects)
@@ -109,19 +121,10 @@ package final class RaftDriver {
     /// Calls `watcher` after each step and before its effects, for the simulator's checkers.
     package func watch(with watcher: ((RaftStep) -> Void)?) { self.watcher = watcher }
 
-    /// Steps every group that has an active replica on this node.
-    package func stepAll(_ input: Input) {
-        for slot in groups.indices { step(slot, input) }
-    }
-
-    /// Steps every group that this node leads.
-    package func stepLeaders(_ input: Input) {
-        for slot in groups.indices where groups[slot].isLeader { step(slot, input) }
-    }
-
     /// Appends a chunk that this node created as the leader, and starts its replication.
     package func propose(_ slot: GroupSlot, _ chunk: Chunk) {
         if chunk.header.kind == .messages {
+            groups[slot].inUseUntil = shard.now + Self.useTime
             delegate?.didProposeMessages(at: chunk.header.index, in: slot)
             commitLatency.appended(chunk.header.index, inGroupAt: slot, at: shard.now)
         }
@@ -166,86 +169,6 @@ package final class RaftDriver {
     /// Steps a group, if this node knows it.
     package func step(group: GroupID, _ input: Input) {
         if let slot = groups.slotOfGroup[group] { step(slot, input) }
-    }
-
-    // MARK: Deadlines
-
-    /// Steps the groups whose deadlines have passed, and recomputes ``nextDeadline``.
-    ///
-    /// Campaigns that may not start yet are postponed by 10 ms. While all peers are heard, the timers
-    /// of idle groups only renew themselves, so they wait for the next sweep (decision 19).
-    package func runDeadlines() {
-        earliestDeadline = .distantFuture
-        var campaigns = 0
-        var awaited = 0
-        // Each node starts at a different slot, so that nodes do not split each other's votes.
-        let share = GroupSlot(offset: groups.count / max(1, peers.count) * ownRank)
-        let first = min(nextCampaignSlot ?? share, groups.endIndex)
-        nextCampaignSlot = nil
-        let (now, soon) = (shard.now, shard.now + .milliseconds(10))
-        let idleBound = hearsAllPeers ? max(soon, shard.nextSweep) : soon
-        for slots in [first..<groups.endIndex, groups.startIndex..<first] {
-            for slot in slots {
-                let deadline = deadlines[slot]
-                guard deadline <= now else {
-                    let bound = deadline < idleBound && groups.isActive(slot) ? soon : idleBound
-                    earliestDeadline = min(earliestDeadline, max(deadline, bound))
-                    continue
-                }
-                let mayStart = delegate?.mayCampaign == true && !abstains(slot)
-                if groups[slot].isLeader {
-                    step(slot, .deadline)
-                } else if mayStart, campaigns < Self.campaignsMax {
-                    step(slot, .deadline)
-                    guard groups[slot].isCampaigning else { continue }
-                    campaigns += 1
-                    nextCampaignSlot = slot.advanced(by: 1)
-                } else if mayStart, awaited < Self.campaignsMax,
-                    delegate?.isAwaited(slot) == true
-                {
-                    step(slot, .deadline)
-                    awaited += 1
-                } else {
-                    earliestDeadline = min(earliestDeadline, soon)
-                }
-            }
-        }
-    }
-
-    /// Whether every peer was heard so recently that no timeout for it can end before the next sweep.
-    private var hearsAllPeers: Bool {
-        peers.present.allSatisfy { peer in
-            peer.id == shard.selfID
-                || peers.liveness[peer.id].map { shard.now.since($0) < .milliseconds(150) } == true
-        }
-    }
-
-    /// Records the time at which a group must next be stepped.
-    func setDeadline(_ slot: GroupSlot, _ deadline: Instant) {
-        deadlines[slot] = deadline
-        earliestDeadline = min(earliestDeadline, deadline)
-    }
-
-    /// Forgets the deadline of a slot, whose replica is new or no longer active.
-    func clearDeadline(_ slot: GroupSlot) { deadlines.store(.distantFuture, at: slot) }
-
-    /// This node's position among the peers, estimated from its ID.
-    private var ownRank: Int { max(0, min(Int(shard.selfID.rawValue), peers.count) - 1) }
-
-    /// Whether this node leaves an election to the others because its clock is an outlier.
-    ///
-    /// Consensus must not depend on clocks. The node therefore waits only if a voter with a good
-    /// clock is up, and only before its first attempt.
-    private func abstains(_ slot: GroupSlot) -> Bool {
-        guard shard.clock.isUnfitToLead(shard.selfID), !groups[slot].isCampaigning else {
-            return false
-        }
-        if let leader = groups[slot].leader, peers.isUp(leader) { return false }
-        let voters = groups[slot].raft?.configuration.voters ?? []
-        let hasBetterCandidate = voters.contains {
-            peers.isUp($0) && !shard.clock.isUnfitToLead($0.node)
-        }
-        return hasBetterCandidate && shard.now < deadlines[slot] + Self.outlierPatience
     }
 
     // MARK: Effects
@@ -360,6 +283,7 @@ package final class RaftDriver {
         for chunk in accepted { groups[slot].topic.appended(chunk, digester: shard.digester) }
         clocks.updatedClock(slot)
         if let last = accepted.last?.header, last.kind == .messages {
+            groups[slot].inUseUntil = shard.now + Self.useTime
             delegate?.didAcceptMessages(at: last.index, in: slot)
         }
         writer.append(id, accepted, tag: groups[slot].term ?? .zero)
@@ -391,6 +315,8 @@ package final class RaftDriver {
             ]
         )
         counters.roleChanges += 1
+        shard.work.charge(.roleChange)
+        pacer.roleChanged(change, in: slot)
         commitLatency.forgetAppends(inGroupAt: slot)
         if change.role == .leader { counters.elections += 1 }
         groups[slot].leaderlessSince = change.leader == nil ? shard.clock.estimate : nil

@@ -43,6 +43,11 @@ package final class WorkMeter {
     /// The time without pauses that the meter has counted for missing charges, in nanoseconds.
     @exclusivity(unchecked) package private(set) var unchargedTime = 0
 
+    /// The estimated work for groups since the start, which ``WorkSlice`` limits.
+    ///
+    /// It belongs to no activity, because any of them can step a group.
+    @exclusivity(unchecked) package private(set) var groupWork = 0
+
     /// The work of the current activity, as of the last charge or reading of the clock.
     ///
     /// It skips the dynamic exclusivity check, because it is never passed `inout`.
@@ -78,6 +83,14 @@ package final class WorkMeter {
 
     /// Whether the current activity must leave further work for the next turn.
     package var isExhausted: Bool { used >= budget }
+
+    /// Whether all activities together have taken about one heartbeat interval in this turn.
+    package var isTurnLong: Bool {
+        used &+ totals.wrappedSum() &- totals[activity.index] >= 3 &* budget
+    }
+
+    /// Counts work for one group, or for `count` of them.
+    package func charge(_ cost: GroupCost, count: Int = 1) { groupWork &+= cost.rawValue &* count }
 
     /// Counts bytes that are copied or scanned.
     package func charge(bytes: Int) { counted = counted &+ bytes }

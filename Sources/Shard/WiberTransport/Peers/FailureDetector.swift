@@ -26,6 +26,7 @@ package final class FailureDetector {
 
     /// The time of the next round of heartbeats.
     package private(set) var nextHeartbeat = Instant.zero
+    private var lastRound: Instant?
     private var heartbeatsReceived: UInt64 = 0
     private var ownCertificate: CertificateExpiry?
     /// An entry outlasts its node's heartbeats, which an expired certificate may have ended.
@@ -53,8 +54,22 @@ package final class FailureDetector {
             peers.liveness.ownDiskStalledAt = shard.now
             shard.diskPace.noteBusy(at: shard.now)
         }
+        if delegate?.hasManyGroups == true { noteRound() }
         sendHeartbeats()
         updateHealth()
+    }
+
+    /// Keeps a late round from making this node suspect its peers, or them suspect it.
+    private func noteRound() {
+        let gap = shard.now.since(lastRound ?? shard.now)
+        lastRound = shard.now
+        guard peers.count > 1 else { return }
+        peers.ownGrace.update(gap: gap, at: shard.now)
+        guard gap > HeartbeatGrace.lateAfter else { return }
+        // One interval still counts, so that even a node that is always late finds a dead peer.
+        let interval = min(gap, shard.limits.heartbeatInterval)
+        let delay = Instant.Span(nanoseconds: gap.nanoseconds - interval.nanoseconds)
+        peers.excuseSilence(lasting: delay)
     }
 
     /// Sends the next heartbeats at the end of this turn.
@@ -86,6 +101,7 @@ package final class FailureDetector {
         heartbeat.certificate = ownCertificate
         heartbeat.isLameDuck = shard.isLameDuck || shard.isStopping
         heartbeat.exhaustedBudgets = shard.budgets.exhausted
+        heartbeat.graceMilliseconds = UInt16(clamping: peers.ownGrace.span.nanoseconds / 1_000_000)
         links.send(.heartbeat(heartbeat), to: index)
     }
 
@@ -93,6 +109,11 @@ package final class FailureDetector {
     package func receive(_ heartbeat: Heartbeat, from node: NodeID) {
         guard let index = peers.index(of: node) else { return }
         peers[index].lastHeartbeat = (heartbeat.sentAt, shard.now)
+        let grace = Instant.Span.milliseconds(UInt64(heartbeat.graceMilliseconds))
+        if case let grace = min(grace, HeartbeatGrace.longest), grace != peers[index].grace {
+            peers[index].grace = grace
+            peers.heardFrom(node)
+        }
         shard.clock.receive(heartbeat, from: node)
         if peers[index].formation != heartbeat.formation {
             peers[index].formation = heartbeat.formation
@@ -152,7 +173,7 @@ package final class FailureDetector {
     private func updateHealth() {
         for index in peers.indices where peers[index].id != shard.selfID && peers[index].isPresent {
             updateStuckState(index)
-            let silence = peers[index].lastHeard.map { shard.now.since($0) }
+            let silence = peers.liveness[peers[index].id].map { shard.now.since($0) }
             if let silence, silence <= Self.suspectAfter { continue }
             let isDead = (silence ?? shard.now.since(shard.startedAt)) > Self.deadAfter
             if peers[index].health == .alive { peers.setHealth(.suspect, index) }
@@ -175,7 +196,15 @@ package final class FailureDetector {
                 "wiber_peer_beats_received_total",
                 "Heartbeats received.",
                 heartbeatsReceived
-            )
+            ),
+            Metric(
+                name: "wiber_heartbeat_grace_seconds",
+                help:
+                    "Extra silence that this node asks its peers to tolerate, as it is overloaded.",
+                kind: .gauge,
+                labels: [],
+                value: Double(peers.ownGrace.span.nanoseconds) / 1e9
+            ),
         ]
     }
 }

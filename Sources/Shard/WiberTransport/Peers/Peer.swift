@@ -105,6 +105,8 @@ package final class Peer {
     package internal(set) var lastHeard: Instant?
     /// The last heartbeat's send time on the node's clock, and its arrival time on this node's.
     package internal(set) var lastHeartbeat: (sentAt: UInt64, heardAt: Instant)?
+    /// The extra silence that the node has asked for, because it is overloaded.
+    var grace = Instant.Span.seconds(0)
     /// The smoothed round-trip time; `nil` until it has been measured.
     package internal(set) var roundTrip: Instant.Span?
     /// The shortest round trip on the current link, which measures distance regardless of load.

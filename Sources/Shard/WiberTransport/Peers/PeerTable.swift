@@ -16,6 +16,8 @@ package final class PeerTable {
     private(set) var peers = TypedArray<PeerIndex, Peer>()
     /// The last contact with each node and the state of its disk, which all Raft groups share.
     package internal(set) var liveness = Liveness()
+    /// The extra silence that this node asks the others to tolerate.
+    var ownGrace = HeartbeatGrace()
     /// The nodes whose last heartbeat reported a lack of disk space, by index.
     private var shortages: [PeerIndex: Heartbeat.Space] = [:]
     /// The nodes whose last heartbeat said that they are about to stop.
@@ -153,8 +155,24 @@ package final class PeerTable {
     package func heardFrom(_ node: NodeID) {
         guard let index = self.index(of: node) else { return }
         peers[index].lastHeard = shard.now
-        liveness[node] = shard.now
+        liveness[node] = shard.now + peers[index].grace
         if peers[index].health != .alive { setHealth(.alive, index) }
+    }
+
+    /// Leaves a time for which this node did not listen out of the silence of all others.
+    func excuseSilence(lasting span: Instant.Span) {
+        for peer in peers {
+            guard let heard = liveness[peer.id] else { continue }
+            liveness[peer.id] = Swift.max(heard, Swift.min(heard + span, shard.now + peer.grace))
+        }
+    }
+
+    /// How overloaded the slowest live node is, from 1 for none to 20.
+    package var slowness: Int {
+        let longest = peers.reduce(ownGrace.span) { longest, peer in
+            peer.health == .alive ? Swift.max(longest, peer.grace) : longest
+        }
+        return Swift.max(1, Int(longest.nanoseconds / HeartbeatGrace.first.nanoseconds))
     }
 
     func setHealth(_ health: PeerHealth, _ index: PeerIndex) {

@@ -269,7 +269,7 @@ package final class SimNetwork {
         case .node(let machineIndex, let epoch, let connection):
             guard world.machines[machineIndex].epoch == epoch else { return }
             if case .end = item { link.isClosed[other] = true }
-            if world.machines[machineIndex].isPaused {
+            if world.machines[machineIndex].isOccupied {
                 world.machines[machineIndex].waiting.append { _ in
                     self.deliver(item, to: machineIndex, epoch, connection, link, side)
                 }

@@ -84,6 +84,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case jobs
     /// An admin adds and removes stored users, while clients log in with current and old passwords.
     case users
+    /// Slow nodes have hundreds of topics and consumers, and their work takes time.
+    case scale
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -197,6 +199,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .index: Self.indexKinds
         case .jobs: Self.jobKinds
         case .users: Self.userKinds
+        case .scale: [.kill, .kill, .pause, .pause, .pause, .isolate, .partial, .reset, .shutdown]
         case .removals:
             [
                 .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
@@ -272,6 +275,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
             .regions, .http, .mixed, .index, .jobs, .users:
             1_000_000_000
+        case .scale: 1_200_000_000
         case .failover: 2_500_000_000
         }
     }
@@ -293,7 +297,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage: 500_000_000
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
-            .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs, .users:
+            .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs, .users,
+            .scale:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -364,6 +369,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .index: settings.drawForIndex(&random)
         case .jobs: settings.drawForJobs(&random)
         case .users: settings.drawForUsers(&random)
+        case .scale: settings.drawForScale(&random)
         case .regions:
             settings.drawForFeatures(&random)
             settings.region = .hub
@@ -446,6 +452,16 @@ extension Settings {
         drawForJobs(&random)
         limits.clients.userLease = UserChecker.lease(forSeed: seed)
         if seed % 4 == 2 { (spares, sparesOnlyJoin) = (2, true) }
+    }
+
+    /// Keeps the network and the disks fast, so that only the processors delay the elections.
+    fileprivate mutating func drawForScale(_ random: inout RandomSource) {
+        network = Network()
+        disk = Storage()
+        drawRightClocks(&random)
+        workload = Workload(clients: 2, pause: 200_000_000...1_000_000_000, burst: 2)
+        nanosecondsPerWork = random.pick([2, 20, 60, 120]) ?? 2
+        limits.turnWork = ScaleWorkload.turnWork
     }
 
     private mutating func drawRightClocks(_ random: inout RandomSource) {

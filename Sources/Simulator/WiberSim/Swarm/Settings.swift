@@ -75,6 +75,8 @@ package struct Settings {
     var workload = Workload()
     package var log = Settings.smallLog
     var limits = NodeLimits()
+    /// The time that one unit of a turn's work takes; with 0, a turn takes no time.
+    var nanosecondsPerWork: UInt64 = 0
     var cleanup = CleanupSettings()
     /// The deduplication window of the topic `short`, in nanoseconds.
     var shortWindow: UInt64 = 3_000_000_000
@@ -202,7 +204,7 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        if seed % 3 == 1, ![.failover, .index, .jobs, .users].contains(scenario) {
+        if seed % 3 == 1, ![.failover, .index, .jobs, .users, .scale].contains(scenario) {
             drawForArchive()
         }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
@@ -219,13 +221,14 @@ package struct Settings {
             limits.scrubInterval = .seconds(3)
         }
         // In these seeds, ordinary requests exceed the budget of a turn, and must yield.
-        if seed % 17 < 5 { limits.turnWork = 2_048 << Int(seed % 17) }
+        if seed % 17 < 5, scenario != .scale { limits.turnWork = 2_048 << Int(seed % 17) }
         shrinkMemoryInSomeSeeds()
         // In these seeds, ordinary traffic fills the sockets.
         let hasSmallBuffers = scenario.hasDevices || seed % 29 < 10
         if hasSmallBuffers { network.clientBufferBytes = 512 << Int(seed % 4) }
         // In these seeds, pauses and writability take effect late, and turns end in the middle of input.
-        if seed % 37 < 12 {
+        // The scenario `scale` measures whole turns, which must not have parts.
+        if seed % 37 < 12, scenario != .scale {
             network.ioThread = IOThread(
                 delay: 10_000...2_000_000,
                 windowBytes: 4_096 << Int(seed % 3)
@@ -411,6 +414,7 @@ package struct Settings {
         if scenario == .index {
             return common + IndexedTopic.allCases.map { $0.configuration(self, replicas: replicas) }
         }
+        if scenario == .scale { return common + ScaleWorkload.topics(replicas: replicas) }
         if scenario == .features {
             return common + FeatureChecker.topics(self, replicas: replicas)
         }

@@ -53,7 +53,7 @@ package final class Machine {
     ///
     /// Its events are queued in `waiting`.
     var isPaused = false
-    var pausedAt: UInt64 = 0
+    let processor = Processor()
     var waiting: [World.Action] = []
     /// The number of active faults that keep the process from restarting.
     package var downFaults = 0
@@ -132,6 +132,16 @@ package final class Machine {
 
     package var isUp: Bool { core != nil }
 
+    /// Whether events must wait, because the process is paused or in the middle of a turn.
+    var isOccupied: Bool { isPaused || processor.isBusy }
+
+    /// Handles the events that have arrived during a pause or a turn, until another one begins.
+    func runWaitingActions(in world: World) {
+        let actions = waiting
+        waiting = []
+        for action in actions { world.whenResumed(index, action) }
+    }
+
     package func accept() -> ConnectionID {
         defer { nextConnection += 2 }
         return ConnectionID(rawValue: nextConnection)
@@ -166,6 +176,7 @@ package final class Machine {
         seen = TypedArray()
         seenInTotal = nil
         isPaused = false
+        processor.reset()
         waiting = []
         hungJobs = []
         logJob = nil

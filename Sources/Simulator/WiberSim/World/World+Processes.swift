@@ -221,7 +221,7 @@ extension World {
     func pause(_ machineIndex: Int) {
         guard machines[machineIndex].core != nil, !machines[machineIndex].isPaused else { return }
         machines[machineIndex].isPaused = true
-        machines[machineIndex].pausedAt = now
+        machines[machineIndex].processor.pausedAt = now
         trace.record("paused", node: machines[machineIndex].name, [], now)
     }
 
@@ -229,12 +229,10 @@ extension World {
         let machine = machines[machineIndex]
         guard machine.isPaused else { return }
         machine.isPaused = false
-        history.longestPause = max(history.longestPause, now - machine.pausedAt)
+        history.longestPause = max(history.longestPause, now - machine.processor.pausedAt)
         machine.runningSince = now
         trace.record("resumed", node: machine.name, [], now)
-        let waiting = machine.waiting
-        machine.waiting = []
-        for action in waiting { whenResumed(machineIndex, action) }
+        machine.runWaitingActions(in: self)
     }
 
     /// A cheap digest for deduplication by content, which is good enough for the simulator's

@@ -51,6 +51,13 @@ extension World {
         // Check first, because a crash may skip some effects.
         checker.inspect(at: machineIndex, effects, self)
         observer?.turnEnded(machineIndex, effects)
+        machine.processor.chargeTurn(of: machine, in: self) { [effects] world in
+            world.finishTurn(effects, machineIndex, isPartial: isPartial)
+        }
+    }
+
+    private func finishTurn(_ effects: [ShardEffect], _ machineIndex: Int, isPartial: Bool) {
+        let machine = machines[machineIndex]
         for effect in effects {
             guard machine.core != nil else { return }
             if let left = machine.effectsUntilCrash {

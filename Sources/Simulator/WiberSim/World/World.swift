@@ -158,7 +158,7 @@ package final class World {
         after(span) { world in
             let machine = world.machines[machineIndex]
             guard machine.epoch == epoch else { return }
-            guard machine.isPaused else {
+            guard machine.isOccupied else {
                 return machine.core == nil ? () : action(world, machine)
             }
             machine.waiting.append { world in
@@ -169,9 +169,9 @@ package final class World {
         }
     }
 
-    /// Runs an action now, or when the machine's pause ends.
+    /// Runs an action now, or when the machine's pause or turn ends.
     func whenResumed(_ machineIndex: Int, _ action: @escaping Action) {
-        if machines[machineIndex].isPaused {
+        if machines[machineIndex].isOccupied {
             machines[machineIndex].waiting.append(action)
         } else {
             action(self)

@@ -8,6 +8,12 @@ extension Dispatcher {
     /// Whether every new message must be read, even without a client or a match.
     public var readsAhead: Bool { keys != nil && backlog == nil }
 
+    /// The number of keys that take turns, or 0 without keys.
+    public var keyCount: Int { keys?.scheduler.keyCount ?? 0 }
+
+    /// The number of unread matches that a filtered consumer has found so far.
+    public var foundCount: UInt64 { backlog?.count ?? 0 }
+
     /// Starts afresh with the current settings, if there is anything to schedule.
     mutating func restartScheduling(_ host: any DispatchHost) {
         let settings = definition.configuration.scheduling

@@ -205,9 +205,12 @@ final class ReadAhead {
     /// Returns whether the messages after this one will be sent before the cache drops them.
     ///
     /// That holds if a few keys are served from anywhere, or if the turns follow the log closely.
+    /// Turns that skip the rest of each key's burst would read the whole log in every round.
     func readsAhead(for sequence: Sequence) -> Bool {
         let distance = sequence.rawValue &- lastSent.sequence.rawValue
-        return scheduler.keyCount <= 16 || distance <= (64 << 10) / max(1, lastSent.size)
+        let size = max(1, lastSent.size)
+        let isClose = distance <= max((8 << 10) / size, min(4, (64 << 10) / size))
+        return scheduler.keyCount <= 16 || isClose
     }
 
     // MARK: Reporting

@@ -42,8 +42,14 @@ public struct ConsumerState: Sendable {
 
     /// The consumers, sorted by ID.
     public var all: [StoredConsumer] {
-        consumers.values.sorted { $0.definition.id < $1.definition.id }
+        ids.compactMap { consumers[$0] }
     }
+
+    /// The IDs of all consumers, in ascending order.
+    public var ids: [UInt64] { consumers.keys.sorted() }
+
+    /// Returns the consumer with an ID, if there is one.
+    public func consumer(withID id: UInt64) -> StoredConsumer? { consumers[id] }
 
     /// Whether any consumer has a dead-letter topic.
     public var hasDeadLetterTopics: Bool {

@@ -99,12 +99,10 @@ extension Raft {
     /// Heartbeats count only while the leader is a voter, because a removed leader still sends
     /// them.
     func lastLeaderContact(within span: Instant.Span, _ liveness: Liveness) -> Instant? {
-        guard let leader else { return nil }
+        guard let leader, !isLeaderLinkEnded else { return nil }
         var heard = leaderHeard
-        if !isLeaderLinkEnded, configuration.isVoter(leader), let heartbeat = liveness[leader] {
+        if configuration.isVoter(leader), let heartbeat = liveness[leader] {
             heard = max(heard, heartbeat)
-        } else if isLeaderLinkEnded {
-            return nil
         }
         return heard + span > now ? heard : nil
     }
@@ -112,6 +110,11 @@ extension Raft {
     mutating func electionTimedOut(_ liveness: Liveness, _ effects: inout [Effect]) {
         guard now >= election.deadline, isPromotable else { return }
         guard awaitedFavorite(liveness) == nil else { return armElection() }
+        // Another node may have begun its campaign while this one waited for its turn.
+        if liveness.pacesCampaigns, now < election.deferUntil {
+            election.deadline = election.deferUntil
+            return
+        }
         let timeout = random(options.electionTimeoutMin, options.electionTimeoutMax)
         if let heard = lastLeaderContact(within: timeout, liveness) {
             election.deadline = heard + timeout + priorityDelay

@@ -23,11 +23,11 @@ extension Raft {
     }
 
     /// Handles a refused connection, which starts an early election if `node` was the leader.
-    mutating func linkRefused(_ node: NodeID, _ effects: inout [Effect]) {
+    mutating func linkRefused(_ node: NodeID, _ liveness: Liveness, _ effects: inout [Effect]) {
         linkEnded(node)
         guard role == .follower, leader?.node == node.node, isPromotable else { return }
-        if now < election.deferUntil {
-            election.deadline = max(election.deferUntil, election.notBefore)
+        if now < election.deferUntil || liveness.pacesCampaigns {
+            election.deadline = max(now, election.deferUntil, election.notBefore)
         } else if options.priority >= RaftOptions.priorityMax, now >= election.notBefore {
             preCampaign(&effects)
         } else {

@@ -18,11 +18,15 @@ public struct Liveness: Sendable {
     public var ownDiskStalledAt: Instant?
     /// Whether the group's appends wait for a large frame that is making progress (decision 58).
     public var isTransferring = false
+    /// Whether the driver paces campaigns, so that they must start only at a deadline (decision 140).
+    public var pacesCampaigns = false
 
     /// Creates a table in which no node has been heard from.
     public init() {}
 
-    /// When `node` was last heard from, or `nil` if never or if the driver has cleared the time.
+    /// The time from which the silence of `node` counts, or `nil` if it was never heard from.
+    ///
+    /// That is when it was last heard from, or later if it or this node is overloaded.
     public subscript(_ node: NodeID) -> Instant? {
         get {
             for entry in entries where entry.node == node.node { return entry.heard }

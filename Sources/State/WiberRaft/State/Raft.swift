@@ -185,7 +185,7 @@ public struct Raft: Sendable {
             if term == currentTerm { advanceDurable(through, &effects) }
         case .hardStateDurable(let state): hardStateDurable(state, &effects)
         case .linkEnded(let node): linkEnded(node)
-        case .linkRefused(let node): linkRefused(node, &effects)
+        case .linkRefused(let node): linkRefused(node, liveness, &effects)
         case .linkOpened(let node, let isSame, let isNothingMissed):
             linkOpened(node, isSame, isNothingMissed, &effects)
         case .restarted(let node): restarted(node)

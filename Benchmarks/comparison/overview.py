@@ -30,6 +30,7 @@ OTHERS = """other benchmarks, each with its own --help:
   ./dev bench fairness      the wait of a small tenant beside a flood
   ./dev bench growth        an event store with up to 20 million subjects
   ./dev bench jobs          a job queue with keys, and a million waiting retries
+  ./dev bench recovery      a failover with 10,000 topics or MQTT sessions, and on slow nodes
   ./dev bench memory        a node with 512 MiB under a mixed load
   ./dev bench mqtt          MQTT with QoS 1, also against mosquitto
   ./dev bench neighbors     one account while another floods the cluster

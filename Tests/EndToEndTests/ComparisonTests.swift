@@ -61,6 +61,7 @@ extension EndToEnd {
             ("applications --rounds 1", "Event streams"),
             ("costs --part idle", "Empty"),
             ("growth --part small", "First conditional publish"),
+            ("recovery --column full --part topics --part sessions", "gets its own message"),
         ])
         func `the other benchmarks print their tables`(line: String, expected: String) throws {
             let files = FileManager.default

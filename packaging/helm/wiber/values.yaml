@@ -177,7 +177,8 @@ priorityClassName: ""
 
 # The default budgets follow `limits.memory`, or `memory` in `config`. Without either, they follow the
 # machine, and a node can use about 2 GiB.
-# A limit that you add must not be lower than the request.
+# A limit that you add must not be lower than the request. The CPU request covers the failover of
+# about 5,000 idle topics (docs/scaling.md, "Recovery"). Add the CPU for your messages.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
 

@@ -24,14 +24,19 @@ struct KeyCacheTests {
         harness.addConsumer(more: keys)
         harness.run(for: .seconds(3))
         let worker = Worker(harness, on: 0)
-        worker.pull("\(keyCount)")
-        #expect(worker.waitForMessages(keyCount))
+        func serve(rounds: ClosedRange<Int>) {
+            for round in rounds {
+                worker.pull("\(keyCount)")
+                #expect(worker.waitForMessages(round * keyCount, within: .seconds(20)))
+            }
+        }
         harness.slowReads = .milliseconds(100)
+        // Some keys get their first message from an earlier read, and read in the second round.
+        serve(rounds: 1...2)
         let start = harness.now
-        worker.pull("\(2 * keyCount)")
-        #expect(worker.waitForMessages(3 * keyCount, within: .seconds(20)))
+        serve(rounds: 3...5)
         // Only the keys whose page has ended need another read.
         #expect(harness.now.since(start) < .milliseconds(100 * UInt64(keyCount) / 2))
-        #expect(Set(worker.sequences).count == 3 * keyCount)
+        #expect(Set(worker.sequences).count == 5 * keyCount)
     }
 }

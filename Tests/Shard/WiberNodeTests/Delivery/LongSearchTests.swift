@@ -71,7 +71,7 @@ struct LongSearchTests {
         #expect(keys.response.number(of: "num_pending") == 100_000)
         let empty = create("C", watcher + #","filter_subject":"s.*.none""#, harness)
         #expect(empty.response.number(of: "num_pending") == 0)
-        #expect(early.work < empty.work / 4)
+        #expect(!empty.response.contains(#""wiber_pending_is_estimate":true"#))
 
         let leaver = Worker(harness, on: 0)
         let body =

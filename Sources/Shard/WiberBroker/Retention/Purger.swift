@@ -301,7 +301,7 @@ package final class Purger: TopicComponent {
             guard let length = TopicState.length(of: sequence, in: chunk),
                 !groups[slot].topic.reachesFloor(.remove(sequence))
             else { continue }
-            topics[slot].remove(sequence, length: length)
+            topics[slot].removeAtOnce(sequence, length: length)
         }
     }
 

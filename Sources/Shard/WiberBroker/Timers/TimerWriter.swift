@@ -210,7 +210,8 @@ package final class TimerWriter: TopicComponent {
         func wait(for run: Timestamp?) {
             let next = min(run ?? Timestamp(.max), end)
             guard next > now, next < Timestamp(.max) else {
-                return topics[slot].remove(
+                // A schedule has replaced its predecessors with a rollup.
+                return topics[slot].removeAtOnce(
                     timer.sequence,
                     length: UInt32(clamping: body.encodedLength)
                 )

@@ -62,9 +62,12 @@ final class Reaper: Job {
     /// Whether the topic is a work queue in which every finished message has its removal queued.
     var isIdleWorkQueue: Bool { interest == nil && !hasUnqueued }
 
-    private var hasUnqueued: Bool { !unsized.isEmpty || jobs?.isIdle == false }
+    private var hasUnqueued: Bool { !unsized.isEmpty || jobs?.isIdle == false || heldCount > 0 }
 
-    private var queueCount: Int { groups.withTopic(slot) { $0.removalQueueCount } }
+    private var queueCount: Int { groups.withTopic(slot) { $0.removalQueueCount } + heldCount }
+
+    /// The number of removals that wait for the limit per subject (decision 142).
+    private var heldCount: Int { groups.withTopic(slot) { $0.heldRemovalCount } }
 
     /// Whether a consumer may need messages that it only counts, which ``interest`` does not know.
     private var checksSubjects: Bool { interest != nil && topic.memory.shrunkCount > 0 }
@@ -96,7 +99,9 @@ final class Reaper: Job {
         schedule(from: checkedEnd, to: sequence)
         checkedEnd = sequence.next
         guard !awaitsLog(sequence) else { return true }
-        if let isWanted = topic.hasConsumer(for: sequence, subject: subject) {
+        if heldCount < TopicState.removalQueueMax,
+            let isWanted = topic.hasConsumer(for: sequence, subject: subject)
+        {
             if !isWanted { noteRemoval(of: sequence) }
             return isWanted
         }
@@ -144,9 +149,9 @@ final class Reaper: Job {
     /// Schedules a check of all messages from `start` on.
     func sweep(from start: Sequence) { schedule(from: start, to: topic.horizon) }
 
-    /// Queues the removals of all finished messages, or returns `false` if one needs a disk read.
+    /// Queues the removals of all finished messages, or returns `false` if one must wait.
     ///
-    /// In that case the topic's state writer is woken later.
+    /// The topic's state writer is woken after a disk read, and otherwise tries again by itself.
     func queueRemovals() -> Bool {
         defer { cursor = nil }
         while let sequence = unsized.first {
@@ -154,6 +159,10 @@ final class Reaper: Job {
                 return false
             }
             unsized.popFirst()
+        }
+        guard heldCount == 0 else {
+            groups.markActive(slot)  // A sweep of the topic releases them.
+            return false
         }
         return jobs?.removeAll(for: self) ?? true
     }

@@ -31,7 +31,7 @@ extension TopicState {
         agingTime: (Timestamp) -> Timestamp = { _ in Timestamp(.max) }
     ) -> Int {
         guard wantsDeadlines, !limitsWait, deadlines.next != nil else { return 0 }
-        if LimitSweep.holdsExpiry(in: self), LimitSweep.awaitsPass(in: self) { return 0 }
+        if HeldRemovals.mustWait(in: self) { return 0 }
         let gone = removals.committed
         let first = committed.firstSequence
         var count = 0

@@ -54,6 +54,8 @@ extension TopicState {
     public var removalByteCount: Int { removals.byteCount }
     /// The number of removals that are not in the log yet.
     public var removalQueueCount: Int { removals.queueCount }
+    /// The number of removals that are not queued until the limit per subject is enforced.
+    public var heldRemovalCount: Int { held.count }
 
     /// Whether a message exists, taking into account the open chunk and pending deletions.
     public func isLive(_ sequence: Sequence) -> Bool {
@@ -64,7 +66,15 @@ extension TopicState {
     var openFirst: Sequence { max(tail.firstSequence, openChunk.rollup?.sequence ?? .zero) }
 
     /// Queues the removal of a message whose body has `length` bytes, unless it is already deleted.
+    ///
+    /// The removal is held back while it could bring back a replaced message (decision 142).
     public mutating func remove(_ sequence: Sequence, length: UInt32) {
+        guard HeldRemovals.mustWait(in: self) else { return removeAtOnce(sequence, length: length) }
+        if isLive(sequence) { held.add(MessageIndex.Row(sequence: sequence, length: length)) }
+    }
+
+    /// Like ``remove(_:length:)``, for a message whose subject is known to be within its limit.
+    public mutating func removeAtOnce(_ sequence: Sequence, length: UInt32) {
         guard isLive(sequence) else { return }
         removals.add(MessageIndex.Row(sequence: sequence, length: length))
         if Mutant.removedCounts.isOn { return }

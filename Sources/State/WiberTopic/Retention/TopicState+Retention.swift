@@ -140,6 +140,7 @@ extension TopicState {
     mutating func expireBehindPermanent(_ expiry: Timestamp) {
         let permanentCount = deadlines.permanentCount
         guard permanentCount + head.parkedCount > 0, !limitsWait else { return }
+        if HeldRemovals.mustWait(in: self) { return }
         head.drop(before: tail.firstSequence)
         while let row = head.firstUnparked, row.sequence < min(floor, tail.nextSequence),
             isAged(row, expiry), removals.queueCount < Self.removalQueueMax,

@@ -151,7 +151,8 @@ extension TopicState {
         limitSweep.reset()
         head.discard(from: tail.nextSequence)
         let hadDeferred = subjects.stopLeading()
-        let hadRemovals = removals.discard() || hadDeferred
+        let hadRemovals = removals.discard() || hadDeferred || held.count > 0
+        held = HeldRemovals()
         // The rows of messages that were to expire behind a permanent one are gone.
         if hadRemovals, configuration.allowsTimeToLive { head.reset() }
         if hadRemovals || index.map({ $0.next > tail.nextSequence }) == true {

@@ -37,6 +37,7 @@ public struct TopicState {
     @usableFromInline var purgeTarget = Sequence.zero
 
     var removals = Removals()
+    var held = HeldRemovals()
     var unfinishedRollups = UnfinishedRollups()
     var subjects: TopicSubjects
     let rowWatchers = RowWatchers()

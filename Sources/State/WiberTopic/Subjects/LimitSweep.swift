@@ -8,7 +8,7 @@ public import WiberBase
 ///
 /// 2. A chunk has the flag `isSwept` only if no subject exceeds the last logged limit after it.
 ///
-/// A topic with TTLs logs this even without files, because its messages expire only afterwards.
+/// A topic that holds back removals logs this even without files, because they wait for it.
 public struct LimitSweep {
     /// An entry with a limit.
     struct Record {
@@ -107,12 +107,17 @@ public struct LimitSweep {
             && (awaitsPass(in: topic) || topic.hasDeferredRemovals)
     }
 
-    /// Whether messages with a TTL expire only while no subject can exceed its limit.
+    /// Whether TTLs or consumers remove messages, and do so only while no subject has any excess.
     ///
-    /// Imports and a retention hold leave excess all the time, so expiry cannot wait for that.
-    static func holdsExpiry(in topic: borrowing TopicState) -> Bool {
-        topic.deadlineCount > 0 && topic.limitSweep.limit != nil && topic.floor == Sequence(.max)
-            && !topic.configuration.importsMessages
+    /// Imports and a retention hold leave excess all the time, so removals cannot wait for that.
+    static func holdsRemovals(in topic: borrowing TopicState) -> Bool {
+        guard topic.limitSweep.limit != nil, topic.floor == Sequence(.max),
+            !topic.configuration.importsMessages
+        else { return false }
+        // A publish that is refused at the limit replaces nothing.
+        return topic.deadlineCount > 0
+            || topic.configuration.stream.retentionPolicy != .limits
+                && !topic.configuration.stream.discardsNewPerSubject
     }
 
     /// Whether a subject may exceed its limit, and only a pass would find it.
@@ -125,7 +130,7 @@ public struct LimitSweep {
     /// Whether the leader of a topic has a pass to make, or its result to log.
     public static func hasWork(in topic: borrowing TopicState) -> Bool {
         guard let limit = topic.limitSweep.limit, !topic.limitsWait,
-            topic.storedBefore > .zero || holdsExpiry(in: topic)
+            topic.storedBefore > .zero || holdsRemovals(in: topic)
         else { return false }
         guard topic.limitSweep.isEnforced, topic.tail.isSwept else { return true }
         return topic.limitSweep.logged?.limit != limit

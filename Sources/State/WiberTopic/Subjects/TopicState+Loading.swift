@@ -27,15 +27,20 @@ extension TopicState {
     public var hasDeferredRemovals: Bool { !subjects.deferred.isEmpty }
 
     /// Whether a rollup that this leader has acknowledged may have removals that are not in the log.
-    public var owesRemovals: Bool { removalQueueCount > 0 || subjects.deferred.hasRollups }
+    public var owesRemovals: Bool {
+        removalQueueCount + held.count > 0 || subjects.deferred.hasRollups
+    }
 
     /// Whether ``continueSubjectWork(now:most:)`` has anything to do.
-    public var hasSubjectWork: Bool { hasDeferredRemovals || subjects.loader?.isInUse == true }
+    public var hasSubjectWork: Bool {
+        hasDeferredRemovals || held.count > 0 || subjects.loader?.isInUse == true
+    }
 
     /// Continues large rollups and limits for about `most` steps, and drops abandoned loads.
     public mutating func continueSubjectWork(now: Instant, most: Int) {
         if let loader = subjects.loader { loader.expire(at: now, in: &subjects.index) }
         DeferredRemovals.advance(in: &self, most: most)
+        HeldRemovals.release(in: &self)
     }
 
     /// The approximate work of ``checkSubjects()``, in entries.

@@ -6,14 +6,20 @@ import WiberShardContext
 @Suite("Values that are replaced while the subject index loads (decision 142)")
 struct ReplacedValueTests {
     /// A node that has just restarted with slow reads, and whose subjects `s.n` have the message n.
-    private func loadingNode(_ settings: String = "") -> NodeHarness {
+    ///
+    /// If it `acknowledges`, a worker of its consumer has taken all of these messages.
+    private func loadingNode(_ settings: String = "", acknowledges: Bool = false) -> NodeHarness {
         let harness = NodeHarness.single(#""max_msgs_per_subject":1\#(settings)"#) {
             $0.limits.checksConsistency = false
             $0.log.segmentSize = 1 << 20
         }
+        if acknowledges {
+            harness.addConsumer(more: #""ack_wait":3600000000000,"max_ack_pending":-1"#)
+        }
         for start in stride(from: 1, to: 3_000, by: 500) {
             harness.store(subjects: (start..<start + 500).map { "s.\($0)" })
         }
+        if acknowledges { Worker(harness, on: 0).take(3_000) }
         harness.run(for: .seconds(2))
         harness.kill(0)
         harness.slowReads = .seconds(2)
@@ -44,5 +50,17 @@ struct ReplacedValueTests {
         let reply = harness.publish(harness.natsClient(0), "s.7", "Nats-TTL: 1s")
         #expect(reply.number(of: "seq") == 3_001)
         expectEmpty("s.7", harness)
+    }
+
+    @Test(arguments: ["workqueue", "interest"])
+    func `acknowledging the new value leaves the subject empty`(policy: String) {
+        let harness = loadingNode(#","retention":"\#(policy)""#, acknowledges: true)
+        #expect(harness.publish(harness.natsClient(0), "s.7").number(of: "seq") == 3_001)
+        let worker = Worker(harness, on: 0)
+        worker.pull("1")
+        #expect(worker.waitForMessages(1, within: .seconds(30)) && worker.sequences == [3_001])
+        worker.send(worker.ackSubjects.map { worker.request($0, "+ACK") }.joined())
+        expectEmpty("s.7", harness)
+        #expect(worker.confirmations == 1)
     }
 }

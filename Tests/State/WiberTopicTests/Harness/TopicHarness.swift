@@ -154,7 +154,7 @@ struct TopicHarness {
         if Bool.random(using: &random) {
             guard let row = replicas[leader].live.randomElement(using: &random) else { return }
             guard row.sequence < replicas[leader].topic.floor else { return }
-            replicas[leader].topic.remove(row.sequence, length: UInt32(row.length))
+            replicas[leader].topic.removeAtOnce(row.sequence, length: UInt32(row.length))
             replicas[leader].asked.insert(row.sequence)
         } else if replicas[leader].topic.isIndexComplete {
             let last = replicas[leader].topic.tail.nextSequence

@@ -45,6 +45,7 @@ final class ReplacedMessages {
     /// The removals keep their order in the log, so they need not be committed first.
     func remove(_ slot: GroupSlot) -> Bool {
         if case .done = stage { return true }
+        if groups.withTopic(slot, { $0.enforcesFormerLimit }) { return false }
         let mayHaveExcess = groups.withTopic(slot) {
             $0.isLive(sequence) && LimitSweep.mayHaveExcess(in: $0)
         }

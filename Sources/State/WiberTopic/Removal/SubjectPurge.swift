@@ -41,6 +41,8 @@ public struct SubjectPurge: Equatable, Sendable {
     public var keep: UInt64
     /// Whether messages under a retention hold count toward `keep`, as they do for a limit.
     var countsHeld = false
+    /// Subjects without a message from this sequence on are skipped, which needs a `keep` above 0.
+    var activeFrom = Sequence.zero
 
     /// Creates a request from its fields.
     public init(pattern: [UInt8], before: Sequence, keep: UInt64) {
@@ -104,6 +106,9 @@ public struct SubjectPurge: Equatable, Sendable {
             }
             if progress.spared.subject != part.subject { progress.spared = (part.subject, 0) }
             var rows = part.rows
+            if progress.spared.count == 0, let newest = rows.last, newest.sequence < activeFrom {
+                return .nextSubject
+            }
             while progress.spared.count < keep, let row = rows.popLast() {
                 guard !removals.isGone(row.sequence) else { continue }
                 progress.spared.count += 1

@@ -182,6 +182,7 @@ extension TopicState {
             }
         }
         subjects.count(steps: steps)
+        FormerLimits.didSweep(&self)
         noteIndexMemory()
         return visited
     }

@@ -66,6 +66,7 @@ extension TopicState {
             addOpen(body, sequence, UInt32(clamping: length), rollup)
         } else if configuration.retention.maxPerSubject != nil {
             didLeaveExcess()
+            FormerLimits.didSkipLimit(at: sequence, in: &self)
         }
         return .accepted(sequence, time)
     }
@@ -149,6 +150,7 @@ extension TopicState {
         openChunk.discard()
         ids.discardOpen()
         limitSweep.reset()
+        formerLimits = FormerLimits()
         head.discard(from: tail.nextSequence)
         let hadDeferred = subjects.stopLeading()
         let hadRemovals = removals.discard() || hadDeferred || held.count > 0

@@ -49,6 +49,7 @@ public struct TopicState {
     var tailID = LastID()
     var rate = RateMeter()
     var limitSweep = LimitSweep()
+    var formerLimits = FormerLimits()
     /// An upper bound on the timestamp of the last message with an event time, if known.
     var lastEventStamp: Timestamp?
 
@@ -81,6 +82,7 @@ public struct TopicState {
         }
         // The primary has run the repeating schedules since this node was elected.
         if configuration.hasStoredSettings { deadlines.skipSchedules(to: tail.lastTime) }
+        FormerLimits.willAdopt(new, in: &self)
         configuration = new
         // These messages expire again, with their markers, once the topic is active.
         if new.isInert { markers = MarkerChecks() }

@@ -13,7 +13,8 @@ struct HeldRemovals {
 
     /// Whether a removal must wait, unless the excess of its subject is known to be gone.
     static func mustWait(in topic: borrowing TopicState) -> Bool {
-        LimitSweep.holdsRemovals(in: topic) && LimitSweep.awaitsPass(in: topic)
+        topic.enforcesFormerLimit
+            || LimitSweep.holdsRemovals(in: topic) && LimitSweep.awaitsPass(in: topic)
     }
 
     mutating func add(_ row: MessageIndex.Row) { rows.append(row) }

@@ -24,7 +24,10 @@ extension TopicState {
     }
 
     /// Whether rollups or limits continue in the background.
-    public var hasDeferredRemovals: Bool { !subjects.deferred.isEmpty }
+    public var hasDeferredRemovals: Bool { !subjects.deferred.isEmpty || !formerLimits.isEmpty }
+
+    /// Whether replaced messages are still being deleted for a limit that has since changed.
+    public var enforcesFormerLimit: Bool { !formerLimits.isEmpty }
 
     /// Whether a rollup that this leader has acknowledged may have removals that are not in the log.
     public var owesRemovals: Bool {
@@ -40,6 +43,7 @@ extension TopicState {
     public mutating func continueSubjectWork(now: Instant, most: Int) {
         if let loader = subjects.loader { loader.expire(at: now, in: &subjects.index) }
         DeferredRemovals.advance(in: &self, most: most)
+        if most > 0 { FormerLimits.advance(in: &self) }
         HeldRemovals.release(in: &self)
     }
 

@@ -28,12 +28,12 @@ struct ReplacedValueTests {
         return harness
     }
 
-    private func expectEmpty(_ subject: String, _ harness: NodeHarness) {
+    private func expectEmpty(_ subject: String, _ harness: NodeHarness, messages: UInt64 = 2_999) {
         harness.slowReads = nil
         harness.run(for: .seconds(8))
         let response = harness.streams("MSG.GET.S", #"{"last_by_subj":"\#(subject)"}"#)
         #expect(response.number(of: "code") == 404, "\(response)")
-        #expect(harness.streams("INFO.S").number(of: "messages") == 2_999)
+        #expect(harness.streams("INFO.S").number(of: "messages") == messages)
     }
 
     @Test(arguments: [true, false])
@@ -50,6 +50,20 @@ struct ReplacedValueTests {
         let reply = harness.publish(harness.natsClient(0), "s.7", "Nats-TTL: 1s")
         #expect(reply.number(of: "seq") == 3_001)
         expectEmpty("s.7", harness)
+    }
+
+    @Test(arguments: [5, -1])
+    func `a higher limit does not bring back the old value`(limit: Int) {
+        let harness = loadingNode()
+        let client = harness.natsClient(0)
+        #expect(harness.publish(client, "s.7").number(of: "seq") == 3_001)
+        let settings = #""num_replicas":1,"max_msgs_per_subject":\#(limit)"#
+        #expect(!harness.configure("UPDATE", settings).contains(#""error""#))
+        #expect(harness.publish(client, "s.8").number(of: "seq") == 3_002)
+        let request = #"{"seq":3001,"no_erase":true}"#
+        #expect(harness.streams("MSG.DELETE.S", request).contains(#""success":true"#))
+        // Both messages of `s.8` stay.
+        expectEmpty("s.7", harness, messages: 3_000)
     }
 
     @Test(arguments: ["workqueue", "interest"])

@@ -48,6 +48,8 @@ final class BacklogSearch: Job {
     private var coverage = Coverage.unknown
     private var indexSteps = 0
     private var isLong = false
+    /// Whether the consumer has got a ``SpareMatch``, and so is sure to deliver a message.
+    private var hasKeptMatch = false
     /// Tells whether the client that has created the consumer no longer waits for the response.
     var hasCreatorLeft: (() -> Bool)?
     /// The sequences that are being searched.
@@ -94,11 +96,46 @@ final class BacklogSearch: Job {
     /// A watcher or a key list waits for a message that says "0 pending", unless the response says
     /// so. Its consumer must therefore be sure to deliver at least one.
     var allowsEstimate: Bool {
-        // Without the index, this search may yet refuse the consumer for lack of memory.
-        guard isLong, !(hasReadLatest && wantsLatest && isPerSubject) else { return false }
-        if case .checking = coverage { return false }
+        guard hasUpperBound else { return false }
+        if needsSpareMatch { return hasKeptMatch }
         return consumer.dispatcher.foundCount > 0 || indexSearch?.count ?? 0 > 0
             || consumer.definition.configuration.ackPolicy != .none
+    }
+
+    /// Whether the search is long, and its results so far are matches of a consumer that will stay.
+    private var hasUpperBound: Bool {
+        if case .checking = coverage { return false }
+        // Without the index, this search may yet refuse the consumer for lack of memory.
+        return isLong && !(hasReadLatest && wantsLatest && isPerSubject)
+    }
+
+    /// Whether the consumer may be a watcher, whose first pass depends on the response.
+    private var needsSpareMatch: Bool {
+        (consumer.isNew || hasKeptMatch) && consumer.definition.configuration.ackPolicy == .none
+            && !consumer.definition.configuration.isDurable
+    }
+
+    /// Gives a watcher a copy of an undelivered match, and returns `false` to wait for the disk.
+    private func keepSpareMatch() -> Bool {
+        guard hasUpperBound, needsSpareMatch, consumer.scanPosition != nil,
+            consumer.dispatcher.spare == nil
+        else { return true }
+        let found = [consumer.dispatcher.firstFound, indexSearch?.anyResult].compactMap { $0 }
+        guard let match = found.first(where: { consumer.host.firstKept(from: $0) == $0 }) else {
+            return true
+        }
+        guard var cursor = context.cache.cursor(at: match, slot, readsAhead: false, for: self)
+        else {
+            return false
+        }
+        cursor.move(to: match)
+        _ = cursor.withMessage(of: slot, in: groups) { message in
+            guard !consumer.host.isForAnotherConsumer(message) else { return }
+            context.scheduler.charge(bytes: message.length)
+            consumer.dispatcher.spare = SpareMatch(message)
+            hasKeptMatch = true
+        }
+        return true
     }
 
     /// Ends the search, and releases its memory.
@@ -124,6 +161,7 @@ final class BacklogSearch: Job {
         } else if !filters.memory.hasSpare, !filters.allowsOverdraft(of: consumer) {
             return retryLater()
         }
+        guard keepSpareMatch() else { return }
         var (steps, isWaiting) = (0, false)
         while steps < Self.runSteps, !isWaiting, consumer.needsSearch {
             let taken = advance(most: Self.runSteps - steps)

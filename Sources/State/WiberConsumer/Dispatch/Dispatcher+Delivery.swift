@@ -103,6 +103,7 @@ extension Dispatcher {
             let steps = pulls.steps
             if let stop = obstacle(pass, host) { return stop }
             pass.budget -= 16 * (pulls.steps - steps)
+            if spare != nil, SpareMatch.send(from: &self, &pass, host) { continue }
             let step = nextStep(&pass, host)
             if !perform(step, &pass, host) { return .reading }
         }
@@ -370,7 +371,7 @@ extension Dispatcher {
         )
     }
 
-    private mutating func didSend(
+    mutating func didSend(
         _ delivery: Delivery,
         size: Int,
         wasReserved: Bool,
@@ -379,6 +380,7 @@ extension Dispatcher {
     ) {
         pass.budget -= size + 32
         lastDelivery = pass.now
+        if let kept = spare?.sequence, kept <= delivery.sequence { spare = nil }
         if wasReserved {
             reservations.popFirst()
             reservations.lastUse = pass.now

@@ -13,6 +13,8 @@ extension Dispatcher {
 
     /// The number of unread matches that a filtered consumer has found so far.
     public var foundCount: UInt64 { backlog?.count ?? 0 }
+    /// The first of these matches.
+    public var firstFound: Sequence? { backlog?.candidates.first }
 
     /// Starts afresh with the current settings, if there is anything to schedule.
     mutating func restartScheduling(_ host: any DispatchHost) {

@@ -30,6 +30,8 @@ public struct Dispatcher {
     public internal(set) var deadline = Instant.distantFuture
     /// The result of the last run.
     public internal(set) var stop = DeliveryStop.notStarted
+    /// The message to deliver if a scan ends without a match that still exists.
+    public var spare: SpareMatch?
 
     var tracker: ProgressTracker
     /// The matching messages, or `nil` without a filter.
@@ -97,10 +99,11 @@ public struct Dispatcher {
     /// An estimate of the memory that the consumer uses, in bytes.
     public var memoryBytes: Int {
         let own = tracker.memoryBytes + pulls.memoryBytes + redelivery.schedule.memoryBytes
+        let spareBytes = spare?.memoryBytes ?? 0
         return own + (backlog?.memoryBytes ?? 0)
             + (order?.memoryBytes ?? 0) + (keys?.scheduler.memoryBytes ?? 0) + redelivery.dueCount
             * 8
-            + Int(reservations.count) * 8 + (sizes?.memoryBytes ?? 0)
+            + Int(reservations.count) * 8 + (sizes?.memoryBytes ?? 0) + spareBytes
     }
 
     /// Returns the number of waiting pull requests that were looked at since the last call.
@@ -306,6 +309,7 @@ public struct Dispatcher {
     private mutating func restartScan(_ host: any DispatchHost) {
         let marks = tracker.progress.marks
         sizes = nil
+        spare = nil
         guard !configuration.filters.isEmpty else {
             backlog = nil
             return

@@ -63,6 +63,8 @@ public struct MessageSearch {
     public var pendingRead: IndexRead? { cursor?.pendingRead }
     /// The number of results that have been found and not taken.
     public var count: Int { snapshot?.newest.count ?? (best == nil ? found.count : 1) }
+    /// One of the results, unless there is none or the search is a snapshot.
+    public var anyResult: Sequence? { best ?? (found.count > 0 ? highest : nil) }
     /// The approximate memory for the results and for unvisited rows, in bytes.
     public var byteCount: Int { found.byteCount + (cursor?.byteCount ?? 0) }
 

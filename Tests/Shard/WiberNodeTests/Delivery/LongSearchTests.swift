@@ -82,6 +82,20 @@ struct LongSearchTests {
         #expect(harness.run { node?.runningConsumer("D", of: id) != nil })
         harness.handle(0, .closed(leaver.client.connection, wasReset: true))
         #expect(harness.run(within: .seconds(1)) { node?.runningConsumer("D", of: id) == nil })
+
+        expectEndOfFirstPassAfterPurge(watcher, harness)
+    }
+
+    /// Purges all matches of a watcher that has got an estimate, before it subscribes.
+    private func expectEndOfFirstPassAfterPurge(_ watcher: String, _ harness: NodeHarness) {
+        let push = #""deliver_subject":"keys","inactive_threshold":60000000000"#
+        let created = create("E", watcher + #","filter_subject":"s.>",\#(push)"#, harness)
+        #expect(created.response.contains(#""wiber_pending_is_estimate":true"#))
+        #expect(harness.streams("PURGE.S").contains(#""success":true"#))
+        let client = Worker(harness, on: 0)
+        client.send("SUB keys 2\r\n")
+        #expect(client.waitForMessages(1))
+        #expect(client.ackSubjects.map { $0.hasSuffix(".0") } == [true])
     }
 
     @Test func `a list has only as many consumers as its client wants`() {

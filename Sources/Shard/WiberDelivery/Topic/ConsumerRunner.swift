@@ -111,6 +111,7 @@ package final class ConsumerRunner: Job {
         if problem != nil, info.condition == .delivering { info.condition = .archiveUnreadable }
         meter.explain(&info, of: dispatcher, topic: topic.flow.inflow, host)
         info.activity?.archiveProblem = problem ?? ""
+        if topic.hasSessions, info.waiting == 0 { info.activity?.isStuck = false }
         return info
     }
 

@@ -237,6 +237,9 @@ package final class TopicConsumers {
 
     // MARK: Requests of consumers
 
+    /// Whether the consumers are MQTT sessions, which normally queue messages for absent devices.
+    var hasSessions: Bool { TopicKind(name: groups[slot].configuration.name) == .mqtt }
+
     /// Whether deliveries may go on.
     ///
     /// They stop after the last state entry of a handover.

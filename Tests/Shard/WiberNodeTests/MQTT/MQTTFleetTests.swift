@@ -44,6 +44,18 @@ struct MQTTFleetTests {
         #expect(crowded.runs <= alone.runs + 10 && crowded.work < 3 * alone.work / 2)
     }
 
+    @Test func `an absent device with a queue is not stuck`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        Device("absent", harness).connect(to: 0).subscribe("a").disconnect()
+        let sender = harness.device("sender")
+        sender.publish("a", "kept")
+        sender.disconnect()
+        harness.run(for: .seconds(75))
+        let list = harness.consumerAPI("LIST.$MQTT_msgs", #"{"wiber_explain":true}"#)
+        #expect(list.number(of: "num_pending") == 1)
+        #expect(list.contains(#""is_stuck":false"#), "\(list)")
+    }
+
     @Test func `a queued message is deleted when it expires`() {
         let harness = NodeHarness.mqtt()
         let absent = Device("absent", harness).connect(to: 0).subscribe("a")

@@ -1,6 +1,7 @@
-/// Aligned columns that fit 100 characters.
+/// Aligned columns, which fit 100 characters on a terminal.
 ///
-/// A cell that is too long continues on the following lines, unless its column is a summary.
+/// There, a cell that is too long continues on the following lines, unless its column is a summary.
+/// A pipe or a file gets each row in full on one line, so that a search finds every name.
 package struct Table {
     /// How a column is aligned, and whether it may be narrowed.
     package enum Column {
@@ -31,13 +32,20 @@ package struct Table {
         self.indent = indent
     }
 
-    /// The aligned text, without line feeds.
-    package var lines: [String] {
+    /// The aligned text for standard output, without line feeds.
+    package var lines: [String] { lines(forTerminal: Terminal.isOutputInteractive) }
+
+    /// Returns the aligned text, whose cells are wrapped or cut off only for a terminal.
+    package func lines(forTerminal: Bool) -> [String] {
         let cells = rows.map { row in
             columns.indices.map { $0 < row.count ? Terminal.safe(row[$0]) : "" }
         }
-        let widths = widths(of: cells)
-        return cells.flatMap { lines(of: $0, widths: widths) }
+        // A longer cell shifts the rest of its own row, and does not widen all other rows.
+        let longest = columns.indices.map { column in
+            min(Self.widthMax, cells.map { $0[column].count }.max() ?? 0)
+        }
+        let widths = forTerminal ? narrowed(longest) : longest
+        return cells.flatMap { lines(of: $0, widths: widths, wraps: forTerminal) }
     }
 
     /// Writes the table to standard output, unless it has no rows.
@@ -46,10 +54,8 @@ package struct Table {
     }
 
     /// Starts from the longest cell of each column, and narrows the widest text until all fit.
-    private func widths(of cells: [[String]]) -> [Int] {
-        var widths = columns.indices.map { column in
-            min(Self.widthMax, cells.map { $0[column].count }.max() ?? 0)
-        }
+    private func narrowed(_ longest: [Int]) -> [Int] {
+        var widths = longest
         let available = Self.widthMax - indent - Self.gap.count * (columns.count - 1)
         for column in columns.indices where columns[column] == .summary {
             let rest: Int = available - widths.reduce(0, +) + widths[column]
@@ -65,9 +71,10 @@ package struct Table {
         return widths
     }
 
-    private func lines(of row: [String], widths: [Int]) -> [String] {
+    private func lines(of row: [String], widths: [Int], wraps: Bool) -> [String] {
         let pieces: [[String]] = columns.indices.map { column in
             let cell = row[column]
+            guard wraps else { return [cell] }
             let width = widths[column]
             switch columns[column] {
             case .text: return Self.wrap(cell, to: width)

@@ -12,6 +12,9 @@ package enum Terminal {
     /// Whether standard error is a terminal.
     package static var isInteractive: Bool { isatty(STDERR_FILENO) == 1 }
 
+    /// Whether standard output is a terminal.
+    static var isOutputInteractive: Bool { isatty(STDOUT_FILENO) == 1 }
+
     /// Writes a line to standard error.
     package static func printError(_ text: String) {
         try? FileHandle.standardError.write(contentsOf: Data((text + "\n").utf8))

@@ -70,7 +70,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `tables fit 100 columns with the longest name and many tags`() throws {
+        @Test func `tables fit 100 columns on a terminal, and split no name in a pipe`() throws {
             let tags = (1...12).map { "rack-\($0):a-rather-long-value" }
             let cluster = try Cluster.started(
                 nodes: 5,
@@ -84,7 +84,9 @@ extension EndToEnd {
                 try node.run("cluster status --json").output.ranges(of: "rack-12:").count == 5
             }
             for words in ["topic ls", "topic info \(name)", "cluster status"] {
-                let output = try node.run(words).output
+                #expect(try node.run(words).output.contains(name), "\(words)")
+                let arguments = words.split(separator: " ").map(String.init) + node.serverOption
+                let output = try PseudoTerminal(arguments).finalScreen()
                 #expect(output.split(separator: "\n").allSatisfy { $0.count <= 100 }, "\(output)")
                 let shown = output.matches(of: /(?m)(?:^|\s)(q+)/).map(\.1.count).reduce(0, +)
                 #expect(shown == name.count, "\(output)")

@@ -48,6 +48,19 @@ final class PseudoTerminal {
         }
     }
 
+    /// Waits until the process has exited, and returns all that it has shown.
+    func finalScreen() throws -> String {
+        try eventually("the command exits") {
+            let isRunning = process.isRunning
+            var buffer = [UInt8](repeating: 0, count: 4_096)
+            while case let count = read(controller, &buffer, buffer.count), count > 0 {
+                received += buffer.prefix(count)
+            }
+            return !isRunning
+        }
+        return screen.replacing("\r\n", with: "\n")
+    }
+
     /// Closes the terminal, and sends the SIGHUP that a shell would pass on.
     func hangUp() {
         // The descriptor stays valid for `deinit`.

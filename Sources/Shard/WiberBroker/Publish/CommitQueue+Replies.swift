@@ -12,7 +12,7 @@ extension CommitQueue {
     private static let accountFullText =
         ErrorCode.accountFullText
         + ": its topics have reached its limit on storage. The message was not stored. Purge messages, or raise max_disk or max_memory."
-        + " If a purge does not help, shorten the deduplication window, which keeps deleted messages."
+        + " Message IDs and consumers count too: `wiber doctor` names what holds the space."
 
     private static let badSubjectText =
         "\(Header.expectedSubject) must be a valid subject, and requires"
@@ -112,6 +112,13 @@ extension CommitQueue {
         }
         let (unit, maximum) =
             kind == .quotaOfMessages ? ("messages", quota.messages) : ("bytes", quota.bytes)
+        if let target = groups.delayTarget(of: slot) {
+            let name = groups[target].configuration.name
+            return
+                "maximum \(unit) exceeded: the delayed messages of topic \(name) have reached its"
+                + " limit on \(unit). The message was not stored. Cancel delayed messages, or raise"
+                + " the topic's limit or quota with `wiber topic edit \(name)`."
+        }
         let limit = maximum.map { "at most \($0) \(unit)" } ?? "no more \(unit)"
         return
             "maximum \(unit) exceeded: the quota of topic \(name) allows \(limit). The"

@@ -249,11 +249,12 @@ final class PublishRewriter {
     /// Returns the rules for the messages of a delay queue; `nil` if its target is missing.
     func delayRules(_ slot: GroupSlot) -> DelayRules? {
         guard let target = groups.delayTarget(of: slot) else { return nil }
-        var usage = groups.withTopic(slot) { $0.admittedUsage }
+        let waiting = groups.withTopic(slot) { $0.admittedUsage }
+        var usage = waiting
         if !groups[target].configuration.quota.isUnlimited, let report = reports.current(target) {
             usage = (usage.messages &+ report.messages, usage.bytes &+ report.bytes)
         }
-        return DelayRules(target: groups[target].configuration, usage: usage)
+        return DelayRules(target: groups[target].configuration, usage: usage, waiting: waiting)
     }
 
     private func delay(
@@ -272,6 +273,8 @@ final class PublishRewriter {
         // The same subject shows that the publisher has the permission for the old message.
         let old = try message(sequence, slot)
         if let old, old.withBody({ self.subject(of: $0, slot) }) == rewrite.subject {
+            let growth = body.payload.count + (body.headers?.count ?? 0) - old.length
+            if growth > 0 { try rules.checkGrowth(by: UInt64(growth)) }
             rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
             try old.withBody { old throws(PublishRefusal) in
                 try DelayRules.keepID(of: old, at: sequence, in: &rewrite)

@@ -15,6 +15,8 @@ struct DelayRules {
     let target: TopicConfiguration
     /// The messages of the target and of its queue together.
     let usage: (messages: UInt64, bytes: UInt64)
+    /// The messages of the queue alone.
+    let waiting: (messages: UInt64, bytes: UInt64)
 
     /// Returns the ID that `Wiber-Replaces` names, which is zero if it is not a number.
     static func replaced(by body: MessageBody) -> Sequence? {
@@ -91,13 +93,20 @@ struct DelayRules {
         if Self.replaced(by: body) == nil { try checkQuota(length: body.encodedLength) }
     }
 
-    /// Refuses another message of `length` bytes, unless it fits the target's quota.
+    /// Refuses another message of `length` bytes, unless it fits the target's limits.
     func checkQuota(length: Int) throws(PublishRefusal) {
-        if usage.messages >= target.quota.messages ?? .max {
-            throw PublishRefusal(.quotaOfMessages)
-        }
-        let size = target.stream.size(messages: 1, bodies: UInt64(length))
-        if usage.bytes &+ size > target.quota.bytes ?? .max { throw PublishRefusal(.quotaOfBytes) }
+        // Retention makes space among the target's own messages, but never deletes a waiting one.
+        guard usage.messages < target.quota.messages ?? .max,
+            waiting.messages < target.retention.maxMessages ?? .max
+        else { throw PublishRefusal(.quotaOfMessages) }
+        try checkGrowth(by: target.stream.size(messages: 1, bodies: UInt64(length)))
+    }
+
+    /// Refuses more waiting bytes, unless they fit the target's limits.
+    func checkGrowth(by bytes: UInt64) throws(PublishRefusal) {
+        guard usage.bytes &+ bytes <= target.quota.bytes ?? .max,
+            waiting.bytes &+ bytes <= target.retention.maxBytes ?? .max
+        else { throw PublishRefusal(.quotaOfBytes) }
     }
 
     private static func due(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Timestamp

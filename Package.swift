@@ -256,8 +256,8 @@ targets += folder(
         pure(
             "WiberReplica",
             [
-                "WiberBase", "WiberDedup", "WiberIndexFiles", "WiberLog", "WiberPeerProtocol",
-                "WiberRaft",
+                "WiberAuth", "WiberBase", "WiberDedup", "WiberIndexFiles", "WiberLog",
+                "WiberPeerProtocol", "WiberRaft",
                 "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic",
                 "WiberTransport",
             ]

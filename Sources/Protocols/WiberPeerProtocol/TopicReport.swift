@@ -42,6 +42,9 @@ public struct TopicReport: Sendable, Equatable {
     public var trimmed = LogIndex.zero
     /// The number of consumers.
     public var consumers: UInt32 = 0
+    /// The disk space that the topic takes on the leader.
+    public var disk = DiskUse()
+
     /// The status of each replica.
     public var replicas: [Replica]
     /// The progress of the topic's mirror or sources.
@@ -100,6 +103,7 @@ public struct TopicReport: Sendable, Equatable {
         bytes.appendInteger(firstTime.rawValue)
         bytes.appendInteger(trimmed.rawValue)
         bytes.appendInteger(consumers)
+        disk.encode(into: &bytes)
         bytes.append(UInt8(clamping: replicas.count))
         for replica in replicas {
             bytes.appendInteger(replica.node.rawValue)
@@ -127,6 +131,7 @@ public struct TopicReport: Sendable, Equatable {
         report.firstTime = try reader.identifier()
         report.trimmed = try reader.identifier()
         report.consumers = try reader.integer()
+        report.disk = try DiskUse.decode(&reader)
         let count = try reader.integer(UInt8.self)
         guard count <= replicasMax else { throw .invalid(field: "replicas", value: UInt64(count)) }
         for _ in 0..<count {

@@ -15,8 +15,7 @@ package import WiberTransport
 package final class Broker {
     private let groups: GroupTable
     private let topics: TopicWriter
-    private let commands: CommandRouter
-    private let quotas: AccountQuotas
+    private let cluster: Cluster
     private let admission: PublishAdmission
     private let restorer: Restorer
     private let outlines: OutlineImporter
@@ -67,24 +66,24 @@ package final class Broker {
         )
         groups = replicas.groups
         topics = lower.topics
-        commands = cluster.commands
-        quotas = cluster.quotas
+        self.cluster = cluster
         commits = CommitQueue(lower)
         consumerLog = ConsumerLog(lower)
         logFences = LogFences(lower, commits, consumerLog)
         indexFlags = IndexFlagWriter(lower, commits, consumerLog)
         idle = IdleExpiry(lower, commits)
-        admission = PublishAdmission(lower, commits, consumerLog, idle)
+        let reclaim = ReclaimPolicy(lower)
+        admission = PublishAdmission(lower, commits, consumerLog, idle, reclaim)
         publisher = Publisher(lower, commits, idle, admission)
         internalPublisher = InternalPublisher(groups, transport.clients, publisher)
         autoCreation = TopicAutoCreation(lower, publisher)
         timeEntries = TimeEntryWriter(lower, commits)
-        backups = Backups(lower, consumerLog)
+        backups = Backups(lower, consumerLog, reclaim)
         archiver = Archiver(lower, consumerLog)
         deletedTopics = DeletedTopicCollector(lower)
         let markers = MarkerWriter(lower, commits, admission)
-        retention = Retention(lower, commits, consumerLog, backups, markers)
-        relocator = Relocator(lower, commits, consumerLog)
+        retention = Retention(lower, commits, consumerLog, backups, markers, reclaim)
+        relocator = Relocator(lower, commits, consumerLog, backups.finishedJobs, reclaim)
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, consumerLog)
         subjectCaches = SubjectCacheSweeper(lower)
@@ -102,7 +101,16 @@ package final class Broker {
         jobStore = JobStore(lower, commits, consumerLog, retention, backups.finishedJobs)
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission, validator)
-        commands.rules.refusalOfImport = { [unowned validator] in validator.refusal(of: $0) }
+        answerLowerLayers(lower)
+    }
+
+    /// Sets the closures through which earlier components ask later ones.
+    private func answerLowerLayers(_ lower: BrokerDependencies) {
+        cluster.diskUsage.measureConsumers = { [unowned consumerLog] in consumerLog.stateBytes($0) }
+        lower.repair.holdDeleted { [unowned backups] in backups.finishedJobs.firstHeld($0) }
+        cluster.commands.rules.refusalOfImport = { [unowned validator] in
+            validator.refusal(of: $0)
+        }
         cluster.reports.describeArchive = { [unowned archiver] in archiver.status($0) }
         cluster.readiness.isLoading = {
             [unowned consumerLog, groups = lower.replicas.groups] slot in
@@ -117,7 +125,7 @@ package final class Broker {
 
     /// The components with state for each topic that other targets cannot name.
     package var privateComponents: [any TopicComponent] {
-        [admission, restorer, outlines, timers, schedules, indexFlags]
+        [admission, restorer, outlines, timers, schedules, indexFlags, retention.policy]
     }
 
     // MARK: - Group events
@@ -150,7 +158,7 @@ package final class Broker {
         if groups[slot].isLeader { retention.loadHead(slot) }
         commits.answerWaiters(slot)
         purger.answerPurges(slot)
-        quotas.didCommit(in: slot)
+        cluster.quotas.didCommit(in: slot)
         schedules.didCommit(in: slot)
         archiver.didCommit(in: slot)
     }
@@ -186,7 +194,7 @@ package final class Broker {
         guard let command = try? TopicCommand.decode(bytes) else {
             let text =
                 "The leader does not support this command. It may be running an older version."
-            return commands.refuse(origin, .unsupported, text)
+            return cluster.commands.refuse(origin, .unsupported, text)
         }
         if case .importBlock(let block) = command {
             let isStandby = groups[slot].configuration.hasStoredSettings
@@ -194,7 +202,7 @@ package final class Broker {
                 ? outlines.begin(block, slot, origin) : restorer.begin(block, slot, origin)
         }
         guard let isSchedule = schedules.isTarget(of: command, slot) else {
-            return commands.answer(origin, .notNow)
+            return cluster.commands.answer(origin, .notNow)
         }
         guard !isSchedule else {
             let text = "This message is a schedule. Delete it with `wiber schedule rm`."

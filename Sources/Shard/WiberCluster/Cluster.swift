@@ -23,6 +23,7 @@ package final class Cluster {
     package let leadership: Leadership
     package let firstElection: FirstElection
     package let placement: TopicPlacement
+    package let diskUsage: DiskUsage
     package let reports: TopicReports
     package let quotas: AccountQuotas
     package let barrier: ApplyBarrier
@@ -76,8 +77,9 @@ package final class Cluster {
         leadership = Leadership(lower, meta)
         firstElection = FirstElection(lower, topicSync)
         placement = TopicPlacement(lower, meta)
-        reports = TopicReports(lower, meta, leadership)
-        quotas = AccountQuotas(lower, meta, reports)
+        diskUsage = DiskUsage(lower)
+        reports = TopicReports(lower, meta, leadership, diskUsage)
+        quotas = AccountQuotas(lower, meta, reports, diskUsage)
         barrier = ApplyBarrier(lower, meta)
         commands = CommandRouter(
             lower,

@@ -13,6 +13,7 @@ package final class TopicReports: TopicComponent {
     private let links: PeerTransport
     private let groups: GroupTable
     private let leadership: Leadership
+    private let usage: DiskUsage
     package let troubles: TopicTroubles
 
     private static let idleInterval = Instant.Span.seconds(10)
@@ -38,13 +39,19 @@ package final class TopicReports: TopicComponent {
         var isNewLeader = false
     }
 
-    init(_ lower: ClusterDependencies, _ meta: MetaStore, _ leadership: Leadership) {
+    init(
+        _ lower: ClusterDependencies,
+        _ meta: MetaStore,
+        _ leadership: Leadership,
+        _ usage: DiskUsage
+    ) {
         troubles = TopicTroubles(lower)
         shard = lower.shard
         peers = lower.transport.peers
         links = lower.transport.links
         groups = lower.replicas.groups
         self.leadership = leadership
+        self.usage = usage
     }
 
     // MARK: Sending
@@ -225,6 +232,7 @@ package final class TopicReports: TopicComponent {
         report.firstTime = firstTime(slot) ?? .zero
         report.trimmed = group.raft?.log.base.index ?? .zero
         report.consumers = states[slot].consumerCount
+        report.disk = usage.local(slot)
         report.origins = describeOrigins(slot)
         report.archive = describeArchive(slot)
         report.trouble = troubles.trouble(slot)

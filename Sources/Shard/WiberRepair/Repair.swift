@@ -54,6 +54,11 @@ package final class Repair {
         compactor.delegate = delegate
     }
 
+    /// Sets the source of the first sequence whose deleted body only an erasure may drop.
+    package func holdDeleted(from firstHeld: @escaping (GroupSlot) -> Sequence) {
+        compactor.firstHeld = firstHeld
+    }
+
     /// Starts the repair of the groups that are impaired at startup.
     package func begin(impaired: [GroupID]) {
         for group in impaired {

@@ -32,12 +32,12 @@ package final class Replicas {
         groups = GroupTable(lower, seed: seed)
         clocks = TopicClocks(lower, groups)
         consensus = RaftDriver(lower, groups, clocks)
-        ids = IDStore(lower, groups)
+        readIndex = ReadIndex(lower, groups, consensus)
+        ids = IDStore(lower, groups, readIndex)
         idUpkeep = IDUpkeep(lower, groups, ids)
         subjects = SubjectStore(lower, groups)
         subjectUpkeep = SubjectUpkeep(lower, groups, subjects)
         lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus, ids)
-        readIndex = ReadIndex(lower, groups, consensus)
         storage.diskReads.findInArchive = { [unowned groups] in groups.findInArchive($0) }
         storage.diskReads.findAccount = { [unowned groups] id in
             groups.slotOfGroup[id].map { groups[$0].account } ?? .global

@@ -1,7 +1,6 @@
 package import WiberAuth
 package import WiberBase
 package import WiberLog
-package import WiberTopic
 
 /// The time, settings, random source and effect buffer that all components of a shard share.
 ///

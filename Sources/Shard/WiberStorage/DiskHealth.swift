@@ -178,6 +178,11 @@ package final class DiskHealth {
         return min(free, threshold - min(threshold, estimate))
     }
 
+    /// Whether a topic of `bytes` could soon use up the ``headroom``, unless it frees space early.
+    package func isTight(for bytes: UInt64) -> Bool {
+        lacksSpace || headroom < max(4 * UInt64(log.groups.segmentSize), 2 &* bytes)
+    }
+
     /// The free space below which publishes are refused, in bytes.
     private var diskReserve: UInt64 {
         shard.diskLimits.reserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)

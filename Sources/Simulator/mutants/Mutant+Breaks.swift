@@ -48,9 +48,11 @@ extension Mutant {
         case .hlcNotMerged, .lamportNotMerged: "invariant: Causal order"
         case .lateNotFlagged, .windowIgnored: "invariant: Event-time order"
         case .unformedVotes, .termsShared, .otherStoreAccepted: "invariant: Cluster formation"
-        case .idsForgotten, .idsKeptAfterTruncation, .duplicateBeforeCommit:
+        case .idsForgotten, .idsKeptAfterTruncation, .duplicateBeforeCommit,
+            .relocatedDigestsForgotten:
             "invariant: Deduplication"
-        case .idsTrimmed: "invariant: Log trimming"
+        case .idsTrimmed, .digestsNotRelocated: "invariant: Log trimming"
+        case .deadSegmentKept, .onlyMessagesCounted: "invariant: Disk use"
         case .removalsForgotten, .removalsNotUndone, .removedCounts:
             "a removal happens once, on every replica"
         case .deadlinesForgotten: "a message expires on time under any leader"

@@ -114,6 +114,10 @@ extension Mutant {
             .floorIgnored, .quotaIgnored, .archiveEntriesTrimmed, .archiveGapsIgnored,
             .archivedNotErased:
             .nodes(.removals)
+        case .digestsNotRelocated: .nodes(.absences)
+        case .relocatedDigestsForgotten: .nodes(.removals)
+        case .deadSegmentKept: .nodes(.leaders)
+        case .onlyMessagesCounted: .nodes(.accounts)
         case .idsTrimmed, .snapshotNotSynced, .snapshotTakenAnyway, .appliedPastSnapshot:
             .nodes(.absences)
         case .memberReused, .oldDecisionCarriedOut, .configurationAtCommit, .anyVoteCounts,

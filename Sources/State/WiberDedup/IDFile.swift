@@ -16,7 +16,7 @@ import WiberTopic
 ///     40    8     seed
 ///     48    16    times      the first and the last
 ///     64    16    last       the index and the term of a committed entry
-///     80    36*n  spans      first sequence, last sequence, first index, last time, count u32
+///     80    28*n  spans      first sequence, last sequence, last time, count u32
 ///
 /// The log has the same IDs, so a file that is lost or damaged can be rebuilt.
 public struct IDFile: Equatable, Sendable {
@@ -24,7 +24,7 @@ public struct IDFile: Equatable, Sendable {
     public static let directory = "ids"
     private static let magic: UInt32 = 0x3144_4957
     private static let fixedSize = 80
-    private static let spanSize = 36
+    private static let spanSize = 28
 
     /// The file's path, relative to the data directory.
     public let path: String
@@ -40,7 +40,7 @@ public struct IDFile: Equatable, Sendable {
     public let times: ClosedRange<Timestamp>
     /// The entry with the newest ID.
     ///
-    /// The file is valid only for a log that has this entry.
+    /// The file is valid only for a log that has this entry, or starts after it.
     public let last: EntryID
     let spans: [IDSpan]
     /// The number of IDs.
@@ -97,7 +97,6 @@ public struct IDFile: Equatable, Sendable {
         for span in spans {
             bytes.appendInteger(span.sequences.lowerBound.rawValue)
             bytes.appendInteger(span.sequences.upperBound.rawValue)
-            bytes.appendInteger(span.firstIndex.rawValue)
             bytes.appendInteger(span.lastTime.rawValue)
             bytes.appendInteger(UInt32(span.count))
         }
@@ -134,7 +133,6 @@ public struct IDFile: Equatable, Sendable {
         for _ in 0..<spanCount {
             let span = IDSpan(
                 sequences: try range(&reader),
-                firstIndex: try reader.identifier(),
                 lastTime: try reader.identifier(),
                 count: Int(try reader.integer(UInt32.self))
             )

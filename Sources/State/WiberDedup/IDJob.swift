@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 public import WiberLog
 public import WiberTopic
 

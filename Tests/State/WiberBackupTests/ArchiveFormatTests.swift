@@ -50,7 +50,7 @@ struct ArchiveFormatTests {
             }
             let entry = EntryID(index: LogIndex(index), term: Term(1))
             let chunk = topic.finish(group: GroupID(7), entry: entry, expiry: .zero)
-            topic.appended(chunk) { _ in Digest128(high: 0, low: 0) }
+            topic.appended(chunk)
             topic.applied(chunk)
             chunks.append(chunk)
         }

@@ -17,11 +17,9 @@ package enum Mutant: String, CaseIterable, Sendable {
     case preVoteSkipped
     /// A leader stays leader without a quorum (docs/invariants.md, "Heartbeats").
     case quorumNotChecked
-    /// A node grants a pre-vote although it still hears from its leader
-    /// (docs/invariants.md, "Fast failover").
+    /// A node grants a pre-vote although it still hears from its leader.
     case leaderNotSticky
-    /// A leader keeps a follower's match index across the follower's restart
-    /// (docs/invariants.md, "Incarnations").
+    /// A leader keeps a follower's match index across the follower's restart.
     case matchKeptAcrossRestart
 
     // MARK: Replication (Raft §5.3, §5.4.2)
@@ -122,18 +120,15 @@ package enum Mutant: String, CaseIterable, Sendable {
 
     // MARK: Topics and clients
 
-    /// A leader accepts a publish that was forwarded to the leader of another term
-    /// (docs/invariants.md, "Forwarding").
+    /// A leader accepts a publish that was forwarded to the leader of another term.
     case staleForwardTaken
     /// A forwarded publish is sent again when its reply is lost (docs/invariants.md, "Forwarding").
     case forwardSentTwice
-    /// Every process numbers its requests from 1, so it accepts replies meant for its predecessor
-    /// (docs/invariants.md, "Forwarding").
+    /// Every process numbers its requests from 1, so it accepts replies meant for its predecessor.
     case requestsNumberedAnew
     /// A leader stores messages in an idle topic without first claiming it against deletion.
     case claimIgnored
-    /// A publish with an unknown outcome is reported as not stored
-    /// (docs/invariants.md, "Forwarding").
+    /// A publish with an unknown outcome is reported as not stored.
     case unknownCalledRefused
     /// A publish is acknowledged as soon as it is in the leader's log.
     case answeredBeforeCommit
@@ -143,25 +138,28 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// Log time continues from the last committed entry instead of the last appended one
     /// (docs/invariants.md, "Log time").
     case tailNotFollowed
-    /// A wiped node votes before the cluster has recorded its new store
-    /// (docs/invariants.md, "Cluster formation").
+    /// A wiped node votes before the cluster has recorded its new store.
     case unformedVotes
-    /// Two nodes may campaign in the same term before the cluster has formed
-    /// (docs/invariants.md, "Cluster formation").
+    /// Two nodes may campaign in the same term before the cluster has formed.
     case termsShared
-    /// A peer is accepted with a known node's name but another store ID
-    /// (docs/invariants.md, "Cluster formation").
+    /// A peer is accepted with a known node's name but another store ID.
     case otherStoreAccepted
     /// A restart forgets the IDs of stored messages (docs/invariants.md, "Deduplication").
     case idsForgotten
-    /// The IDs of truncated messages stay in the deduplication table
-    /// (docs/invariants.md, "Deduplication").
+    /// The IDs of truncated messages stay in the deduplication table.
     case idsKeptAfterTruncation
-    /// A duplicate is acknowledged before the original is committed
-    /// (docs/invariants.md, "Deduplication").
+    /// A duplicate is acknowledged before the original is committed.
     case duplicateBeforeCommit
     /// Segments are deleted within the deduplication window, so a snapshot lacks their IDs.
     case idsTrimmed
+    /// A relocation leaves out the digests of deleted messages.
+    case digestsNotRelocated
+    /// A restarted replica ignores the digests whose original entries are deleted.
+    case relocatedDigestsForgotten
+    /// A topic at rest keeps its newest segment, however much of it is dead.
+    case deadSegmentKept
+    /// The limit of an account counts only its messages.
+    case onlyMessagesCounted
     /// A restarted node does not load the deletions in the middle of a topic.
     case removalsForgotten
     /// Uncommitted deletions stay in effect on a former leader after its entries are replaced.

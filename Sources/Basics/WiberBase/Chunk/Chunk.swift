@@ -162,6 +162,7 @@ public final class Chunk: Sendable {
             guard CRC32C.checksum(body) == checksum else {
                 throw .checksumMismatch(field: "message \(rowIndex) of chunk \(header.id)")
             }
+            if body.isEmpty, header.kind == .relocation { continue }  // It has only a digest.
             // A body without flags is only a payload, and needs no decoding.
             if body.first != 0 { _ = try MessageBody.decode(body) }
         }

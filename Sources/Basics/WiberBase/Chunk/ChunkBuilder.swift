@@ -4,6 +4,8 @@ public struct ChunkBuilder: Sendable {
     private static let inPlaceMin = 32 << 10
 
     private var table: [UInt8] = []
+    /// The digests of the rows, up to the last one that has a digest.
+    private var digests: [UInt8] = []
     /// The bodies, after ``gap`` bytes of space for the header and the table.
     private var bodies: [UInt8] = []
     /// The size of the last chunk's header and table, which the next one is likely to have too.
@@ -29,7 +31,7 @@ public struct ChunkBuilder: Sendable {
 
     /// The number of removals that still fit into the chunk.
     public var removalsMax: Int {
-        let used = ChunkHeader.size + table.count + byteCount
+        let used = ChunkHeader.size + table.count + count * Digest128.size + byteCount
         return min(ChunkHeader.removalsMax, max(0, ChunkHeader.lengthMax - used) / Removal.size)
     }
 
@@ -46,7 +48,12 @@ public struct ChunkBuilder: Sendable {
     /// - Precondition: the message ``fits(length:time:)``, and `time` is not before the last
     ///   message's.
     @discardableResult
-    public mutating func append(_ message: MessageBody, time: Timestamp) -> Int {
+    public mutating func append(
+        _ message: MessageBody,
+        time: Timestamp,
+        digest: Digest128? = nil
+    ) -> Int {
+        if let digest { add(digest) }
         let start = beginBody()
         message.encode(into: &bodies)
         hasIDs = hasIDs || message.hasID
@@ -57,18 +64,32 @@ public struct ChunkBuilder: Sendable {
 
     /// Adds a message whose body is already encoded, as forwarding nodes send it.
     ///
-    /// - Precondition: as ``append(_:time:)``, and `body` decodes.
+    /// - Precondition: as ``append(_:time:digest:)``, and `body` decodes.
     public mutating func append(
         encoded body: UnsafeRawBufferPointer,
         hasID: Bool,
         hasTimeToLive: Bool,
-        time: Timestamp
+        time: Timestamp,
+        digest: Digest128? = nil
     ) {
+        if let digest { add(digest) }
         let start = beginBody()
         bodies.append(contentsOf: body)
         hasIDs = hasIDs || hasID
         hasTimesToLive = hasTimesToLive || hasTimeToLive
         addRow(from: start, time: time)
+    }
+
+    /// Stores the digest of the next row.
+    private mutating func add(_ digest: Digest128) {
+        fillDigests()
+        digest.encode(into: &digests)
+    }
+
+    /// Marks the rows since the last digest as having none.
+    private mutating func fillDigests() {
+        let missing = count * Digest128.size - digests.count
+        if missing > 0 { digests.append(contentsOf: repeatElement(0, count: missing)) }
     }
 
     /// Returns the offset of the next body.
@@ -111,6 +132,12 @@ public struct ChunkBuilder: Sendable {
         header.count = UInt32(count)
         header.removalCount = UInt16(removals.count)
         for removal in removals { removal.encode(into: &table) }
+        header.hasDigests = !digests.isEmpty
+        if header.hasDigests {
+            fillDigests()
+            table += digests
+            digests.removeAll(keepingCapacity: true)
+        }
         header.hasIDs = hasIDs
         header.hasTimesToLive = hasTimesToLive
         header.hasEventTimes = hasEventTimes

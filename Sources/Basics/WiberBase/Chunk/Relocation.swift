@@ -8,6 +8,9 @@
 ///     0     8     start   the first sequence of the range
 ///     8     8     end     the sequence after the range
 ///     16    24·n  stamps  for each row: sequence u64, time u64, Lamport value u64
+///
+/// A deleted message whose digest is in the deduplication window has a row with a length of 0
+/// (decision 144). Only ``Chunk/forEachStoredRow(from:_:)`` shows such rows.
 public struct Relocation {
     /// A message with the sequence and the clocks under which it was first stored.
     public struct Row: Sendable {
@@ -15,21 +18,36 @@ public struct Relocation {
         public let sequence: Sequence
         fileprivate let time: Timestamp
         fileprivate let lamport: UInt64
-        fileprivate var body: [UInt8] = []
+        fileprivate let digest: Digest128?
+        fileprivate var body: [UInt8]
 
-        /// Copies a message.
-        public init(_ message: Message) {
-            (sequence, time, lamport) = (message.sequence, message.time, message.lamport)
-            body.reserveCapacity(message.length)
-            message.body.encode(into: &body)
+        /// Copies a row, with its digest only if that is not before the time `windowStart`.
+        public init(_ row: StoredRow, keepsBody: Bool, windowStart: Timestamp) {
+            sequence = row.sequence
+            time = row.time
+            lamport = row.lamport
+            digest = row.time >= windowStart ? row.digest : nil
+            body = keepsBody ? row.body.map { [UInt8]($0) } ?? [] : []
         }
 
-        /// The number of bytes that the message adds to a chunk.
-        public var byteCount: Int { ChunkHeader.rowSize + Relocation.stampSize + body.count }
+        /// Whether the row has a message, and not only a digest.
+        public var hasBody: Bool { !body.isEmpty }
+
+        /// Whether the row has neither a message nor a digest.
+        public var isEmpty: Bool { body.isEmpty && digest == nil }
+
+        /// The most bytes that the row adds to a chunk.
+        public var byteCount: Int { Relocation.rowSize + Digest128.size + body.count }
+
+        /// Leaves only the digest, because the message has been deleted.
+        public mutating func dropBody() { body = [] }
     }
 
     static let rangeSize = 16
     static let stampSize = 24
+    /// The bytes that a row takes besides its digest and its body.
+    public static let rowSize = ChunkHeader.rowSize + stampSize
+
     /// The bytes that a relocation of one message needs beyond an ordinary chunk.
     public static let overhead = rangeSize + stampSize
 
@@ -47,16 +65,17 @@ public struct Relocation {
         return Sequence(integer(at: offset))..<Sequence(integer(at: offset + 8))
     }
 
-    /// The sequence and the time of the last message, or `nil` if there is none.
-    public var last: (sequence: Sequence, time: Timestamp)? {
-        count == 0 ? nil : (sequence(ofRow: count - 1), time(ofRow: count - 1))
-    }
+    /// The sequence of the last message, or `nil` if there is none.
+    public var lastSequence: Sequence? { (0..<count).last(where: hasMessage).map(sequence(ofRow:)) }
+
+    /// The time of the last row, or `nil` if there is none.
+    public var lastTime: Timestamp? { count == 0 ? nil : time(ofRow: count - 1) }
 
     /// The parts of ``range`` that have no message, in order.
     public var gaps: [Range<Sequence>] {
         var gaps: [Range<Sequence>] = []
         var next = range.lowerBound
-        for row in 0..<count {
+        for row in 0..<count where hasMessage(row) {
             let sequence = sequence(ofRow: row)
             if next < sequence { gaps.append(next..<sequence) }
             next = sequence.next
@@ -77,6 +96,10 @@ public struct Relocation {
         var chunks: [Chunk] = []
         var bytes = 0
         while row < count, chunks.isEmpty || bytes < byteBudget {
+            guard hasMessage(row) else {
+                row += 1
+                continue
+            }
             let run = takeRun(&row, bodiesAt: &offset)
             bytes += run.bytes.count
             chunks.append(run)
@@ -107,6 +130,8 @@ public struct Relocation {
             checked.appendInteger(row.time.rawValue)
             checked.appendInteger(row.lamport)
         }
+        header.hasDigests = rows.contains { $0.digest != nil }
+        for row in rows where header.hasDigests { (row.digest ?? .absent).encode(into: &checked) }
         return Chunk.finish(header, checked: checked, bodies: bodies)
     }
 
@@ -137,7 +162,7 @@ public struct Relocation {
         header.baseTime = time(ofRow: start)
         header.baseLamport = lamport(ofRow: start)
         var (table, bodies, hasErased) = ([UInt8](), [UInt8](), false)
-        while row < count, sequence(ofRow: row) == header.nextSequence,
+        while row < count, hasMessage(row), sequence(ofRow: row) == header.nextSequence,
             lamport(ofRow: row) == header.baseLamport &+ UInt64(header.count),
             let delta = UInt32(exactly: time(ofRow: row).rawValue &- header.baseTime.rawValue)
         {
@@ -156,6 +181,7 @@ public struct Relocation {
             row += 1
         }
         header.kind = .messages
+        header.hasDigests = false
         header.firstSequence = min(header.firstSequence, header.baseSequence)
         (header.relocatedCount, header.erasedCount, header.isErased) = (0, 0, false)
         // The bodies are not decoded here, so readers must expect these fields in any of them.
@@ -171,12 +197,14 @@ public struct Relocation {
     private var count: Int { Int(chunk.header.relocatedCount) }
 
     func sequence(ofRow row: Int) -> Sequence { Sequence(integer(at: stampOffset(row))) }
-    private func time(ofRow row: Int) -> Timestamp { Timestamp(integer(at: stampOffset(row) + 8)) }
-    private func lamport(ofRow row: Int) -> UInt64 { integer(at: stampOffset(row) + 16) }
+    func time(ofRow row: Int) -> Timestamp { Timestamp(integer(at: stampOffset(row) + 8)) }
+    func lamport(ofRow row: Int) -> UInt64 { integer(at: stampOffset(row) + 16) }
 
     private func length(ofRow row: Int) -> Int {
         Int(integer(at: rowOffset(row)) & ~ChunkHeader.erasedRow)
     }
+
+    private func hasMessage(_ row: Int) -> Bool { length(ofRow: row) > 0 }
 
     private func isErased(_ row: Int) -> Bool {
         integer(at: rowOffset(row)) & ChunkHeader.erasedRow != 0

@@ -37,7 +37,7 @@ extension DataCommand {
             let path = try DataDirectories.findOne(directory, output)
             try checkDestination(path)
             let salvage = try DataDirectories.use(path, output) { disk -> NodeSalvage in
-                let salvage = try NodeSalvage(disk, digester: sha256Digester)
+                let salvage = try NodeSalvage(disk)
                 guard !salvage.topics.isEmpty else { return salvage }
                 let target =
                     to == "-" ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: to)

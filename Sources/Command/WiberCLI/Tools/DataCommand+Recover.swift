@@ -97,7 +97,7 @@ extension DataCommand {
             _ data: DataDirectory
         ) throws -> NodeSalvage {
             do {
-                var salvage = try NodeSalvage(data.disk, digester: sha256Digester)
+                var salvage = try NodeSalvage(data.disk)
                 if dropUsers { salvage.dropUsers() }
                 guard keepUsers || salvage.userCount == 0 else {
                     let risk = SalvageReport(salvage: salvage).userAdvice.joined()

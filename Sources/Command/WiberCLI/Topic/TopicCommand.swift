@@ -127,7 +127,7 @@ struct TopicCommand: ParsableCommand {
             abstract: "Delete a topic and all its messages.",
             discussion: """
                 This cannot be undone. Subscribers are told that the topic was deleted. Each node \
-                removes the topic's files a minute later, or at once if its disk is full.
+                removes the topic's files a minute later, or sooner if space is short.
 
                 Examples:
                   wiber topic rm orders

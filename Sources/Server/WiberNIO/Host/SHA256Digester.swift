@@ -1,5 +1,5 @@
 import Crypto
-public import WiberTopic
+public import WiberBase
 
 /// The digest function for production shards: the first 128 bits of SHA-256.
 public let sha256Digester: Digester = { bytes in

@@ -64,7 +64,8 @@ package struct DirectoryRecovery {
                 PosixDisk(root: staging),
                 nodeName: nodeName,
                 storeID: .random(),
-                now: SystemClock().time.wall
+                now: SystemClock().time.wall,
+                digester: sha256Digester
             )
             try rebuild.write(salvage, clusterID: .random())
             let files = try FileManager.default.subpathsOfDirectory(atPath: staging)

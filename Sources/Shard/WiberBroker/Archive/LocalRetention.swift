@@ -51,9 +51,12 @@ struct LocalRetention {
     }
 
     /// Deletes the surplus segments before `limit` whose messages are in the archive.
+    ///
+    /// The archive has no digests, so those in the deduplication window keep their segments.
     func release(before limit: LogIndex, _ slot: GroupSlot) {
         guard let (end, keptFrom) = bounds(slot) else { return }
-        log.segments.trim(groups[slot].id, below: end, index: min(limit, keptFrom))
+        let first = groups.withTopic(slot) { $0.ids.oldestSequence } ?? end
+        log.segments.trim(groups[slot].id, below: min(end, first), index: min(limit, keptFrom))
     }
 
     /// Returns the sequence and the index before which a segment must end to be released.

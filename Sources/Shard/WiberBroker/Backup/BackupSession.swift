@@ -8,22 +8,17 @@ struct IDWindow {
     /// The first sequence that may have such an ID; the maximum if there is none.
     let first: Sequence
     private let since: Timestamp
-    private let rule: DedupRule
-    private let digester: Digester
 
     /// Creates the window of a topic, or an empty one unless it `isWanted`.
-    init(_ topic: TopicState, isWanted: Bool, _ digester: @escaping Digester) {
+    init(_ topic: TopicState, isWanted: Bool) {
         let (last, length) = (topic.lastTime.rawValue, topic.configuration.dedupWindow)
         first = (isWanted ? topic.ids.oldestSequence : nil) ?? Sequence(.max)
         since = Timestamp(last - min(last, length))
-        rule = DedupRule(topic.configuration)
-        self.digester = digester
     }
 
     /// Returns the digest of a message's ID, if that is in the window.
-    func digest(of message: Message) -> Digest128? {
-        guard message.sequence >= first, message.time >= since else { return nil }
-        return rule.digest(of: message.body, digester)
+    func digest(of row: StoredRow) -> Digest128? {
+        row.sequence >= first && row.time >= since ? row.digest : nil
     }
 }
 
@@ -120,45 +115,47 @@ struct BackupSession {
         }
 
         /// Moves past deleted messages that the log no longer has, and returns whether it could.
-        mutating func skipUnreadable() -> Bool {
+        ///
+        /// It stops at `end`, from where on the log has rows again.
+        mutating func skipUnreadable(before end: Sequence = Sequence(.max)) -> Bool {
             guard !contents.has(next) else { return false }
             let kept = contents.firstKept(from: next)
-            next = [window.first, finished.first].filter { $0 > next }.reduce(kept, min)
+            next = [window.first, finished.first, end].filter { $0 > next }.reduce(kept, min)
             return true
         }
 
         /// Adds a chunk's messages from ``next`` on, until the block is full.
         mutating func add(_ chunk: Chunk) {
             isInsideChunk = false
-            guard chunk.header.nextSequence > next, next < contents.nextSequence else { return }
+            let end = min(chunk.end(ofRowsFrom: next), contents.nextSequence)
+            guard end > next else { return }
             bytes.read += chunk.bytes.count
             var isFull = false
-            chunk.forEachMessage(from: next) { message in
-                guard message.sequence < contents.nextSequence else { return false }
-                isFull = !add(message)
-                if !isFull { next = message.sequence.next }
+            chunk.forEachStoredRow(from: next) { row in
+                guard row.sequence < end else { return false }
+                isFull = !add(row)
+                if !isFull { next = row.sequence.next }
                 return !isFull
             }
             isInsideChunk = isFull
-            if !isFull { next = min(max(next, chunk.header.nextSequence), contents.nextSequence) }
+            if !isFull { next = end }
         }
 
         /// Adds a message or its remnant, and returns `false` if the block has no space.
-        private mutating func add(_ message: Message) -> Bool {
-            let isLive = contents.has(message.sequence)
-            let isAdded: Bool
-            if isLive || finished.contains(message) {
-                isAdded = messages.append(message)
-            } else if let digest = window.digest(of: message) {
-                isAdded = digest.withRemnant {
-                    messages.append(message.sequence, message.time, lamport: message.lamport, $0)
+        private mutating func add(_ row: StoredRow) -> Bool {
+            let isLive = contents.has(row.sequence)
+            if let message = row.message, isLive || finished.contains(message) {
+                guard messages.append(message) else { return false }
+                if isLive { totals.add(BackupTotals(messages: 1, bytes: UInt64(message.length))) }
+            } else if !isLive, let digest = window.digest(of: row) {
+                let isAdded = digest.withRemnant {
+                    messages.append(row.sequence, row.time, lamport: row.lamport, $0)
                 }
+                guard isAdded else { return false }
             } else {
                 return true
             }
-            guard isAdded else { return false }
-            last = message.sequence
-            if isLive { totals.add(BackupTotals(messages: 1, bytes: UInt64(message.length))) }
+            last = row.sequence
             return true
         }
 

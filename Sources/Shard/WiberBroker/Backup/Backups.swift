@@ -2,6 +2,7 @@ import WiberBackup
 package import WiberBase
 import WiberCluster
 import WiberConsumer
+import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -36,6 +37,8 @@ package final class Backups {
     private let groups: GroupTable
     private let meta: MetaStore
     private let readIndex: ReadIndex
+    private let usage: DiskUsage
+    private let quotas: AccountQuotas
     private let consumerLog: ConsumerLog
     package let finishedJobs: FinishedJobs
 
@@ -64,15 +67,17 @@ package final class Backups {
     private var sessions: [UInt64: BackupSession] = [:]
     private var startedCount: UInt64 = 0
 
-    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
+    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ policy: ReclaimPolicy) {
         shard = lower.shard
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         meta = lower.cluster.meta
         readIndex = lower.replicas.readIndex
+        usage = lower.cluster.diskUsage
+        quotas = lower.cluster.quotas
         self.consumerLog = consumerLog
-        finishedJobs = FinishedJobs(shard, groups)
+        finishedJobs = FinishedJobs(shard, groups, policy)
     }
 
     // MARK: - Commands
@@ -252,6 +257,12 @@ package final class Backups {
                     session,
                     "This node's disk is nearly full. Run the backup on another node."
                 )
+            } else if keepsTooMuch(session) {
+                fail(
+                    session,
+                    "The backup was ended, because it kept more deleted messages on disk than the"
+                        + " account's limit on storage allows. Run it again, or raise max_disk."
+                )
             } else if sessions[session]?.awaitsMemory == true {
                 sessions[session]?.lastUse = shard.now
                 guard hasSpaceForLargeBlock(session) else { continue }
@@ -266,6 +277,13 @@ package final class Backups {
                 )
             }
         }
+    }
+
+    private func keepsTooMuch(_ session: UInt64) -> Bool {
+        guard let group = sessions[session]?.group, let slot = groups.slotOfGroup[group] else {
+            return false
+        }
+        return quotas.space(slot)?.isExcessive(reclaimable: usage.local(slot).reclaimable) == true
     }
 
     private func fail(_ session: UInt64, _ text: String, code: ErrorCode = .badState) {
@@ -286,9 +304,10 @@ package final class Backups {
         guard let consumers else { return }
         let contents = groups[slot].topic.contents
         let hasIDs = part?.hasDeleted ?? true
-        let window = groups.withTopic(slot) { IDWindow($0, isWanted: hasIDs, shard.digester) }
+        let window = groups.withTopic(slot) { IDWindow($0, isWanted: hasIDs) }
         let now = shard.clock.estimate
-        let finished = part?.hasDeleted == true ? finishedJobs.window(slot) : .init()
+        var finished = FinishedJobs.Window()
+        if let part, part.hasDeleted { finished = finishedJobs.window(from: part.start, slot) }
         var cursor = BackupSession.Cursor(
             contents,
             consumers,
@@ -341,7 +360,7 @@ package final class Backups {
             cursor.skipDeleted()
             guard cursor.hasMore else { break }
             let before = cursor.next
-            switch groups.locate(of: before, slot, contents: cursor.contents) {
+            switch locate(before, in: cursor.contents, slot) {
             case .chunk(let chunk):
                 guard reserve(for: chunk, session, cursor) else { return }
                 cursor.add(chunk)
@@ -357,12 +376,28 @@ package final class Backups {
                     }
                     advance(session, chunks)
                 }
-            case .gap, .end:
+            case .gap(let next):
+                guard cursor.skipUnreadable(before: next) else {
+                    return fail(session, Self.gapText)
+                }
+            case .end:
                 guard cursor.skipUnreadable() else { return fail(session, Self.gapText) }
             }
         }
         guard cursor.isReading else { return sendBlock(session, cursor) }
         sessions[session]?.cursor = cursor
+    }
+
+    /// Finds the rows from `sequence` on, in the archive only if the log does not have them.
+    private func locate(
+        _ sequence: Sequence,
+        in contents: TopicContents,
+        _ slot: GroupSlot
+    ) -> SequenceLocation {
+        guard contents.has(sequence), contents.relocations.index(covering: sequence) == nil else {
+            return groups.locateRows(from: sequence, slot, relocations: contents.relocations)
+        }
+        return groups.locate(of: sequence, slot, contents: contents)
     }
 
     /// With tenants, each account gets only one of the large blocks.

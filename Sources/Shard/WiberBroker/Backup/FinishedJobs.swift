@@ -30,26 +30,35 @@ package final class FinishedJobs {
     /// The number of single deletions that are remembered for a topic.
     private static let deletedMax = 256
 
+    /// The time after a standby's request for which the jobs behind its position keep their bodies.
+    private static let holdTime = Instant.Span.seconds(30)
+
     private let shard: ShardContext
     private let groups: GroupTable
+    private let policy: ReclaimPolicy
     /// The window of each topic, which is known only within one term.
     private var marks: [GroupSlot: (group: GroupID, term: Term, window: Window)] = [:]
 
-    init(_ shard: ShardContext, _ groups: GroupTable) {
+    /// The position of the last request of a standby, for each topic that has a window.
+    private var positions: [GroupSlot: (start: Sequence, at: Instant)] = [:]
+
+    init(_ shard: ShardContext, _ groups: GroupTable, _ policy: ReclaimPolicy) {
+        self.policy = policy
         self.shard = shard
         self.groups = groups
     }
 
-    /// Returns the window for a standby's request.
+    /// Returns the window for a standby's request from `start` on.
     ///
     /// It starts with the first request to this leader.
-    func window(_ slot: GroupSlot) -> Window {
+    func window(from start: Sequence, _ slot: GroupSlot) -> Window {
         let group = groups[slot]
         let topic = group.configuration
         guard topic.stream.retentionPolicy != .limits, !mayEvict(slot), group.isLeader,
             let term = group.raft?.currentTerm
         else {
             marks[slot] = nil
+            positions[slot] = nil
             return Window()
         }
         var mark = (group: group.id, term: term, window: Window(first: end(slot)))
@@ -57,7 +66,16 @@ package final class FinishedJobs {
         let now = shard.clock.estimate.rawValue
         mark.window.since = Timestamp(now - min(now, Self.ageMax, topic.retention.maxAge ?? .max))
         marks[slot] = mark
+        positions[slot] = (start, shard.now)
         return mark.window
+    }
+
+    /// Returns the first finished job that a standby has yet to read, unless space is short.
+    func firstHeld(_ slot: GroupSlot) -> Sequence {
+        guard let (start, at) = positions[slot], shard.now.since(at) < Self.holdTime,
+            let mark = marks[slot], mark.group == groups[slot].id, !policy.isShortOfSpace(slot)
+        else { return Sequence(.max) }
+        return max(start, mark.window.first)
     }
 
     /// Excludes every message that a user's command can delete or erase.

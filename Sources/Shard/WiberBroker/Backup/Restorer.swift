@@ -266,7 +266,8 @@ final class Restorer: TopicComponent {
             let next = try groups[slot].topic.importChunk(
                 task.messages.value,
                 group: id,
-                entry: entry
+                entry: entry,
+                digester: shard.digester
             )
             task.messages.removeFirst(next.count)
             return next.chunk

@@ -135,6 +135,15 @@ package final class ConsumerLog: TopicComponent {
         isCurrent(slot) ? states[slot].replayed.lastEntry : nil
     }
 
+    /// Returns an upper estimate of a checkpoint of the applied state, in bytes.
+    func stateBytes(_ slot: GroupSlot) -> UInt64 {
+        guard let state = consumers(slot) else { return 0 }
+        shard.work.charge(steps: state.count)
+        return state.all.reduce(UInt64(64 * state.positions.count)) {
+            $0 + UInt64($1.memoryBytes + $1.definition.configuration.storedBytes)
+        }
+    }
+
     /// Returns by how many bytes the applied log has grown since the last checkpoint.
     package func growth(_ slot: GroupSlot) -> UInt64 { states[slot].replayed.growth }
 
@@ -404,4 +413,13 @@ package final class ConsumerLog: TopicComponent {
 
     /// Discards the state of a retired replica, or of a slot that now holds another group.
     package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+}
+
+extension ConsumerConfiguration {
+    /// An upper estimate of the settings in a record or in the applied state, in bytes.
+    var storedBytes: Int {
+        let texts = [description, push.subject, push.group] + filters
+        let fields = metadata.reduce(0) { $0 + 64 + $1.key.utf8.count + $1.value.utf8.count }
+        return texts.reduce(512 + 8 * backoff.count + fields) { $0 + 32 + $1.utf8.count }
+    }
 }

@@ -130,7 +130,7 @@ package final class CopyWriter {
         let all = messages.value
         let allowed = all.last?.sequence ?? .zero < limit ? all : all.prefix { $0.sequence < limit }
         let next = groups.withTopic(slot) {
-            try? $0.importChunk(allowed, group: id, entry: entry)
+            try? $0.importChunk(allowed, group: id, entry: entry, digester: shard.digester)
         }
         guard let (chunk, count) = next else {
             // Only a log that was active in this cluster has a fence, and can be ahead in time.

@@ -37,7 +37,12 @@ struct ImportQuotas {
     // MARK: Messages
 
     func checkStorage(adding added: BackupTotals, _ slot: GroupSlot) throws(ImportRefusal) {
-        guard added.messages > 0, let allowance = quotas.allowance(slot) else { return }
+        guard let allowance = quotas.allowance(slot) else { return }
+        guard added.messages > 0 else {
+            // Remnants are no messages, but their digests take space.
+            if quotas.space(slot)?.isOverfull == true { throw storageRefusal("data", slot) }
+            return
+        }
         let (messages, bytes) = groups.withTopic(slot) { $0.importTotals }
         let size = groups[slot].configuration.stream.size(
             messages: messages &+ added.messages,
@@ -132,7 +137,7 @@ struct ImportQuotas {
             range.flatMap { consumerLog.consumers(slot)?.bytesOutside(from: $0.start, to: $0.end) }
             ?? 0
         let bytes = piece.configurations.reduce(size(of: kept) + outside + piece.memoryBytes) {
-            $0 + Self.size(of: $1)
+            $0 + $1.storedBytes
         }
         guard bytes <= size(of: present) || hasMemory(for: bytes, slot) else {
             throw ImportRefusal(
@@ -155,14 +160,7 @@ struct ImportQuotas {
     private func size(of consumers: [StoredConsumer]) -> Int {
         shard.work.charge(steps: 1 + 2 * consumers.count)
         return consumers.reduce(0) {
-            $0 + $1.memoryBytes + Self.size(of: $1.definition.configuration)
+            $0 + $1.memoryBytes + $1.definition.configuration.storedBytes
         }
-    }
-
-    private static func size(of settings: ConsumerConfiguration) -> Int {
-        var texts = [settings.description, settings.push.subject, settings.push.group]
-        texts += settings.filters
-        texts += settings.metadata.flatMap { [$0.key, $0.value] }
-        return texts.reduce(512 + 8 * settings.backoff.count) { $0 + 32 + $1.utf8.count }
     }
 }

@@ -30,6 +30,7 @@ final class PublishAdmission: TopicComponent {
     let quotas: AccountQuotas
     let commits: CommitQueue
     private let idle: IdleExpiry
+    private let reclaim: ReclaimPolicy
     unowned var interest: (any InterestOracle)?
     private let lastIDs: LastIDLoader
     private let twins: TwinIDs
@@ -63,7 +64,8 @@ final class PublishAdmission: TopicComponent {
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
-        _ idle: IdleExpiry
+        _ idle: IdleExpiry,
+        _ reclaim: ReclaimPolicy
     ) {
         shard = lower.shard
         topics = lower.topics
@@ -79,6 +81,7 @@ final class PublishAdmission: TopicComponent {
         quotas = lower.cluster.quotas
         self.commits = commits
         self.idle = idle
+        self.reclaim = reclaim
         lastIDs = LastIDLoader(lower, commits)
         twins = TwinIDs(lower)
         rewriter = PublishRewriter(lower, consumerLog)
@@ -99,7 +102,7 @@ final class PublishAdmission: TopicComponent {
             && !groups.needsExhaustedReplica(slot)
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent) && !group.awaitsReopening
-            && (isUrgent || !throttle.holdsPublishes(slot))
+            && (isUrgent || !throttle.holdsPublishes(slot)) && !reclaim.holdsMessages(slot)
     }
 
     /// Admits a run, and leaves the outcomes in it.
@@ -167,10 +170,8 @@ final class PublishAdmission: TopicComponent {
             conditions.isExempt || !subjects.awaitsWrite(slot),
             subjects.load(body.subject, context.rules.subjectNeed, rollsUp: rollsUp, slot)
         else { return .refused(.subjectsUnknown) }
-        if !conditions.isExempt {
-            key.digest = context.rules.dedup.digest(of: body, shard.digester)
-        }
-        if let digest = key.digest {
+        key.digest = context.rules.dedup.digest(of: body, shard.digester)
+        if let digest = key.digest, !conditions.isExempt {
             let older = context.group.configuration.isMirror ? nil : ids[slot]
             key.older = hasSpaceForIDs(slot) ? older?.match(digest) ?? .known(nil) : .unknown
         }

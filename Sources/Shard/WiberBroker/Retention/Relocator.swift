@@ -7,10 +7,11 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Repeats the oldest messages of a topic at the end of its log, if its segments are mostly dead.
+/// Repeats the oldest messages and digests at the end of a log whose segments are mostly dead.
 ///
 /// ``Retention`` can then delete those segments, although the topic's first message stays
-/// (decision 38). Only the leader relocates, in the background and at the pace of compaction.
+/// (decisions 38 and 144). Only the leader relocates, in the background and at the pace of
+/// compaction.
 package final class Relocator: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -21,15 +22,19 @@ package final class Relocator: TopicComponent {
     private let consensus: RaftDriver
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
+    private let finishedJobs: FinishedJobs
+    private let policy: ReclaimPolicy
 
     /// The size of one read, and of one entry, which every lookup of its messages must read.
     private static let stepBytes = 64 << 10
+    /// The size of a chunk of one message without its body.
+    private static let rowBytes = ChunkHeader.size + ChunkHeader.rowSize + Digest128.size
     /// The time between two examinations of a topic's segments.
     private static let checkPause = Instant.Span.milliseconds(250)
     /// The time after which a message that could not be read is tried again.
     private static let failurePause = Instant.Span.seconds(10)
 
-    /// The state of each topic that this node leads and that may have dead entries, by slot.
+    /// The state of each topic that this node leads and that has closed segments, by slot.
     private var states: [GroupSlot: State] = [:]
     /// The bytes that all passes may still read before the allowance is renewed.
     private var allowance = 0
@@ -48,7 +53,13 @@ package final class Relocator: TopicComponent {
         init(term: Term) { self.term = term }
     }
 
-    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ consumerLog: ConsumerLog) {
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ finishedJobs: FinishedJobs,
+        _ policy: ReclaimPolicy
+    ) {
         shard = lower.shard
         log = lower.storage.log
         disk = lower.storage.disk
@@ -58,29 +69,25 @@ package final class Relocator: TopicComponent {
         consensus = lower.replicas.consensus
         self.commits = commits
         self.consumerLog = consumerLog
+        self.finishedJobs = finishedJobs
+        self.policy = policy
     }
 
     /// Starts or continues a pass, if this node leads the topic.
     package func sweep(_ slot: GroupSlot) {
-        // In a tiered topic, the archive frees the old segments.
         guard groups[slot].isLeader, let term = groups[slot].term,
-            !groups[slot].configuration.isTiered, groups.withTopic(slot, { $0.archive.isEmpty })
+            log.groups.hasClosedSegment(groups[slot].id), groups.mayRelocate(slot)
         else {
             return reset(slot)
         }
-        if states[slot]?.term != term {
-            let mayHaveDead = groups.withTopic(slot) {
-                $0.removedCount > 0 || $0.committed.hasState
-            }
-            states[slot] = mayHaveDead && groups[slot].id != .meta ? State(term: term) : nil
-        }
+        if states[slot]?.term != term { states[slot] = State(term: term) }
         // Waiting for the earlier entries lets other background entries in between.
         guard let state = states[slot], state.due <= shard.now,
             state.lastEntry <= groups[slot].applied
         else { return }
         if state.pass == nil {
             state.due = shard.now + Self.checkPause
-            state.pass = plan(slot)
+            state.pass = plan(state, slot)
             guard state.pass != nil else { return }
             state.due = shard.now
         }
@@ -98,21 +105,25 @@ package final class Relocator: TopicComponent {
 
     // MARK: - Planning
 
-    private func plan(_ slot: GroupSlot) -> RelocationPass? {
+    private func plan(_ state: State, _ slot: GroupSlot) -> RelocationPass? {
         let group = groups[slot]
         let id = group.id
         let options = log.groups.options
+        var gain = RelocationPass.Gain.large(bytes: UInt64(options.relocationGainMin))
+        if let goal = policy.goal(slot) { gain = .sufficient(bytes: goal.liveBytes &+ goal.gain) }
         let closedBytes = log.groups.closedSpan(id, from: .zero)?.bytes ?? 0
-        guard closedBytes >= UInt64(options.relocationGainMin),
-            closedBytes >= RelocationPass.gainNeeded(group.topic), mayAppend(slot),
-            !group.configuration.isRestoring, !group.topic.limitsWait,
-            let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
+        guard closedBytes >= groups.withTopic(slot, { RelocationPass.gainNeeded($0, gain) }),
+            mayAppend(slot), !group.topic.limitsWait,
+            let stateFrom = consumerLog.lastEntry(slot)?.stateFrom,
+            // Digests that are not counted yet would make every pass look worthwhile.
+            state.lastEntry == .zero || !group.topic.ids.isIncomplete
         else { return nil }
-        // Consumer state and message IDs keep their segments in any case.
-        var limit = group.topic.ids.oldestIndex?.previous ?? group.applied
-        if stateFrom > .zero { limit = min(limit, stateFrom) }
+
+        // Consumer state keeps its segments in any case.
+        let limit = stateFrom > .zero ? min(group.applied, stateFrom) : group.applied
+        let held = finishedJobs.firstHeld(slot)
         let segments = log.groups.closedSegments(id, from: .zero, to: Sequence(.max))
-            .prefix { $0.indices.upperBound < limit }
+            .prefix { $0.indices.upperBound < limit && $0.nextSequence <= held }
             .map {
                 RelocationPass.Segment(
                     lastIndex: $0.indices.upperBound,
@@ -124,7 +135,7 @@ package final class Relocator: TopicComponent {
         let pass = RelocationPass(
             group.topic,
             segments: segments,
-            gainMin: options.relocationGainMin,
+            gain: gain,
             entryBytes: min(Self.stepBytes, options.segmentSize / 8)
         )
         guard let pass else { return nil }
@@ -138,7 +149,9 @@ package final class Relocator: TopicComponent {
     private func mayAppend(_ slot: GroupSlot) -> Bool {
         guard consumerLog.mayAppend(slot) else { return false }
         guard disk.fullDisk != nil else { return true }
-        let cost = RelocationPass.cost(groups[slot].topic)
+        let cost = groups.withTopic(slot) {
+            RelocationPass.messageBytes($0) &+ RelocationPass.digestBytes($0)
+        }
         return cost <= UInt64(log.groups.segmentSize) && disk.hasSpace(toFreeWith: cost)
     }
 
@@ -162,24 +175,36 @@ package final class Relocator: TopicComponent {
                 state.pass = nil
                 return
             }
-            guard let sequence = state.pass?.needs(group.topic) else {
+            guard let (row, message) = state.pass?.needs(group.topic) else {
                 appendEntry(state, slot)
                 continue
             }
-            switch groups.locate(of: sequence, slot, byteBudget: Self.stepBytes) {
-            case .chunk(let chunk): add([chunk], for: sequence, state, slot)
-            case .plan(let plan):
-                state.isReading = true
-                allowance -= Self.stepBytes
-                diskReads.read(plan, .trimmable) { [unowned self] chunks in
-                    state.isReading = false
-                    guard isCurrent(state, slot) else { return }
-                    allowance += Self.stepBytes
-                    add(chunks ?? [], for: sequence, state, slot)
-                    advance(state, slot)
-                }
+
+            // The bodies of deleted messages are not read, so a read ends before the next live one.
+            let deleted = Int(clamping: min(message.rawValue - row.rawValue, 1_024))
+            let budget =
+                deleted == 0 ? Self.stepBytes : min(Self.stepBytes, deleted * Self.rowBytes)
+            switch groups.locateRows(from: row, slot, byteBudget: budget) {
+            case .chunk(let chunk): add([chunk], state, slot)
+            case .plan(var plan):
+                if deleted > 0 { plan.bodiesFrom = LogIndex(.max) }
+                read(plan, state, slot)
+            case .gap(let next) where row < message: state.pass?.skip(to: min(next, message))
             case .gap, .end: pause(state, slot)
             }
+        }
+    }
+
+    private func read(_ plan: ReadPlan, _ state: State, _ slot: GroupSlot) {
+        state.isReading = true
+        allowance -= Self.stepBytes
+        diskReads.read(plan, .trimmable) { [unowned self] chunks in
+            state.isReading = false
+            guard isCurrent(state, slot) else { return }
+            allowance += Self.stepBytes
+            // Retention may have deleted the segment, whose digests have then expired.
+            if chunks != nil || log.groups.isCurrent(plan) { add(chunks ?? [], state, slot) }
+            advance(state, slot)
         }
     }
 
@@ -188,14 +213,10 @@ package final class Relocator: TopicComponent {
             && groups[slot].term == state.term
     }
 
-    private func add(_ chunks: [Chunk], for sequence: Sequence, _ state: State, _ slot: GroupSlot) {
-        guard chunks.last?.header.nextSequence ?? .zero > sequence else {
-            return pause(state, slot)
-        }
-        for chunk in chunks {
-            allowance -= chunk.bytes.count
-            state.pass?.add(chunk, groups[slot].topic)
-        }
+    private func add(_ chunks: [Chunk], _ state: State, _ slot: GroupSlot) {
+        for chunk in chunks { allowance -= chunk.bytes.count }
+        let topic = groups[slot].topic
+        if state.pass?.add(chunks, topic) != true { pause(state, slot) }
     }
 
     private func appendEntry(_ state: State, _ slot: GroupSlot) {

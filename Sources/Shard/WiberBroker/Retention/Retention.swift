@@ -34,7 +34,12 @@ package final class Retention: TopicComponent {
     private let backups: Backups
     private let local: LocalRetention
     let markers: MarkerWriter
+    let policy: ReclaimPolicy
     private let closer: SegmentCloser
+
+    /// The time between two announcements, and the same for a topic that nears a limit on space.
+    private static let announcementPause = Instant.Span.seconds(2)
+    private static let urgentPause = Instant.Span.milliseconds(200)
 
     /// The state of each group, indexed by slot.
     private var states = TypedArray<GroupSlot, State>()
@@ -66,7 +71,8 @@ package final class Retention: TopicComponent {
         _ consumerLog: ConsumerLog,
         _ backups: Backups,
 
-        _ markers: MarkerWriter
+        _ markers: MarkerWriter,
+        _ policy: ReclaimPolicy
     ) {
         shard = lower.shard
         topics = lower.topics
@@ -85,7 +91,8 @@ package final class Retention: TopicComponent {
         self.backups = backups
         local = LocalRetention(lower)
         self.markers = markers
-        closer = SegmentCloser(lower, consumerLog)
+        self.policy = policy
+        closer = SegmentCloser(lower, policy)
     }
 
     // MARK: - Expiring messages
@@ -192,9 +199,10 @@ package final class Retention: TopicComponent {
     /// Proposes an announcement unless the last one is recent, and returns whether it was due.
     @discardableResult
     private func announceIfDue(_ slot: GroupSlot) -> Bool {
-        guard groups[slot].raft?.refusal == nil, isAnnouncementDue(slot),
-            shard.now.since(states[slot].lastAnnouncement) > .seconds(2)
-        else { return false }
+        guard groups[slot].raft?.refusal == nil, isAnnouncementDue(slot) else { return false }
+        let isUrgent = policy.goal(slot)?.isUrgent == true
+        let pause = isUrgent ? Self.urgentPause : Self.announcementPause
+        guard shard.now.since(states[slot].lastAnnouncement) > pause else { return false }
         announceReplicated(slot)
         return true
     }
@@ -340,7 +348,7 @@ package final class Retention: TopicComponent {
         trimFiles(slot)
     }
 
-    /// Deletes the segments that were kept only for message IDs that have since expired.
+    /// Deletes the segments that have become unnecessary since the last announcement.
     ///
     /// Also compacts the Raft log.
     package func deleteExpiredFiles(_ slot: GroupSlot) {
@@ -349,6 +357,11 @@ package final class Retention: TopicComponent {
         // A segment that is not synced counts too, because the flush of any group may sync it.
         if groups[slot].memberID != nil, log.groups.hasClosedSegment(groups[slot].id) {
             groups.requestSweep(of: slot)
+        }
+        // A follower that has restarted has forgotten the announcement behind its leader's trim.
+        if !groups[slot].isLeader, let trimmed = reports.received(slot)?.trimmed, trimmed > .zero {
+            let known = min(trimmed.next, groups[slot].applied)
+            states[slot].replicatedTo = max(states[slot].replicatedTo, known)
         }
         if groups[slot].hasReplica, states[slot].replicatedTo > .zero {
             closer.syncSuccessor(slot)
@@ -366,23 +379,20 @@ package final class Retention: TopicComponent {
     /// Deletes the segments up to the announced index that no message, message ID or backup needs.
     func trimFiles(_ slot: GroupSlot) {
         eraser.willTrim(slot)
-        let through = states[slot].replicatedTo
-        // Keep the entries whose message IDs are in the deduplication table. A restart reloads
-        // them.
-        var oldest = groups[slot].topic.ids.oldestIndex
-        if Mutant.idsTrimmed.isOn { oldest = nil }
-        let limit = min(through, oldest?.previous ?? through)
-        let (id, first) = (groups[slot].id, groups[slot].topic.firstSequence)
-        log.segments.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: limit)
+        let (id, through) = (groups[slot].id, states[slot].replicatedTo)
+        var first = groups.withTopic(slot) { $0.firstNeeded }
+        if Mutant.idsTrimmed.isOn { first = groups[slot].topic.firstSequence }
+        log.segments.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: through)
+
         let relocations = groups.withTopic(slot) { $0.relocations }
         // A backup reads relocated messages where they were when it started.
         if relocations.lastIndex == .zero || !backups.isBackedUp(id) {
-            local.release(before: limit, slot)
+            local.release(before: through, slot)
         }
         guard relocations.lastIndex > .zero, let raft = groups[slot].raft else { return }
         if !backups.isBackedUp(id) {
             for release in relocations.releases(from: first, through: raft.durableIndex) {
-                log.segments.trim(id, below: release.sequence, index: min(limit, release.index))
+                log.segments.trim(id, below: release.sequence, index: min(through, release.index))
             }
         }
         topics[slot].trimmed(before: log.groups.firstIndex(id) ?? .zero)

@@ -4,21 +4,16 @@ import WiberRaft
 import WiberReplica
 import WiberStorage
 import WiberTopic
-import WiberTransport
 
-/// Closes a topic's newest segment early, if it is mostly dead and a replica lacks disk space.
+/// Closes a topic's newest segment early, when the ``ReclaimPolicy`` wants its space.
 ///
-/// Only closed segments are deleted or compacted, and a full disk takes no messages that would fill
-/// the newest one (decision 53).
+/// Only closed segments are deleted or compacted. Neither a topic at rest nor a full disk gets the
+/// messages that would fill the newest one (decisions 53 and 144).
 final class SegmentCloser {
     private let log: LogScheduler
     private let disk: DiskHealth
-    private let peers: PeerTable
     private let groups: GroupTable
-    private let consumerLog: ConsumerLog
-
-    /// The fraction of a full segment that is worth closing.
-    private static let sizeDivisor = 64
+    private let policy: ReclaimPolicy
 
     /// The state of the groups that have closed a segment early, by slot.
     private var states: [GroupSlot: State] = [:]
@@ -32,12 +27,11 @@ final class SegmentCloser {
         var proposed = EntryID.zero
     }
 
-    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
+    init(_ lower: BrokerDependencies, _ policy: ReclaimPolicy) {
         log = lower.storage.log
         disk = lower.storage.disk
-        peers = lower.transport.peers
         groups = lower.replicas.groups
-        self.consumerLog = consumerLog
+        self.policy = policy
     }
 
     /// Returns the last applied entry that closed a segment early, or zero.
@@ -45,19 +39,26 @@ final class SegmentCloser {
 
     /// Returns whether the leader should close the newest segment with its next announcement.
     func isDue(_ slot: GroupSlot, stateFrom: LogIndex) -> Bool {
-        guard lacksSpace(slot) else { return false }
+        guard let goal = policy.goal(slot), !groups[slot].configuration.isRestoring else {
+            return false
+        }
         let (group, state) = (groups[slot], states[slot] ?? State())
         let isPending =
             state.proposed.term == group.raft?.currentTerm && state.proposed.index > group.applied
-        guard !isPending, let open = log.groups.openSegment(group.id),
-            open.start >= state.start,
-            group.topic.appliedNextSequence.previous.rawValue &- group.topic.liveMessages
-                > state.deletedCount
+        guard !isPending, log.groups.openSegment(group.id)?.start ?? .zero >= state.start,
+            stateFrom == .zero || stateFrom >= state.start
         else { return false }
-        // Consumer state keeps all segments since its last checkpoint.
-        let kept = max(UInt64(open.bytes), stateFrom > .zero ? consumerLog.growth(slot) : 0)
-        return kept >= log.groups.segmentSize / Self.sizeDivisor
-            && RelocationPass.cost(group.topic) <= kept / 2
+
+        // A small gain may be only what the last closing has written itself.
+        let deletedCount = groups.withTopic(slot) {
+            $0.appliedNextSequence.previous.rawValue &- $0.liveMessages
+        }
+        guard policy.hasMuchToFree(slot) || deletedCount > state.deletedCount else { return false }
+
+        // Consumer state keeps all segments since its last checkpoint, which a closing makes due.
+        let before = log.groups.closedBytes(group.id, from: .zero)
+        let pinned = stateFrom > .zero ? log.groups.closedBytes(group.id, from: stateFrom) : 0
+        return log.groups.storedBytes(group.id) - before + pinned >= goal.gain / 4
     }
 
     func didPropose(_ entry: EntryID, _ slot: GroupSlot) {
@@ -76,7 +77,10 @@ final class SegmentCloser {
     func syncSuccessor(_ slot: GroupSlot) {
         let id = groups[slot].id
         var needed = lastStart(slot)
-        if disk.lacksSpace, let closed = log.groups.closedSpan(id, from: .zero) {
+        if log.groups.hasClosedSegment(id),
+            disk.lacksSpace || !groups.isActive(slot) && policy.hasMuchToFree(slot),
+            let closed = log.groups.closedSpan(id, from: .zero)
+        {
             needed = max(needed, closed.through.next)
         }
         guard needed > .zero, log.groups.syncedIndex(id) < needed else { return }
@@ -86,10 +90,5 @@ final class SegmentCloser {
 
     func reset(_ slot: GroupSlot) {
         if !states.isEmpty { states[slot] = nil }
-    }
-
-    private func lacksSpace(_ slot: GroupSlot) -> Bool {
-        disk.lacksSpace
-            || peers.isAnyShortOfSpace && groups[slot].members.contains(where: peers.lacksSpace)
     }
 }

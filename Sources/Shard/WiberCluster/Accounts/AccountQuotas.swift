@@ -15,7 +15,7 @@ package final class AccountQuotas {
     private let groups: GroupTable
     private let meta: MetaStore
     private let reports: TopicReports
-    private let pinned: PinnedSpace
+    private let diskUsage: DiskUsage
 
     /// A leader reports at once when its topic has grown by this fraction of the account's limit.
     private static let reportsPerLimit: UInt64 = 64
@@ -39,7 +39,9 @@ package final class AccountQuotas {
         var sizes: [GroupSlot: UInt64] = [:]
         var total: UInt64 = 0
         var expiry = Instant.zero
-        var pinned = PinnedSpace.Verdict()
+        var space: AccountDiskUse
+
+        init(_ space: AccountDiskUse) { self.space = space }
 
         func set(_ size: UInt64, _ slot: GroupSlot) {
             total = total &- (sizes.updateValue(size, forKey: slot) ?? 0) &+ size
@@ -49,12 +51,17 @@ package final class AccountQuotas {
     private var index: (version: UInt64, slots: [AccountName: [GroupSlot]]) = (0, [:])
     private var measurements: [Pool: Measurement] = [:]
 
-    init(_ lower: ClusterDependencies, _ meta: MetaStore, _ reports: TopicReports) {
+    init(
+        _ lower: ClusterDependencies,
+        _ meta: MetaStore,
+        _ reports: TopicReports,
+        _ usage: DiskUsage
+    ) {
         shard = lower.shard
         groups = lower.replicas.groups
         self.meta = meta
         self.reports = reports
-        pinned = PinnedSpace(lower)
+        diskUsage = usage
     }
 
     // MARK: Usage
@@ -280,8 +287,10 @@ package final class AccountQuotas {
         let copies = UInt64(pool.copies(ofReplicas: groups[slot].configuration.replicas))
         func share(of limit: UInt64) -> UInt64 { (limit - min(limit, others)) / copies }
         let extended = share(of: min(limit, .max / 2) * 2)
-        guard !measurement.pinned.blocked.contains(slot) else {
-            let most = measurement.pinned.isSevere ? 0 : extended
+        // The IDs of a mirror or a standby expire only while it goes on importing.
+        let follows = groups.withSettings(slot) { $0.importsMessages && !$0.isRestoring }
+        guard !(follows ? measurement.space.isOverfull : measurement.space.isFull) else {
+            let most = measurement.space.isOverfull ? 0 : extended
             return StorageAllowance(sizeMax: 0, extendedSizeMax: most, replacingSize: .max)
         }
         return StorageAllowance(
@@ -289,6 +298,11 @@ package final class AccountQuotas {
             extendedSizeMax: extended,
             replacingSize: groups[slot].configuration.replacingSize
         )
+    }
+
+    /// The disk space of the topics that share a topic's limit; `nil` without a limit.
+    package func space(_ slot: GroupSlot) -> AccountDiskUse? {
+        storageLimit(slot).map { measure($0.pool, limit: $0.bytes).space }
     }
 
     /// The size that a topic could reach if it were its account's only one; `nil` without a limit.
@@ -334,20 +348,29 @@ package final class AccountQuotas {
     private func measure(_ pool: Pool, limit: UInt64) -> Measurement {
         let slots = slots(of: pool.account)
         if let known = measurements[pool], shard.now < known.expiry { return known }
-        let measurement = Measurement()
+        let slack = shard.configuration.cleanup.reclaimBytesMin
+        let measurement = Measurement(AccountDiskUse(limit: limit, reclaimBytesMin: slack))
         for slot in slots
         where groups[slot].configuration.stream.isMemory == pool.isMemory
             && (pool.tier == nil || groups[slot].configuration.replicas == pool.tier)
         {
             measurement.set(size(slot, in: pool), slot)
+            let copies = pool.copies(ofReplicas: groups[slot].configuration.replicas)
+            measurement.space.add(diskUse(slot), copies: copies)
         }
-        let last = measurements[pool]?.pinned ?? measurement.pinned
-        measurement.pinned = pinned.verdict(on: slots, limit: limit, after: last)
         shard.work.charge(steps: 4 * slots.count)
         measurement.expiry =
             shard.now + Instant.Span(nanoseconds: Self.validityPerTopic * UInt64(slots.count))
         measurements[pool] = measurement
         return measurement
+    }
+
+    /// The space that a topic takes on its leader, as far as this node knows.
+    private func diskUse(_ slot: GroupSlot) -> DiskUse {
+        guard !groups[slot].isLeader, let report = reports.received(slot) else {
+            return diskUsage.local(slot)
+        }
+        return report.disk
     }
 
     /// The bytes that a topic adds to its pool, with the messages that are not committed yet.

@@ -186,6 +186,8 @@ final class ConsumerAPI {
             isStandby: topic.isStandby
         ) { quotas.admits(consumers: $0, slot) }
         guard topic.hasMemory else { throw .consumerMemoryFull }
+        // Without a first consumer, a full work queue could not be emptied.
+        if topic.count > 0, quotas.space(slot)?.isFull == true { throw .storageFull }
         let (start, latestBefore) =
             (wanted.start ?? foundStart).map { ($0, .zero) }
             ?? start(of: wanted.configuration, horizon: request.horizon, slot)

@@ -2,6 +2,11 @@ import WiberCluster
 import WiberJetStream
 
 extension APIError {
+    /// The account has reached its limit on storage.
+    static var storageFull: APIError {
+        APIError(500, 10_047, "insufficient storage resources available")
+    }
+
     /// Translates a limit of an account into nats-server's error.
     init(_ refusal: QuotaRefusal) {
         self =
@@ -16,7 +21,7 @@ extension APIError {
                 APIError(400, 10_122, "stream max bytes exceeds account limit max stream bytes")
             case .storage(_, isMemory: true):
                 APIError(500, 10_028, "insufficient memory resources available")
-            case .storage: APIError(500, 10_047, "insufficient storage resources available")
+            case .storage: .storageFull
             }
     }
 }

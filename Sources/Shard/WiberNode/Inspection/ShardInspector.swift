@@ -243,9 +243,26 @@ package final class ShardInspector {
     /// Whether a topic's replicas are moving to other nodes.
     package func isMoving(_ group: GroupID) -> Bool { cluster.meta.state.topic(group)?.move != nil }
 
-    /// The index of the oldest entry whose message ID is in the group's deduplication window.
-    package func oldestIDIndex(_ group: GroupID) -> LogIndex? {
-        replicas.groups.slotOfGroup[group].flatMap { replicas.groups[$0].topic.ids.oldestIndex }
+    /// The start of a replica's deduplication window, or `nil` while its IDs are being read.
+    package func windowStart(_ slot: GroupSlot) -> Timestamp? {
+        replicas.groups.withTopic(slot) {
+            let last = $0.lastTime.rawValue
+            let start = Timestamp(last - min(last, $0.configuration.dedupWindow))
+            return $0.ids.isIncomplete ? nil : max(start, $0.ids.expiredBefore)
+        }
+    }
+
+    /// Whether a replica has a digest in memory, or may have it in a file.
+    package func mayRemember(_ digest: Digest128, _ slot: GroupSlot) -> Bool {
+        replicas.groups.withTopic(slot) {
+            $0.ids.recentRecord(of: digest, through: TopicState.open)
+        } != nil
+            || replicas.ids[slot]?.mayContain(digest) == true
+    }
+
+    /// The estimated size of a replica's consumers, or `nil` unless it can relocate its messages.
+    package func consumerBytes(_ slot: GroupSlot) -> UInt64? {
+        replicas.groups.mayRelocate(slot) ? cluster.diskUsage.measureConsumers(slot) : nil
     }
 
     /// Whether this node is the meta leader and finds no nodes for a new topic.

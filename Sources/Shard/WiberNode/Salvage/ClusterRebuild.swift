@@ -21,11 +21,18 @@ public struct ClusterRebuild {
     private var supervisor = GroupID.zero
     private var pendingBytes = 0
     private let now: Timestamp
+    private let digester: Digester
 
     /// Creates the data directory on an empty disk.
     ///
     /// - Throws: `LogError`.
-    public init(_ disk: any Disk, nodeName: String, storeID: UniqueID, now: Timestamp) throws {
+    public init(
+        _ disk: any Disk,
+        nodeName: String,
+        storeID: UniqueID,
+        now: Timestamp,
+        digester: @escaping Digester
+    ) throws {
         let identity = LogIdentity(
             nodeID: Self.node,
             nodeName: nodeName,
@@ -34,6 +41,7 @@ public struct ClusterRebuild {
         )
         self.disk = disk
         self.now = now
+        self.digester = digester
         store = try LogStore.open(disk, identity: identity).0
     }
 
@@ -158,7 +166,7 @@ public struct ClusterRebuild {
     private mutating func appendMeta(_ command: MetaCommand) throws -> GroupID {
         let entry = nextEntry(of: .meta)
         let chunk = meta.control(.meta, command.encoded, group: .meta, entry: entry, wall: now)
-        meta.adopt(chunk)
+        meta.recovered(chunk)
         _ = metadata.apply(command, at: entry.index)
         try append(chunk)
         return GroupID(entry.index.rawValue)
@@ -181,7 +189,7 @@ public struct ClusterRebuild {
         store.writer.persist(group, term: Self.term, votedFor: Self.node)
         var state = TopicState.offline(configuration)
         let first = state.control(.noOp, [], group: group, entry: nextEntry(of: group), wall: now)
-        state.adopt(first)
+        state.recovered(first)
         try append(first)
         var messages: [ImportedMessage] = []
         var bytes = 0
@@ -201,7 +209,7 @@ public struct ClusterRebuild {
             group: group,
             entry: nextEntry(of: group)
         ) {
-            state.adopt(gap)
+            state.recovered(gap)
             try append(gap)
         }
         try append(topic.consumers, to: group, &state)
@@ -223,7 +231,7 @@ public struct ClusterRebuild {
                 wall: now,
                 hasState: true
             )
-            state.adopt(chunk)
+            state.recovered(chunk)
             try append(chunk)
         }
     }
@@ -235,9 +243,14 @@ public struct ClusterRebuild {
     ) throws {
         var rest = messages[...]
         while !rest.isEmpty {
-            let next = try state.importChunk(rest, group: group, entry: nextEntry(of: group))
+            let next = try state.importChunk(
+                rest,
+                group: group,
+                entry: nextEntry(of: group),
+                digester: digester
+            )
             rest = rest.dropFirst(next.count)
-            state.adopt(next.chunk)
+            state.recovered(next.chunk)
             try append(next.chunk)
         }
     }

@@ -2,7 +2,7 @@ import WiberAuth
 public import WiberBase
 public import WiberLog
 import WiberMeta
-public import WiberTopic
+import WiberTopic
 
 /// The topics that can be salvaged from a stopped node's data directory, for an export or a
 /// recovery (decision 27).
@@ -22,10 +22,8 @@ public struct NodeSalvage {
 
     /// Reads all of a data directory, and changes nothing.
     ///
-    /// With the node's `digester`, job queues keep the IDs and the outcomes of finished jobs.
-    ///
     /// - Throws: `LogError` if a file cannot be opened, or a newer release wrote the directory.
-    public init(_ disk: any Disk, digester: Digester? = nil) throws {
+    public init(_ disk: any Disk) throws {
         let log = try LogSalvage(disk)
         superblock = log.superblock
         catalog = try TopicCatalog(log)
@@ -39,7 +37,7 @@ public struct NodeSalvage {
         let replicas = Dictionary(log.groups.map { ($0.id, $0) }) { first, _ in first }
         for (group, configuration, isGuessed) in catalog.topics {
             guard let replica = replicas[group],
-                let topic = try TopicSalvage(replica, configuration, digester)
+                let topic = try TopicSalvage(replica, configuration)
             else {
                 lostTopics.append(configuration)
                 continue

@@ -25,8 +25,8 @@ public struct TopicSalvage {
     let consumers: ConsumerState
     private let log: GroupSalvage
     private let contents: TopicContents
-    /// Returns the digest of a message that is in the deduplication window of a job queue.
-    private let rememberedDigest: (Message) -> Digest128?
+    /// The start of the deduplication window of a job queue; `nil` for any other topic.
+    private let windowStart: Timestamp?
 
     /// The number of consumers.
     public var consumerCount: Int { consumers.count }
@@ -34,12 +34,12 @@ public struct TopicSalvage {
     /// Reads the log twice: later entries decide which of the earlier messages still exist.
     ///
     /// - Returns: `nil` if the log has no readable entry.
-    init?(_ log: GroupSalvage, _ configuration: TopicConfiguration, _ digester: Digester?) throws {
+    init?(_ log: GroupSalvage, _ configuration: TopicConfiguration) throws {
         var state = TopicState.offline(configuration)
         var replay = ConsumerSalvage()
         var logStart: Sequence?
         let end = try log.forEachChunk { chunk in
-            state.adopt(chunk)
+            state.recovered(chunk)
             replay.add(chunk)
             logStart = logStart ?? chunk.header.baseSequence
         }
@@ -47,13 +47,9 @@ public struct TopicSalvage {
         self.log = log
         self.configuration = configuration
         contents = state.contents
-        let rule = DedupRule(configuration)
         let last = state.lastTime.rawValue
-        let windowStart = Timestamp(last - min(last, configuration.dedupWindow))
-        rememberedDigest = { message in
-            guard let digester, rule.jobs != nil, message.time >= windowStart else { return nil }
-            return rule.digest(of: message.body, digester)
-        }
+        let isQueue = DedupRule(configuration).jobs != nil
+        windowStart = isQueue ? Timestamp(last - min(last, configuration.dedupWindow)) : nil
         archived = state.firstSequence..<max(state.firstSequence, min(logStart, state.archive.end))
         nextSequence = max(
             state.appliedNextSequence,
@@ -118,29 +114,28 @@ public struct TopicSalvage {
             lastTime = message.time
             try visit(message)
         }
-        func take(_ message: Message) throws {
-            if contents.has(message.sequence) { return try emit(message) }
-            try remnant(of: message)?.lend(to: emit)
+        func take(_ row: StoredRow) throws {
+            if contents.has(row.sequence), let message = row.message { return try emit(message) }
+            try remnant(of: row)?.lend(to: emit)
         }
+
         var order = RelocatedOrder(contents)
-        guard order.end > contents.firstSequence else { return try scan(take) }
+        guard contents.relocations.end > .zero else { return try scan(take) }
         // The remnants that lie between the relocated messages, newest first.
         var remnants: [Remnant] = []
-        try scan { message in
-            order.noteReadable(message.sequence)
-            if message.sequence < order.end, let found = remnant(of: message) {
-                remnants.append(found)
-            }
+        try scan { row in
+            if row.body != nil { order.noteReadable(row.sequence) }
+            if row.sequence < order.end, let found = remnant(of: row) { remnants.append(found) }
         }
         remnants.sort { $0.sequence > $1.sequence }
         func emitRemnants(before end: Sequence) throws {
             while remnants.last?.sequence ?? end < end { try remnants.removeLast().lend(to: emit) }
         }
         while let next = order.next {
-            try scan(from: next) { message in
-                guard order.take(message.sequence) else { return }
-                try emitRemnants(before: message.sequence)
-                try take(message)
+            try scan(from: next) { row in
+                guard row.body != nil, order.take(row.sequence) else { return }
+                try emitRemnants(before: row.sequence)
+                try take(row)
             }
             if order.next == next { _ = order.take(next) }  // It has become unreadable.
         }
@@ -148,26 +143,20 @@ public struct TopicSalvage {
         try scan(from: order.end, take)
     }
 
-    private func remnant(of message: Message) -> Remnant? {
-        guard contents.isRemoved(message.sequence), let digest = rememberedDigest(message) else {
-            return nil
-        }
-        return Remnant(
-            sequence: message.sequence,
-            time: message.time,
-            lamport: message.lamport,
-            digest: digest
-        )
+    private func remnant(of row: StoredRow) -> Remnant? {
+        guard let windowStart, row.time >= windowStart, let digest = row.digest,
+            contents.isRemoved(row.sequence)
+        else { return nil }
+        return Remnant(sequence: row.sequence, time: row.time, lamport: row.lamport, digest: digest)
     }
 
-    /// Visits the messages from `first` on in the order of the log, with all relocated copies.
-    private func scan(from first: Sequence = .zero, _ visit: (Message) throws -> Void) throws {
+    /// Visits the rows from `first` on in the order of the log, with all relocated copies.
+    private func scan(from first: Sequence = .zero, _ visit: (StoredRow) throws -> Void) throws {
         _ = try log.forEachChunk { entry in
-            for chunk in Relocation(entry)?.chunks(from: first) ?? [entry] {
-                try chunk.forEachMessage(from: first) { message in
-                    try visit(message)
-                    return true
-                }
+            let start = max(first, Relocation(entry)?.range.lowerBound ?? .zero)
+            try entry.forEachStoredRow(from: start) { row in
+                try visit(row)
+                return true
             }
         }
     }
@@ -216,13 +205,8 @@ extension TopicState {
     /// An empty topic that accepts imported messages, and spends no memory on their IDs.
     static func offline(_ configuration: TopicConfiguration) -> TopicState {
         var configuration = configuration
-        configuration.dedupKey = .none
+        configuration.dedupWindow = 0
         configuration.phase = .restoring(receiver: nil)
         return TopicState(configuration: configuration)
-    }
-
-    /// Applies a committed chunk to a state from ``offline(_:)``, which computes no digests.
-    mutating func adopt(_ chunk: Chunk) {
-        recovered(chunk) { _ in Digest128(high: 0, low: 0) }
     }
 }

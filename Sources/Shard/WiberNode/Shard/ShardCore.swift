@@ -18,7 +18,7 @@ import WiberReplica
 public import WiberShardContext
 import WiberStorage
 import WiberTextService
-public import WiberTopic
+import WiberTopic
 import WiberTransport
 
 /// A shard: a state machine that takes events and returns effects.

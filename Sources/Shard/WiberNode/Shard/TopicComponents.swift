@@ -27,8 +27,8 @@ struct TopicComponents {
                 || app?.hasStreams(of: groups[slot].id) == true
         }
         let withoutSweep: [any TopicComponent] = [
-            lower.jetStream.leader, lower.repair.eraser, cluster.leadership, broker.commits,
-            subscriptions,
+            lower.jetStream.leader, lower.repair.eraser, cluster.leadership, cluster.diskUsage,
+            broker.commits, subscriptions,
         ]
         let swept: [any TopicComponent] = [
             lower.repair.throttle, broker.publisher, replicas.readIndex,

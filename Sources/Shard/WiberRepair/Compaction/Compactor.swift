@@ -28,6 +28,9 @@ final class Compactor {
     private let eraser: Eraser
     unowned var delegate: (any RepairDelegate)?
 
+    /// Returns the first sequence from which a standby may still read deleted messages.
+    var firstHeld: (GroupSlot) -> Sequence = { _ in Sequence(.max) }
+
     private var progress = CompactionProgress()
     private var counters = Counters()
 
@@ -123,7 +126,6 @@ final class Compactor {
                 let found = eraser.segments(holding: erasure, slot).first { segment in
                     !log.groups.isErased(segment, through: erasure.entry)
                         && progress.avoided[segment.path] ?? .zero <= shard.now
-                        && eraser.erasableIndex(segment, slot) >= erasure.entry
                 }
                 if let found { return (group, found) }
             }
@@ -197,9 +199,8 @@ final class Compactor {
 
     private func isSparse(_ segment: SegmentSummary, _ slot: GroupSlot) -> Bool {
         let topic = groups[slot].topic
-        // A restart reloads message IDs from the bodies, so keep those in the deduplication window.
-        guard topic.hasGone, segment.indices.upperBound < topic.ids.oldestIndex ?? LogIndex(.max),
-            segment.indices.upperBound <= groups[slot].applied
+        guard topic.hasGone, segment.indices.upperBound <= groups[slot].applied,
+            segment.nextSequence <= firstHeld(slot)
         else { return false }
         let live = topic.liveCount(from: segment.baseSequence, to: segment.nextSequence)
         let deleted = topic.goneCount(from: segment.baseSequence, to: segment.nextSequence)
@@ -221,7 +222,7 @@ final class Compactor {
             maintenance.beginCompaction(
                 group,
                 segment.path,
-                erasedThrough: eraser.erasableIndex(segment, slot),
+                erasedThrough: groups[slot].applied,
                 isCompressed: isCompressed
             )
         else { return }
@@ -260,16 +261,7 @@ final class Compactor {
         var erased: UInt64 = 0
         let entries = chunks.map { chunk -> Chunk in
             bytes += chunk.bytes.count
-            // A restart loads no message IDs from a relocation.
-            let isRelocation = chunk.header.kind == .relocation
-            let urgent = eraser.erasuresWithIDs(slot).filter {
-                $0.first < chunk.header.nextSequence && $0.end > chunk.header.baseSequence
-            }
-            var rest = chunk.erasing { sequence in
-                let ignoresID =
-                    isRelocation || urgent.contains { $0.first <= sequence && sequence < $0.end }
-                return ignoresID ? topic.isRemoved(sequence) : topic.mayErase(sequence)
-            }
+            var rest = chunk.erasing(topic.isRemoved)
             if Mutant.rewriteErasesLive.isOn { rest = chunk.erasing { _ in true } }
             guard let rest else { return chunk }
             erased += UInt64(rest.header.erasedCount - chunk.header.erasedCount)

@@ -75,34 +75,6 @@ package final class Eraser: TopicComponent {
         return groups.indices.reduce(isInherited ? 1 : 0) { $0 + pendingCount($1) }
     }
 
-    /// The last entry whose erasures a compaction of `segment` may carry out now.
-    ///
-    /// Messages in the deduplication window must wait, because a restart reloads their IDs from the
-    /// bodies.
-    func erasableIndex(_ segment: SegmentSummary, _ slot: GroupSlot) -> LogIndex {
-        var through = groups[slot].applied
-        guard awaitsIDs(slot) else { return through }
-        for pending in states[slot].erasures {
-            let first = max(pending.erasure.first, segment.baseSequence)
-            let end = min(pending.erasure.end, segment.nextSequence)
-            guard first < end, groups[slot].topic.ids.remembers(from: first, to: end) else {
-                continue
-            }
-            through = min(through, pending.erasure.entry.previous)
-        }
-        return through
-    }
-
-    /// The erasures that take the IDs of their messages along.
-    func erasuresWithIDs(_ slot: GroupSlot) -> [Erasure] {
-        awaitsIDs(slot) ? [] : states[slot].erasures.map(\.erasure)
-    }
-
-    /// The log time of an inert topic stands still, so its last IDs would never leave the window.
-    private func awaitsIDs(_ slot: GroupSlot) -> Bool {
-        !groups[slot].configuration.hasStoredSettings
-    }
-
     /// The closed segments that may hold the messages of an erasure, or relocated copies of them.
     func segments(holding erasure: Erasure, _ slot: GroupSlot) -> [SegmentSummary] {
         let group = groups[slot].id

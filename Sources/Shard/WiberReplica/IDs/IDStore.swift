@@ -13,6 +13,7 @@ package final class IDStore: TopicComponent {
     private let log: LogScheduler
     private let disk: DiskHealth
     private let groups: GroupTable
+    private let readIndex: ReadIndex
 
     /// The topics that have IDs outside memory.
     private(set) var topics: [GroupSlot: OlderIDs] = [:]
@@ -31,15 +32,21 @@ package final class IDStore: TopicComponent {
         var damagedFiles: UInt64 = 0
     }
 
-    init(_ lower: ReplicaDependencies, _ groups: GroupTable) {
+    init(_ lower: ReplicaDependencies, _ groups: GroupTable, _ readIndex: ReadIndex) {
         shard = lower.shard
         log = lower.storage.log
         disk = lower.storage.disk
         self.groups = groups
+        self.readIndex = readIndex
     }
 
     /// A topic's IDs outside memory, or `nil` if it has none.
     package subscript(slot: GroupSlot) -> OlderIDs? { topics.isEmpty ? nil : topics[slot] }
+
+    /// The size of a topic's files, in bytes.
+    package func fileBytes(_ slot: GroupSlot) -> Int {
+        self[slot]?.files.files.reduce(0) { $0 + $1.byteCount } ?? 0
+    }
 
     // MARK: Activation
 
@@ -55,10 +62,51 @@ package final class IDStore: TopicComponent {
     func adoptFiles(_ slot: GroupSlot, since start: Timestamp) {
         let id = groups[slot].id
         guard let all = inactiveFiles.removeValue(forKey: id) else { return }
-        let valid = all.filter { log.groups.term(id, at: $0.last.index) == $0.last.term }
+        let first = log.groups.firstIndex(id) ?? .zero
+        let valid = all.filter {
+            $0.last.index < first || log.groups.term(id, at: $0.last.index) == $0.last.term
+        }
         let older = OlderIDs(fileSet(valid, since: start, slot), slot, self)
         obsoletePaths += all.filter { !older.files.contains([$0]) }.map(\.path)
         change(older) { _ in }
+    }
+
+    /// Records a gap for the IDs before the log's `first` entry, which later entries repeat.
+    ///
+    /// `start` is the start of the deduplication window.
+    func didFindStart(_ first: ChunkHeader, since start: Timestamp, _ slot: GroupSlot) {
+        if Mutant.relocatedDigestsForgotten.isOn { return }
+        let since = max(start, groups.withTopic(slot) { $0.ids.recentSince })
+        guard first.followsDigests, first.index > LogIndex(1), since <= first.baseTime else {
+            return
+        }
+        change(olderIDs(slot)) { $0.addGap(since...first.baseTime) }
+    }
+
+    /// Records that a replica has deleted segments, perhaps before it got their relocations.
+    func didFollowTrim(_ slot: GroupSlot) { self[slot]?.completeness = .unknown }
+
+    /// Makes sure that a replica has applied the relocations of all segments that it lacks.
+    ///
+    /// Those were committed before any replica deleted the segments, so a read index covers them.
+    private func confirm(_ older: OlderIDs) {
+        let slot = older.slot
+        guard older.completeness == .unknown, groups[slot].raft != nil else { return }
+        if log.groups.firstIndex(groups[slot].id) == LogIndex(1), groups[slot].skippedTo == .zero {
+            return didConfirm(older)
+        }
+        guard groups[slot].leader != nil else { return }
+        older.completeness = .requested
+        readIndex.request(slot) { [unowned self] result in
+            guard isCurrent(older), older.completeness == .requested else { return }
+            older.completeness = .unknown
+            if case .applied = result { didConfirm(older) }
+        }
+    }
+
+    private func didConfirm(_ older: OlderIDs) {
+        older.completeness = .confirmed
+        version += 1
     }
 
     /// Keeps a replay within the budget, by leaving the IDs so far to be read again later.
@@ -104,6 +152,7 @@ package final class IDStore: TopicComponent {
             isIncomplete: !older.files.gaps.isEmpty
         )
         groups.markDirty(older.slot)
+        if !older.files.gaps.isEmpty { groups.markActive(older.slot) }
     }
 
     /// Has a file deleted that no topic uses.
@@ -120,10 +169,14 @@ package final class IDStore: TopicComponent {
         shard.trace(.warning, "file of message IDs is damaged", metadata)
     }
 
-    /// Drops the files whose IDs have expired.
+    /// Forgets a topic that has neither files nor gaps.
+    func dropIfEmpty(_ older: OlderIDs) { if older.files.isEmpty { topics[older.slot] = nil } }
+
+    /// Prepares the reading of gaps, and drops the files whose IDs have expired.
     package func sweep(_ slot: GroupSlot) {
         guard let older = self[slot] else { return }
         groups.requestSweep(of: slot)
+        if !older.files.gaps.isEmpty { confirm(older) }
         let limit = groups.withTopic(slot) { $0.ids.expiredBefore }
         guard older.files.hasExpired(before: limit) else { return }
         change(older) { obsoletePaths += $0.expire(before: limit) }

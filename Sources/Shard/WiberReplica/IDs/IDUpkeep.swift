@@ -43,15 +43,19 @@ package final class IDUpkeep {
     private final class Rebuild {
         let older: OlderIDs
         let gap: ClosedRange<Timestamp>
-        var next: LogIndex
+        /// The sequence to read next, or `nil` until the start of the gap has been found.
+        var next: Sequence?
         var records: [IDRecord] = []
 
-        init(_ older: OlderIDs, _ gap: ClosedRange<Timestamp>, from next: LogIndex) {
+        init(_ older: OlderIDs, _ gap: ClosedRange<Timestamp>, from next: Sequence?) {
             self.older = older
             self.gap = gap
             self.next = next
         }
     }
+
+    /// The size of one read of a gap, in bytes.
+    private static let readBytes = 256 << 10
 
     /// The most IDs in a new file.
     ///
@@ -82,8 +86,7 @@ package final class IDUpkeep {
         guard !store.topics.isEmpty else { return }
         for lane in [Lane.rebuild, .tidy] where idleAt[lane.rawValue] != store.version {
             guard mayStart(lane) else { continue }
-            let topics = store.topics.values.sorted { $0.slot < $1.slot }
-            let hasStarted = lane == .rebuild ? rebuild(topics) : tidy(topics)
+            let hasStarted = lane == .rebuild ? rebuild() : tidy()
             if !hasStarted { idleAt[lane.rawValue] = store.version }
         }
     }
@@ -113,7 +116,8 @@ package final class IDUpkeep {
     }
 
     /// Builds a missing filter, resizes one, or merges files, and returns whether any was needed.
-    private func tidy(_ topics: [OlderIDs]) -> Bool {
+    private func tidy() -> Bool {
+        let topics = store.topics.values.sorted { $0.slot < $1.slot }
         let isOver = budget.filterBytes > budget.limit / 2
         let total = idsOnDisk
         for older in topics {
@@ -149,47 +153,59 @@ package final class IDUpkeep {
 
     // MARK: Reading a gap from the log
 
-    private func rebuild(_ topics: [OlderIDs]) -> Bool {
-        for older in topics {
-            guard let gap = older.files.gaps.first else { continue }
-            let first = log.groups.firstIndex(groups[older.slot].id, since: gap.lowerBound)
-            dueAt[Lane.rebuild.rawValue] = .distantFuture
-            read(Rebuild(older, gap, from: first ?? LogIndex(1)))
-            return true
+    private func rebuild() -> Bool {
+        let waiting = store.topics.values.lazy.filter {
+            $0.completeness == .confirmed && !$0.files.gaps.isEmpty
         }
-        return false
+        guard let older = waiting.min(by: { $0.slot < $1.slot }), let gap = older.files.gaps.first
+        else { return false }
+        let start = groups.withTopic(older.slot) { $0.relocations.start(since: gap.lowerBound) }
+        dueAt[Lane.rebuild.rawValue] = .distantFuture
+        read(Rebuild(older, gap, from: start))
+        return true
     }
 
     /// Reads the log until the gap ends, or until there are enough IDs for a file.
     private func read(_ task: Rebuild) {
-        let id = groups[task.older.slot].id
-        task.next = max(task.next, log.groups.firstIndex(id) ?? task.next)
-        while let chunk = log.groups.chunk(id, at: task.next) {
-            if take(chunk, task) { return }
-        }
-        guard task.next <= log.groups.lastIndex(id) ?? .zero else {
-            return finish(task, through: task.gap.upperBound)
-        }
-        guard let plan = log.groups.plan(id, from: task.next, byteBudget: 256 << 10) else {
-            return end(.rebuild, pause: .seconds(1))
-        }
-        diskReads.read(plan, .trimmable) { [unowned self] chunks in
-            guard store.isCurrent(task.older), let chunks, !chunks.isEmpty else {
-                return end(.rebuild, pause: .milliseconds(100))
+        let slot = task.older.slot
+        while true {
+            let location =
+                task.next.map { groups.locateRows(from: $0, slot, byteBudget: Self.readBytes) }
+                ?? groups.locateEntry(at: task.gap.lowerBound, slot)
+            switch location {
+            case .chunk(let chunk): if take(chunk, task) { return }
+            case .gap(let next): task.next = next
+            case .plan(let plan): return read(plan, task)
+            case .end: return finish(task, through: task.gap.upperBound)
             }
+        }
+    }
+
+    private func read(_ location: ReadPlan, _ task: Rebuild) {
+        var plan = location
+        plan.bodiesFrom = LogIndex(.max)
+        diskReads.read(plan, .trimmable) { [unowned self] chunks in
+            guard store.isCurrent(task.older), task.older.completeness == .confirmed, let chunks,
+                !chunks.isEmpty
+            else { return end(.rebuild, pause: .milliseconds(100)) }
             if !chunks.contains(where: { take($0, task) }) { read(task) }
         }
     }
 
-    /// Collects the IDs of a chunk, and returns whether that has finished the reading.
+    /// Collects the IDs of an entry, and returns whether that has finished the reading.
     private func take(_ chunk: Chunk, _ task: Rebuild) -> Bool {
-        let rule = DedupRule(groups[task.older.slot].configuration)
-        rule.forEachRecord(in: chunk, since: task.gap.lowerBound, shard.digester) {
-            if $0.time <= task.gap.upperBound { task.records.append($0) }
+        let next = task.next ?? .zero
+        var isPast = false
+        chunk.forEachStoredRow(from: next) { row in
+            isPast = row.time >= task.gap.upperBound
+            if task.gap.contains(row.time), let record = IDRecord(row, in: chunk.header.index) {
+                task.records.append(record)
+            }
+            return !isPast
         }
         shard.work.charge(bytes: chunk.bytes.count)
-        task.next = chunk.header.index.next
-        if chunk.lastTime >= task.gap.upperBound {
+        task.next = chunk.end(ofRowsFrom: next)
+        if isPast {
             finish(task, through: task.gap.upperBound)
         } else if task.records.count >= newFileCount, let last = task.records.last {
             finish(task, through: last.time)
@@ -203,6 +219,7 @@ package final class IDUpkeep {
         let times = task.gap.lowerBound...through
         guard !task.records.isEmpty else {
             store.change(task.older) { $0.closeGap(times) }
+            store.dropIfEmpty(task.older)
             return end(.rebuild)
         }
         let slices = stride(from: 0, to: task.records.count, by: 1_024).map {

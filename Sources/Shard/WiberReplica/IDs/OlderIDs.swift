@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberDedup
 package import WiberTopic
 
@@ -12,6 +12,9 @@ package final class OlderIDs {
         case unknown
     }
 
+    /// Whether the replica is known to have applied the relocations that its gaps need.
+    enum Completeness { case unknown, requested, confirmed }
+
     /// The pages that one job reads, because other reads wait for it.
     private static let readsMax = 512
     /// Twice the size of a batch, so that the answers for one batch are never dropped twice.
@@ -20,6 +23,7 @@ package final class OlderIDs {
     let slot: GroupSlot
     var files: IDFileSet
     var isLookingUp = false
+    var completeness = Completeness.unknown
     /// The results from disk, each valid for the files up to a time.
     private var answers: [Digest128: (record: IDRecord?, through: Timestamp)] = [:]
     private var wanted: [Digest128] = []

@@ -1,3 +1,4 @@
+import WiberAuth
 package import WiberBase
 import WiberLog
 import WiberShardContext
@@ -33,9 +34,28 @@ extension ReplicaLifecycle {
     /// - Precondition: The replica is retired. `index` is the meta entry that deleted the topic.
     package func deleteGroup(_ slot: GroupSlot, at index: LogIndex) {
         let id = groups[slot].id
+        let account = groups[slot].account
+        let bytes = UInt64(log.groups.segmentBytes(id))
         groups.remove(at: slot)
         delegate?.slotWasReset(slot)
         removeDeletedReplica(id, at: index)
+        removals[id]?.trash = (account, bytes)
+        limitTrash(of: account)
+    }
+
+    /// Keeps only as many of an account's newest deleted topics as fit its limit on storage.
+    private func limitTrash(of account: AccountName) {
+        guard let limits = shard.accounts[account]?.jetStream,
+            var left = ([limits.all] + limits.tiers.values).compactMap({
+                $0.diskBytes ?? $0.memoryBytes
+            }).max()
+        else { return }
+        let own = removals.filter { $0.value.trash?.account == account }
+        for (id, removal) in own.sorted(by: { $0.value.cause > $1.value.cause }) {
+            let bytes = removal.trash?.bytes ?? 0
+            if bytes > left { removals[id]?.isUrgent = true }
+            left -= min(left, bytes)
+        }
     }
 
     /// Schedules the removal of the files of a deleted topic, which has no slot.
@@ -59,6 +79,7 @@ extension ReplicaLifecycle {
         let limit = isActive ? min(trimmed, groups[slot].applied) : trimmed
         log.segments.trim(id, below: Sequence(.max), index: limit.next)
         if isActive { findMissingMessages(slot) }
+        ids.didFollowTrim(slot)
     }
 
     /// Retires and removes a replica that the meta entry `index` has moved to another node.
@@ -88,7 +109,9 @@ extension ReplicaLifecycle {
             guard let removal = removals[id] else { continue }
             if !removal.hasBegun {
                 removals[id]?.hasBegun = log.segments.remove(id, since: removal.cause)
-            } else if let end = removal.discardAt, end <= due || disk.lacksSpace {
+            } else if let end = removal.discardAt,
+                end <= due || removal.isUrgent || disk.isTight(for: 0)
+            {
                 log.segments.discard(id)
                 removals[id] = nil
             }

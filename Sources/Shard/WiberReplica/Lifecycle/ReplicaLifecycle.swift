@@ -21,7 +21,7 @@ package final class ReplicaLifecycle: TopicComponent {
     let groups: GroupTable
     private let clocks: TopicClocks
     let consensus: RaftDriver
-    private let ids: IDStore
+    let ids: IDStore
     /// The checkpoints that shorten the replay.
     package let checkpoints: TopicCheckpoints
     unowned var delegate: (any ReplicaDelegate)?
@@ -299,13 +299,11 @@ package final class ReplicaLifecycle: TopicComponent {
         from: LogIndex,
         through: LogIndex,
         bodiesFrom: LogIndex = .zero,
-        idsFrom: LogIndex = .zero,
         byteBudget: Int = 1 << 20
     ) -> [Chunk]? {
         if let chunk = log.groups.chunk(id, at: from) { return [chunk] }
         guard var plan = log.groups.plan(id, from: from, byteBudget: byteBudget) else { return nil }
         plan.bodiesFrom = bodiesFrom
-        plan.idsFrom = idsFrom
         guard let chunks = try? log.readBlocking(plan) else {
             // Repeat the read asynchronously, because only that path repairs damage.
             diskReads.read(plan) { [unowned self] chunks in
@@ -362,8 +360,8 @@ package final class ReplicaLifecycle: TopicComponent {
             let start = max(windowStart, groups.withTopic(slot) { $0.ids.recentSince })
             replayStart = min(newest, max(first, log.groups.firstIndex(id, since: start) ?? last))
         }
-        let bodiesFrom = groups[slot].configuration.dedupKey == .content ? replayStart : newest
-        var index = max(first, groups[slot].skippedTo)
+        let oldest = max(first, groups[slot].skippedTo)
+        var index = oldest
         let restored = checkpoints.restore(slot, start: index)
         guard recoverArchive(slot, from: index) else { return false }
         while index <= last {
@@ -371,19 +369,16 @@ package final class ReplicaLifecycle: TopicComponent {
                 let next = firstRemovals(id, from: max(index, restored.next))
                 index = min(replayStart, next ?? replayStart)
             }
-            let chunks = readChunks(
-                id,
-                from: index,
-                through: last,
-                bodiesFrom: bodiesFrom,
-                idsFrom: replayStart
-            )
+            let chunks = readChunks(id, from: index, through: last, bodiesFrom: newest)
             guard let chunks, let end = chunks.last else { return false }
+            if index == oldest, let windowStart {
+                ids.didFindStart(chunks[0].header, since: windowStart, slot)
+            }
             for chunk in chunks {
                 if chunk.header.index <= committed {
-                    groups[slot].topic.recovered(chunk, digester: shard.digester)
+                    groups[slot].topic.recovered(chunk)
                 } else {
-                    groups[slot].topic.appended(chunk, digester: shard.digester)
+                    groups[slot].topic.appended(chunk)
                 }
             }
             ids.didReplay(through: committed, slot)

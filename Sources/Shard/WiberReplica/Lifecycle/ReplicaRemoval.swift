@@ -10,4 +10,8 @@ struct ReplicaRemoval {
     var hasBegun = false
     /// The time at which the files are deleted, or `nil` until the removal is durable.
     var discardAt: Instant?
+    /// The account of a deleted topic, and the size of its files in bytes.
+    var trash: (account: AccountName, bytes: UInt64)?
+    /// Whether the files exceed their account's limit, and are not kept.
+    var isUrgent = false
 }

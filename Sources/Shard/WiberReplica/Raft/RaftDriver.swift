@@ -257,7 +257,7 @@ package final class RaftDriver {
 
     /// Appends a chunk that this node created as the leader, without telling Raft.
     private func append(_ slot: GroupSlot, _ chunk: Chunk) {
-        groups[slot].topic.appended(chunk, digester: shard.digester)
+        groups[slot].topic.appended(chunk)
         clocks.mergeLogEnd(slot)
         writer.append(groups[slot].id, [chunk], tag: groups[slot].term ?? .zero)
         counters.chunksAppended += 1
@@ -280,7 +280,7 @@ package final class RaftDriver {
             )
             counters.truncations += 1
         }
-        for chunk in accepted { groups[slot].topic.appended(chunk, digester: shard.digester) }
+        for chunk in accepted { groups[slot].topic.appended(chunk) }
         clocks.updatedClock(slot)
         if let last = accepted.last?.header, last.kind == .messages {
             groups[slot].inUseUntil = shard.now + Self.useTime

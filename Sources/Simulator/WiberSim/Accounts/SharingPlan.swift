@@ -12,6 +12,9 @@ final class SharingPlan {
     /// The longest time until a change has been passed to all nodes, in nanoseconds.
     static let reloadSpan: UInt64 = 800_000_000
 
+    /// Whether the cluster also has the account of the ``Hoarder``.
+    let hasHoarder: Bool
+
     private let region: Region?
     /// The permissions of the user with which a standby connects; `nil` if it only copies topics.
     private let standbyPermissions: Permissions?
@@ -21,6 +24,7 @@ final class SharingPlan {
 
     init(_ region: Region?, in scenario: Scenario) {
         self.region = region
+        hasHoarder = scenario == .accounts
         standbyPermissions = scenario.hasTwin ? UserStandby.permissions : nil
     }
 
@@ -40,12 +44,14 @@ final class SharingPlan {
                 )
             )
         }
+        if hasHoarder { users.append(Hoarder.user) }
         users.append(User(name: "guest", proof: .none, role: .operator))
         for index in users.indices { users[index].leafAccess = .listed }
         var policy = AccessPolicy(users: users, anonymousUser: "guest")
         // A leaf node gets the imports and the topics of its hub.
         let teams = Team.allCases.map { region == .edge ? Account($0.account) : account(of: $0) }
-        policy.accounts = AccountTable(teams + (region?.accounts ?? []))
+        let others = region?.accounts ?? (hasHoarder ? [Hoarder.account] : [])
+        policy.accounts = AccountTable(teams + others)
         return policy
     }
 

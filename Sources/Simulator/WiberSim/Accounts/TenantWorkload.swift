@@ -21,6 +21,7 @@ final class TenantWorkload {
         }
         for client in natsClients { keep(client.act, world) }
         for client in textClients { keep(client.act, world) }
+        if sharing.hasHoarder { keep(Hoarder(seed: random.next()).act, world) }
         reloadLater(world)
     }
 

@@ -198,7 +198,6 @@ extension SafetyChecker {
                     check(peek, machine, world.machines[target])
                 } else if kind == .snapshot, let snapshot = FrameWalk.snapshot(in: body) {
                     check(snapshot, machine)
-                    if world.settings.scenario == .absences { checkIDs(of: snapshot, machine) }
                 }
             }
         }

@@ -5,21 +5,6 @@ import WiberPeerProtocol
 /// Checks that snapshots contain only committed entries (docs/invariants.md, "Committed
 /// snapshots").
 extension SafetyChecker {
-    /// Checks that a snapshot leaves out no entry whose message ID is in the deduplication window
-    /// (docs/invariants.md, "Log trimming").
-    func checkIDs(of snapshot: InstallSnapshot, _ machine: Machine) {
-        guard machine.damageCount == 0,
-            let oldest = machine.core?.inspector.oldestIDIndex(snapshot.group),
-            let first = snapshot.first.withUnsafeBytes({ try? Chunk.decode($0) })?.header.index
-        else { return }
-        require(
-            first <= oldest,
-            "log trimming",
-            "\(machine.name) sends a snapshot of group \(snapshot.group) from \(first), but"
-                + " entry \(oldest) has a message ID in the window"
-        )
-    }
-
     /// Checks a snapshot that `machine` is sending.
     func check(_ snapshot: InstallSnapshot, _ machine: Machine) {
         let parts = [("entry", snapshot.first), ("configuration", snapshot.configuration)]

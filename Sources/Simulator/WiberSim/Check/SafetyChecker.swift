@@ -57,6 +57,7 @@ final class SafetyChecker {
     /// The queues of the scenario `jobs`.
     var jobQueues: [JobChecker] = []
     let indexFiles = IndexFileChecker()
+    let diskUse = DiskUseChecker()
     var isolation = IsolationChecker()
     let mqtt = MQTTChecker()
     var regions = RegionChecker()
@@ -290,6 +291,7 @@ final class SafetyChecker {
             groups[view.id]?.entries.append(
                 (chunk.header.term, chunk.header.checksum, view.term)
             )
+            diskUse.committed(chunk)
             committed(chunk, view, world)
         }
     }
@@ -345,6 +347,8 @@ final class SafetyChecker {
         } else if MQTTChecker.topics.contains(view.name) {
             mqtt.committed(chunk, in: view.name, world)
             return checkRelocation(chunk, view, world)
+        } else if view.name == Hoarder.topic {
+            return Hoarder.committed(chunk, world)
         } else if let team = Team(owning: view.name) {
             isolation.committed(chunk, in: view.name, of: team, world)
             guard world.settings.scenario.hasApps else { return }

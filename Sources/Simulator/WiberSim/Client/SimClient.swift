@@ -65,6 +65,8 @@ final class SimClient {
     weak var app: AppConnection?
     /// The client's account; `nil` for the global one.
     var team: Team?
+    /// Whether the client only sends.
+    var ignoresReplies = false
     /// The input after the last line feed, which ``IsolationChecker`` has yet to scan.
     var unscanned: [UInt8] = []
     private var rest: [UInt8] = []
@@ -236,6 +238,7 @@ final class SimClient {
 
     func receive(_ bytes: [UInt8], _ world: World) {
         if world.sharing != nil { world.checker.isolation.received(bytes, by: self, world) }
+        guard !ignoresReplies else { return }
         if let session { return session.receive(bytes, world) }
         if let tenant { return tenant.receive(bytes, world) }
         if let device { return device.receive(bytes, world) }

@@ -108,6 +108,7 @@ package enum Simulation {
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)
         world.checker.archive.finish(world)
+        world.checker.diskUse.finish(world)
         world.run(until: length)
         failover?.addSecondCluster()
         users?.addSecondCluster(to: world)

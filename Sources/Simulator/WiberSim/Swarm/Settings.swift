@@ -209,12 +209,7 @@ package struct Settings {
         }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
-        if scenario == .metadata || scenario == .users || seed % 3 == 2 {
-            cleanup.checkpointBytes = 512 << Int(seed % 4)
-            cleanup.trashDelay = .milliseconds(seed % 5 * 100)
-        }
-        // In the other seeds, dead segments stay long enough to be compacted and repaired.
-        if seed % 7 < 5 { log.relocationGainMin = 1 }
+        cleanUpEarlyInSomeSeeds()
         // In these seeds, the scrubber starts early enough to work during the run.
         if seed % 13 == 7 {
             limits.scrubDelay = .seconds(3)
@@ -239,6 +234,20 @@ package struct Settings {
         }
         if seed.isMultiple(of: 5) { archiveTime = 1_000_000...300_000_000 }
         if compresses { limits.compactionPause = min(limits.compactionPause, .milliseconds(200)) }
+    }
+
+    private mutating func cleanUpEarlyInSomeSeeds() {
+        if scenario == .metadata || scenario == .users || seed % 3 == 2 {
+            cleanup.checkpointBytes = 512 << Int(seed % 4)
+            cleanup.trashDelay = .milliseconds(seed % 5 * 100)
+        }
+        // In the other seeds, dead segments stay long enough to be compacted and repaired.
+        if seed % 7 < 5 { log.relocationGainMin = 1 }
+        // In these seeds, topics often count as at rest, so that faults hit the freeing of space.
+        if seed % 7 < 3 {
+            cleanup.reclaimBytesMin = 2 << 10
+            cleanup.restTime = .milliseconds(200)
+        }
     }
 
     private mutating func shrinkMemoryInSomeSeeds() {
@@ -423,7 +432,9 @@ package struct Settings {
             let own = region.topics(seed: seed, replicas: replicas)
             return region == .hub ? common + Team.topics(replicas: replicas) + own : own
         }
-        if scenario == .accounts { return common + Team.topics(replicas: replicas) }
+        if scenario == .accounts {
+            return common + Team.topics(replicas: replicas) + [Hoarder.topic(replicas: replicas)]
+        }
 
         guard scenario.hasKeys else { return common }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)

@@ -39,8 +39,6 @@ public struct ReadPlan: Sendable {
     /// Earlier entries may be returned as if erased. Their bodies are then neither read nor
     /// verified.
     public var bodiesFrom = LogIndex.zero
-    /// The first entry whose bodies the caller needs if it has message IDs.
-    public var idsFrom = LogIndex(.max)
     /// Whether a read by sequence returns the page around its message, whatever the byte budget.
     ///
     /// A page may start with earlier chunks. If it is a single chunk, the bodies far from the
@@ -104,8 +102,7 @@ public struct ReadPlan: Sendable {
 
     /// Bodies that arrive with the header anyway are verified even if they are not needed.
     private func readsBodies(of header: ChunkHeader) -> Bool {
-        header.index >= bodiesFrom || header.hasIDs && header.index >= idsFrom
-            || header.storedLength <= FileReader.firstWindow
+        header.index >= bodiesFrom || header.storedLength <= FileReader.firstWindow
     }
 
     private func firstPosition(_ reader: inout SegmentReader) throws(LogError) -> ChunkPosition {

@@ -22,6 +22,11 @@ extension GroupLogs {
         segmentBytes(group) + (slots[group].map { groups[$0].unflushedBytes } ?? 0)
     }
 
+    /// Returns the size of a group's checkpoint of deleted messages, in bytes.
+    public func checkpointBytes(_ group: GroupID) -> Int {
+        slots[group].map { groups[$0].unlistedBytes } ?? 0
+    }
+
     /// Returns the size of a group's closed segments that have entries from `index` on, in bytes.
     public func closedBytes(_ group: GroupID, from index: LogIndex) -> Int {
         guard let slot = slots[group] else { return 0 }

@@ -26,24 +26,6 @@ public struct DedupRule {
         jobs.withIndexName(of: body, id: id, isStored: body.timer != nil) { digest = digester($0) }
         return digest
     }
-
-    /// Calls `visit` for each deduplicated message of a chunk, from the time `start` on.
-    public func forEachRecord(
-        in chunk: Chunk,
-        since start: Timestamp,
-        _ digester: Digester,
-        _ visit: (IDRecord) -> Void
-    ) {
-        guard applies(hasIDs: chunk.header.hasIDs) else { return }
-        let index = chunk.header.index
-        chunk.forEachMessage(since: start) { message in
-            if let digest = digest(of: message.body, digester) {
-                let (sequence, time) = (message.sequence, message.time)
-                visit(IDRecord(digest: digest, sequence: sequence, time: time, index: index))
-            }
-            return true
-        }
-    }
 }
 
 extension JobIdentity {

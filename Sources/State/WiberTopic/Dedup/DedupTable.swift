@@ -50,12 +50,6 @@ struct DedupTable {
         return newest < 0 ? nil : self[newest]
     }
 
-    /// Whether the table has an entry for a message in `start..<end`.
-    func remembers(from start: Sequence, to end: Sequence) -> Bool {
-        let offset = prefixCount { $0.sequence < start }
-        return offset < count && self[offset].sequence < end
-    }
-
     /// The number of entries in the log up to `index`.
     func count(through index: LogIndex) -> Int { prefixCount { $0.index <= index } }
 

@@ -19,14 +19,18 @@ public struct IDRecord: Equatable, Sendable {
         self.time = time
         self.index = index
     }
+
+    /// Creates the record of a row of the entry at `index`, or fails if the row has no digest.
+    public init?(_ row: StoredRow, in index: LogIndex) {
+        guard let digest = row.digest else { return nil }
+        self.init(digest: digest, sequence: row.sequence, time: row.time, index: index)
+    }
 }
 
 /// A summary of consecutive IDs on disk, which tells retention what the log must keep.
 public struct IDSpan: Equatable, Sendable {
     /// The sequences from the first to the last message with an ID.
     public var sequences: ClosedRange<Sequence>
-    /// The log entry of the first message.
-    public var firstIndex: LogIndex
     /// The timestamp of the last message.
     public var lastTime: Timestamp
     /// The number of IDs.
@@ -35,12 +39,10 @@ public struct IDSpan: Equatable, Sendable {
     /// Creates a summary.
     public init(
         sequences: ClosedRange<Sequence>,
-        firstIndex: LogIndex,
         lastTime: Timestamp,
         count: Int
     ) {
         self.sequences = sequences
-        self.firstIndex = firstIndex
         self.lastTime = lastTime
         self.count = count
     }
@@ -50,7 +52,6 @@ public struct IDSpan: Equatable, Sendable {
         guard let first = records.first, let last = records.last else { return nil }
         self.init(
             sequences: first.sequence...last.sequence,
-            firstIndex: first.index,
             lastTime: last.time,
             count: records.count
         )

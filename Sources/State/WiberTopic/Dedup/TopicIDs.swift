@@ -9,30 +9,24 @@ public struct TopicIDs {
     public private(set) var expiredBefore = Timestamp.zero
     private var recent: DedupTable
     private var spilled = SpilledIDs()
-    private var rule: DedupRule
     /// The length of the window, in nanoseconds.
     private var window: UInt64
     private var isMirror: Bool
 
     init(_ configuration: TopicConfiguration, budget: DedupBudget) {
         recent = DedupTable(budget: budget)
-        rule = DedupRule(configuration)
         window = configuration.dedupWindow
         isMirror = configuration.isMirror
     }
 
     /// Applies new settings, which have the same deduplication key.
     mutating func configure(_ configuration: TopicConfiguration) {
-        rule = DedupRule(configuration)
         window = configuration.dedupWindow
         isMirror = configuration.isMirror
     }
 
     /// The number of message IDs in the window, in memory and on disk.
     public var count: Int { recent.count + spilled.count }
-
-    /// The log index of the oldest ID in the window, whose segment a new replica still needs.
-    public var oldestIndex: LogIndex? { spilled.firstIndex ?? recent.first?.index }
 
     /// The first sequence whose message may have an ID in the window.
     public var oldestSequence: Sequence? { spilled.firstSequence ?? recent.first?.sequence }
@@ -43,10 +37,8 @@ public struct TopicIDs {
     /// Whether the topic may add IDs, or must wait until some have moved to disk.
     public var hasSpace: Bool { recent.hasSpace }
 
-    /// Whether a message in `start..<end` may have an ID in the window.
-    public func remembers(from start: Sequence, to end: Sequence) -> Bool {
-        recent.remembers(from: start, to: end) || spilled.remembers(from: start, to: end)
-    }
+    /// Whether ``count`` lacks IDs that have yet to be read from the log.
+    public var isIncomplete: Bool { spilled.isIncomplete }
 
     /// Speeds up the admission of a message with this digest, if that follows soon.
     public func prefetch(_ digest: Digest128) { recent.prefetch(digest) }
@@ -89,15 +81,20 @@ public struct TopicIDs {
     }
 
     /// Adds the IDs of a chunk of the log.
-    mutating func remember(_ chunk: Chunk, _ digester: Digester) {
+    mutating func remember(_ chunk: Chunk) {
         // A chunk that this leader finished had its IDs recorded at admission.
-        guard recent.last?.index ?? .zero < chunk.header.index else { return }
+        guard chunk.header.hasDigests, chunk.header.kind == .messages,
+            recent.last?.index ?? .zero < chunk.header.index
+        else { return }
         // Each record is inserted one step late, when its part of the table is in the cache.
         var waiting: IDRecord?
-        rule.forEachRecord(in: chunk, since: recent.since, digester) { record in
+        let index = chunk.header.index
+        chunk.forEachStoredRow { row in
+            guard let record = IDRecord(row, in: index) else { return true }
             if let waiting { recent.insert(waiting) }
             recent.prefetch(record.digest)
             waiting = record
+            return true
         }
         if let waiting { recent.insert(waiting) }
     }

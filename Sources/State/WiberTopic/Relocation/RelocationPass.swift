@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// A leader's progress in repeating a topic's oldest messages at the end of its log (decision 38).
+/// A leader's progress in repeating a topic's oldest messages and digests at the end of its log
+/// (decisions 38 and 144).
 ///
 /// The caller reads the chunks that ``needs(_:)`` names, and appends the entries that
 /// ``takeEntry(_:header:)`` builds. A pass is valid only in the term in which it began.
@@ -29,13 +30,25 @@ public struct RelocationPass {
         }
     }
 
-    /// The bytes that each message counts in addition to its body.
+    /// The rule that decides whether a pass is worthwhile.
+    public enum Gain {
+        /// The topic is busy, so the pass must free many times its cost, and at least `bytes`.
+        case large(bytes: UInt64)
+
+        /// The topic is at rest or short of space, so `bytes` are enough.
+        case sufficient(bytes: UInt64)
+    }
+
+    /// The bytes that each message of a busy topic counts in addition to its body.
     ///
-    /// This exceeds what a message needs in a chunk of its own, so a topic without dead entries
+    /// This exceeds what a message needs in a chunk of its own, so a busy topic without dead entries
     /// never qualifies.
     private static let messageOverhead: UInt64 = 128
-    /// A pass must free this many times the size of all the topic's messages.
-    private static let gainFactor: UInt64 = 3
+
+    /// The pass of a busy topic must free these multiples of the size of its messages and digests.
+    ///
+    /// Digests expire by themselves, and often belong to topics that otherwise need no pass.
+    private static let gainFactors: (messages: UInt64, digests: UInt64) = (3, 20)
 
     /// The sequence at which the next entry starts.
     private var start: Sequence
@@ -49,13 +62,26 @@ public struct RelocationPass {
     private var rows = RingBuffer<Relocation.Row>()
     private var rowBytes = 0
 
-    /// The most that a pass can add to the log, in bytes.
-    public static func cost(_ topic: TopicState) -> UInt64 {
-        topic.liveBytes &+ topic.liveMessages &* messageOverhead
+    /// The size of the topic's messages after a pass, in bytes.
+    public static func messageBytes(_ topic: TopicState) -> UInt64 {
+        topic.liveBytes &+ topic.liveMessages &* UInt64(Relocation.rowSize)
+    }
+
+    /// The size of the topic's digests after a pass, at most, in bytes.
+    public static func digestBytes(_ topic: TopicState) -> UInt64 {
+        UInt64(topic.ids.count * (Relocation.rowSize + Digest128.size))
     }
 
     /// The size that segments must have for a pass to be worthwhile, in bytes.
-    public static func gainNeeded(_ topic: TopicState) -> UInt64 { gainFactor &* cost(topic) }
+    public static func gainNeeded(_ topic: TopicState, _ gain: Gain) -> UInt64 {
+        switch gain {
+        case .sufficient(let bytes): return bytes
+        case .large(let bytes):
+            let messages = topic.liveBytes &+ topic.liveMessages &* messageOverhead
+            let digests = gainFactors.digests &* digestBytes(topic)
+            return max(bytes, gainFactors.messages &* messages &+ digests)
+        }
+    }
 
     /// Whether the topic has finished all rollups, which only the original chunks can reveal.
     public static func hasFinishedRollups(_ topic: TopicState) -> Bool {
@@ -67,11 +93,11 @@ public struct RelocationPass {
     ///
     /// - Parameters:
     ///   - topic: The leader's state.
-    ///   - segments: The first segments of the log, as far as only messages keep them.
-    ///   - gainMin: The least that a pass must free, in bytes.
+    ///   - segments: The first segments of the log, as far as only messages and digests keep them.
+    ///   - gain: The least that a pass must free.
     ///   - entryBytes: The size at which an entry is closed, at most 128 KiB.
-    public init?(_ topic: TopicState, segments: [Segment], gainMin: Int, entryBytes: Int) {
-        let (first, table) = (topic.firstSequence, topic.relocations)
+    public init?(_ topic: TopicState, segments: [Segment], gain: Gain, entryBytes: Int) {
+        let (first, table) = (topic.firstNeeded, topic.relocations)
         let releases = table.releases(from: first, through: table.lastIndex)
         let lastReleased = segments.lastIndex { segment in
             segment.nextSequence <= first
@@ -80,18 +106,22 @@ public struct RelocationPass {
                 }
         }
         let kept = segments[(lastReleased.map { $0 + 1 } ?? 0)...]
-        let needed = max(UInt64(gainMin), Self.gainNeeded(topic))
+        let needed = Self.gainNeeded(topic, gain)
+        var counted = first
+        if case .sufficient = gain { counted = .zero }
         func endIfWorthwhile(_ segments: ArraySlice<Segment>) -> Sequence? {
-            let gain = segments.reduce(0) { $0 + $1.size(from: first) }
-            return gain >= needed ? segments.last?.nextSequence : nil
+            let size = segments.reduce(0) { $0 + $1.size(from: counted) }
+            return size >= needed ? segments.last?.nextSequence : nil
         }
+
         // Prefer to continue a run, which another leader may have left unfinished.
         if let run = table.lastRelease(from: first),
             let end = endIfWorthwhile(kept.prefix { $0.lastIndex < run.index })
         {
             (start, self.end) = (run.sequence, end)
         } else if let end = endIfWorthwhile(kept) {
-            (start, self.end) = (first, end)
+            // Other replicas know the age of their IDs less exactly, and may need earlier ones.
+            (start, self.end) = (Sequence(1), end)
         } else {
             return nil
         }
@@ -100,26 +130,47 @@ public struct RelocationPass {
     }
 
     /// Whether no entries are left to append.
-    public func isDone(_ topic: TopicState) -> Bool { max(start, topic.firstSequence) >= end }
+    public func isDone(_ topic: TopicState) -> Bool { max(start, topic.firstNeeded) >= end }
 
-    /// The message whose chunk ``add(_:)`` needs next, or `nil` if an entry is ready.
-    public mutating func needs(_ topic: TopicState) -> Sequence? {
+    /// The row from which ``add(_:_:)`` needs chunks next, or `nil` if an entry is ready.
+    ///
+    /// `message` is the first sequence from there on whose body is needed too.
+    public mutating func needs(_ topic: TopicState) -> (row: Sequence, message: Sequence)? {
         guard rowBytes < entryBytes else { return nil }
-        next = min(end, topic.removals.firstKept(from: max(next, topic.tail.firstSequence)))
-        return next < end ? next : nil
+        let message = topic.removals.firstKept(from: max(next, topic.tail.firstSequence))
+        next = min(end, message, max(next, topic.ids.oldestSequence ?? message))
+        return next < end ? (next, message) : nil
     }
 
-    /// Takes the messages of a chunk from the one that is needed on.
-    public mutating func add(_ chunk: Chunk, _ topic: TopicState) {
-        chunk.forEachMessage(from: next) { message in
-            guard message.sequence < end else { return false }
-            guard !topic.removals.isTaken(message.sequence) else { return true }
-            let row = Relocation.Row(message)
-            rowBytes += row.byteCount
-            rows.append(row)
-            return true
+    /// Moves past sequences that the log no longer has, because their digests have expired.
+    public mutating func skip(to sequence: Sequence) { next = min(end, max(next, sequence)) }
+
+    /// Takes the rows of consecutive entries, up to the first message that lacks its body.
+    ///
+    /// - Returns: Whether the pass has advanced.
+    public mutating func add(_ chunks: [Chunk], _ topic: TopicState) -> Bool {
+        let (before, first) = (next, topic.tail.firstSequence)
+        let windowStart = topic.ids.expiredBefore
+        var stop: Sequence?
+        for chunk in chunks where stop == nil {
+            chunk.forEachStoredRow(from: next) { stored in
+                let isKept = stored.sequence >= first && !topic.removals.isTaken(stored.sequence)
+                guard stored.sequence < end, !isKept || stored.body != nil else {
+                    stop = stored.sequence
+                    return false
+                }
+                var row = Relocation.Row(stored, keepsBody: isKept, windowStart: windowStart)
+                if Mutant.digestsNotRelocated.isOn {
+                    row = Relocation.Row(stored, keepsBody: isKept, windowStart: Timestamp(.max))
+                }
+                guard !row.isEmpty else { return true }
+                rowBytes += row.byteCount
+                rows.append(row)
+                return true
+            }
+            next = min(end, stop ?? chunk.end(ofRowsFrom: next))
         }
-        next = min(end, max(next, chunk.header.nextSequence))
+        return next > before
     }
 
     /// Builds the next entry for the end of the log, from the header of a control entry.
@@ -132,18 +183,24 @@ public struct RelocationPass {
     public mutating func takeEntry(_ topic: TopicState, header: ChunkHeader) -> Chunk? {
         var taken: [Relocation.Row] = []
         var bytes = 0
-        while let row = rows.first, taken.isEmpty || bytes + row.byteCount <= entryBytes {
+        while var row = rows.first, taken.isEmpty || bytes + row.byteCount <= entryBytes {
             rows.popFirst()
             rowBytes -= row.byteCount
-            guard row.sequence >= header.firstSequence, !topic.removals.isTaken(row.sequence)
-            else { continue }
+            if row.hasBody,
+                row.sequence < header.firstSequence || topic.removals.isTaken(row.sequence)
+            {
+                row.dropBody()
+            }
+            guard !row.isEmpty else { continue }
             bytes += row.byteCount
             taken.append(row)
         }
+
         let range = start..<(rows.first?.sequence ?? next)
         let first = min(max(start, header.firstSequence), range.upperBound)
         let gone = topic.removals.takenCount(from: first, to: range.upperBound)
-        guard UInt64(taken.count) + gone == range.upperBound.rawValue - first.rawValue else {
+        let kept = UInt64(taken.count(where: \.hasBody))
+        guard kept + gone == range.upperBound.rawValue - first.rawValue else {
             (next, rows, rowBytes) = (start, RingBuffer(), 0)
             return nil
         }

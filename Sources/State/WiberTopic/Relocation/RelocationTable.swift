@@ -26,7 +26,7 @@ public struct RelocationTable: Sendable {
         let range: Range<Sequence>
         /// The sequence of the last message, or zero if there is none.
         let last: Sequence
-        /// The time of the last message in the run, up to this entry.
+        /// The time of the last row in the run, up to this entry.
         let lastTime: Timestamp
     }
 
@@ -48,7 +48,17 @@ public struct RelocationTable: Sendable {
         return nil
     }
 
-    /// A sequence at or before the first relocated message from `time` on, if there is one.
+    /// Like ``place(of:)``, but names the entry even if it has only digests from `sequence` on.
+    public func index(covering sequence: Sequence) -> LogIndex? {
+        runs.reversed().lazy.compactMap { Self.entry(covering: sequence, in: $0)?.index }.first
+    }
+
+    /// The lowest sequence after `sequence` at which a run starts, if there is one.
+    public func start(after sequence: Sequence) -> Sequence? {
+        runs.compactMap(\.first?.range.lowerBound).filter { $0 > sequence }.min()
+    }
+
+    /// A sequence at or before the first relocated row from `time` on, if there is one.
     public func start(since time: Timestamp) -> Sequence? {
         runs.compactMap { run in
             let position = run.partitionPoint { $0.lastTime < time }
@@ -79,9 +89,9 @@ public struct RelocationTable: Sendable {
         }
     }
 
-    /// The releases of the runs that end by `last`, oldest first, if the topic starts at `first`.
+    /// The releases of the runs that end by `last`, oldest first, if nothing before `first` is needed.
     ///
-    /// A run has every message from `first` to its end, so older segments need not keep them.
+    /// A run has every message and digest from `first` to its end, so older segments need not keep them.
     public func releases(from first: Sequence, through last: LogIndex) -> [Release] {
         runs.compactMap { run in
             guard let start = Self.entry(covering: first, in: run), let end = run.last,
@@ -101,10 +111,11 @@ public struct RelocationTable: Sendable {
     }
 
     mutating func add(_ relocation: Relocation, at index: LogIndex) {
-        let (range, last) = (relocation.range, relocation.last)
+        let range = relocation.range
+        let last = relocation.lastSequence ?? .zero
         if runs.last?.last?.range.upperBound != range.lowerBound { runs.append([]) }
-        let time = max(last?.time ?? .zero, runs.last?.last?.lastTime ?? .zero)
-        let entry = Entry(index: index, range: range, last: last?.sequence ?? .zero, lastTime: time)
+        let time = max(relocation.lastTime ?? .zero, runs.last?.last?.lastTime ?? .zero)
+        let entry = Entry(index: index, range: range, last: last, lastTime: time)
         runs[runs.count - 1].append(entry)
     }
 
@@ -157,6 +168,9 @@ extension RelocationTable {
 extension TopicState {
     /// The applied entries that hold relocated messages.
     public var relocations: RelocationTable { removals.relocations }
+
+    /// The first sequence that the log must keep, for its message or for its digest.
+    public var firstNeeded: Sequence { min(firstSequence, ids.oldestSequence ?? Sequence(.max)) }
 
     /// Forgets the relocations before `index`, where the log now starts.
     public mutating func trimmed(before index: LogIndex) {

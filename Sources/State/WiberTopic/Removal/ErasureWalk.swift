@@ -2,8 +2,8 @@ public import WiberBase
 
 /// Chooses erasures that remove the bodies of all deleted messages in some ranges (decision 112).
 ///
-/// The rewrite of a segment drops each deleted body, unless its ID is remembered. So one erasure is
-/// enough for each segment and each relocation, besides one for each message with such an ID.
+/// The rewrite of a segment drops each deleted body. So one erasure is enough for each segment and
+/// each relocation.
 public struct ErasureWalk: Sendable {
     /// The ranges that are left, each of which is visited from its end.
     private var ranges: [Range<Sequence>]
@@ -35,8 +35,7 @@ public struct ErasureWalk: Sendable {
                     boundaries.last ?? .zero,
                     topic.relocations.boundary(upTo: last)
                 )
-                let skips = !isFirstBatch && !topic.ids.remembers(from: start, to: last)
-                range = range.lowerBound..<(skips ? start : last)
+                range = range.lowerBound..<(isFirstBatch ? last : start)
             }
             if found.count == most { ranges.append(range) }
         }

@@ -119,11 +119,6 @@ extension TopicState {
     /// Returns the erasures that were committed since the last call.
     public mutating func takeErasures() -> [Erasure] { removals.takeErasures() }
 
-    /// Whether a message is deleted, and a restart will not need its body to recover its ID.
-    public func mayErase(_ sequence: Sequence) -> Bool {
-        isRemoved(sequence) && !ids.remembers(from: sequence, to: sequence.next)
-    }
-
     /// The size of a message's body in bytes, or `nil` if the chunk does not contain it.
     public static func length(of sequence: Sequence, in chunk: Chunk) -> UInt32? {
         var length: UInt32?

@@ -30,7 +30,8 @@ extension TopicState {
     public func importChunk(
         _ messages: ArraySlice<ImportedMessage>,
         group: GroupID,
-        entry: EntryID
+        entry: EntryID,
+        digester: Digester
     ) throws(ImportError) -> (chunk: Chunk, count: Int) {
         guard configuration.importsMessages, openChunk.isEmpty, let first = messages.first else {
             throw .notRestoring
@@ -40,7 +41,7 @@ extension TopicState {
         else { throw .outOfOrder(first.sequence) }
         var header = header(group: group, entry: entry)
         var gone = try tail.gapRemovals(to: first.sequence, besides: removals, &header)
-        let (chunk, bytes) = try messages.firstChunk()
+        let (chunk, bytes) = try messages.firstChunk(DedupRule(configuration), digester)
         let space = chunk.removalsMax - (first.isRemnant ? 1 : 0)
         guard gone.count <= min(Self.removalsBesideMessages, space) else {
             return (tail.gapChunk(header, gone), 0)
@@ -138,7 +139,10 @@ extension Tail {
 
 extension ArraySlice<ImportedMessage> {
     /// Collects as many consecutive messages as fit one chunk.
-    fileprivate func firstChunk() throws(ImportError) -> (ChunkBuilder, bytes: UInt64) {
+    fileprivate func firstChunk(
+        _ rule: DedupRule,
+        _ digester: Digester
+    ) throws(ImportError) -> (ChunkBuilder, bytes: UInt64) {
         var chunk = ChunkBuilder()
         var bytes: UInt64 = 0
         var last: ImportedMessage?
@@ -153,27 +157,31 @@ extension ArraySlice<ImportedMessage> {
                 else { break }
             }
             guard message.body.count <= (message.isRemnant ? 20 : TopicState.bodyLengthMax),
-                message.time < TopicState.timeMax,
-                let (hasID, hasTimeToLive) = Self.fields(of: message.body)
+                message.time < TopicState.timeMax, Self.add(message, to: &chunk, rule, digester)
             else { throw .badBody(message.sequence) }
-            message.body.withUnsafeBytes {
-                chunk.append(
-                    encoded: $0,
-                    hasID: hasID,
-                    hasTimeToLive: hasTimeToLive,
-                    time: message.time
-                )
-            }
             bytes += UInt64(message.body.count)
             last = message
         }
         return (chunk, bytes)
     }
 
-    /// Whether a body has an ID and a TTL, or `nil` if it is malformed.
-    private static func fields(of body: ArraySlice<UInt8>) -> (id: Bool, timeToLive: Bool)? {
-        body.withUnsafeBytes { bytes in
-            (try? MessageBody.decode(bytes)).map { ($0.hasID, $0.timeToLive != nil) }
+    /// Adds a message to a chunk, or returns `false` if its body is malformed.
+    private static func add(
+        _ message: ImportedMessage,
+        to chunk: inout ChunkBuilder,
+        _ rule: DedupRule,
+        _ digester: Digester
+    ) -> Bool {
+        message.body.withUnsafeBytes { bytes in
+            guard let body = try? MessageBody.decode(bytes) else { return false }
+            chunk.append(
+                encoded: bytes,
+                hasID: body.hasID,
+                hasTimeToLive: body.timeToLive != nil,
+                time: message.time,
+                digest: rule.digest(of: body, digester)
+            )
+            return true
         }
     }
 }

@@ -31,8 +31,13 @@ struct OpenChunk {
     }
 
     /// Adds a message with the sequence ``next``, and returns the size of its body in bytes.
-    mutating func append(_ body: MessageBody, time: Timestamp, rollsUpAll: Bool) -> Int {
-        let length = builder.append(body, time: time)
+    mutating func append(
+        _ body: MessageBody,
+        digest: Digest128?,
+        time: Timestamp,
+        rollsUpAll: Bool
+    ) -> Int {
+        let length = builder.append(body, time: time, digest: digest)
         if rollsUpAll { rollup = (next, bodyBytes) }
         lastID.set(body.id, of: next)
         next = next.next

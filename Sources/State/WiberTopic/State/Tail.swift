@@ -27,6 +27,9 @@ public struct Tail: Equatable, Sendable {
     /// Whether no subject exceeds the limit that the last sweep has logged.
     public var isSwept = false
 
+    /// Whether the messages so far may have digests in the deduplication window.
+    var followsDigests = false
+
     /// Creates the state of an empty log.
     public init() {}
 
@@ -65,6 +68,7 @@ public struct Tail: Equatable, Sendable {
         header.isFenced = isFenced
         header.isIndexed = isIndexed
         header.isSwept = isSwept
+        header.followsDigests = followsDigests
         return header
     }
 
@@ -99,6 +103,7 @@ public struct Tail: Equatable, Sendable {
         isFenced = header.isFenced
         isIndexed = header.isIndexed
         isSwept = header.isSwept
+        followsDigests = header.followsDigests || header.hasDigests
     }
 
     /// The sequence at which the newest `count` messages begin, given the removals in each range.

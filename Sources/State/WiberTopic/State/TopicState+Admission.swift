@@ -5,7 +5,8 @@ import WiberSubject
 extension TopicState {
     /// The largest body that fits a chunk by itself, even in a relocation, in bytes.
     public static let bodyLengthMax =
-        ChunkHeader.lengthMax - ChunkHeader.size - ChunkHeader.rowSize - Relocation.overhead
+        ChunkHeader.lengthMax - ChunkHeader.size - ChunkHeader.rowSize - Digest128.size
+        - Relocation.overhead
 
     /// Whether the open chunk has no messages.
     @inlinable public var isBuilderEmpty: Bool { openChunk.isEmpty }
@@ -55,7 +56,7 @@ extension TopicState {
             removals.addRolledUp(MessageIndex.Row(sequence: old.sequence, length: old.length))
             subjects.index?.goneFromWithin()
         }
-        let length = openChunk.append(body, time: time, rollsUpAll: rollup == .all)
+        let length = openChunk.append(body, digest: digest, time: time, rollsUpAll: rollup == .all)
         if let digest { ids.addOpen(digest, of: sequence, at: time) }
         if mayTrim {
             let row = HeadCursor.Row(sequence: sequence, time: time, length: UInt32(length))
@@ -212,6 +213,10 @@ extension TopicState {
     }
 
     func header(group: GroupID, entry: EntryID) -> ChunkHeader {
-        tail.header(group: group, entry: entry)
+        var header = tail.header(group: group, entry: entry)
+        // The offline state of a recovery is a restore that keeps no IDs.
+        header.followsDigests =
+            ids.oldestSequence != nil || configuration.isRestoring && tail.followsDigests
+        return header
     }
 }

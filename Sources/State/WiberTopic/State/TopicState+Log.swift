@@ -4,10 +4,8 @@ import WiberSubject
 /// Tracks the log, in constant time per chunk unless its messages have IDs or are indexed.
 extension TopicState {
     /// Records a chunk that was appended to the log, or replayed at startup.
-    ///
-    /// `digester` is called only if the topic deduplicates.
-    public mutating func appended(_ chunk: Chunk, digester: Digester) {
-        ids.remember(chunk, digester)
+    public mutating func appended(_ chunk: Chunk) {
+        ids.remember(chunk)
         if chunk.header.baseSequence > tail.nextSequence {  // A mirror has left a gap.
             if index?.next == tail.nextSequence {
                 subjects.index?.skip(to: chunk.header.baseSequence)
@@ -36,8 +34,8 @@ extension TopicState {
     }
 
     /// Replays a committed chunk at startup, faster than appending and then applying it.
-    public mutating func recovered(_ chunk: Chunk, digester: Digester) {
-        ids.remember(chunk, digester)
+    public mutating func recovered(_ chunk: Chunk) {
+        ids.remember(chunk)
         tail = Tail(
             after: chunk.header,
             lastTime: max(tail.lastTime, chunk.lastTime),
@@ -108,7 +106,7 @@ extension TopicState {
 
     /// The log time from which the log must be replayed at startup, to rebuild the dedup table.
     ///
-    /// Pass each chunk with a message from that time on to ``appended(_:digester:)``, and also to
+    /// Pass each chunk with a message from that time on to ``appended(_:)``, and also to
     /// ``applied(_:)`` if it is committed. The time is based on the committed log, because a
     /// truncation can make the uncommitted log's time go back.
     ///

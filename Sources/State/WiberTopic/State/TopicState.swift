@@ -97,7 +97,10 @@ public struct TopicState {
     }
 
     /// Whether retention is paused, because this node has not caught up with the meta log yet.
-    public var limitsWait = false
+    public var limitsWait = false {
+        // A follower at rest gets no further entry that would let its IDs expire.
+        didSet { if oldValue, !limitsWait { ids.expire(at: committed.lastTime) } }
+    }
 
     /// Starts to purge the head of the topic, at most up to the current end of the log.
     ///

@@ -9,7 +9,12 @@ struct RelocationTests {
         var builder = ChunkBuilder()
         for number in UInt64(1)...8 {
             Array("message \(number)".utf8).withUnsafeBytes {
-                _ = builder.append(MessageBody(payload: $0), time: Timestamp(100 + number))
+                let digest = number == 3 ? nil : Digest128(high: number, low: 1)
+                _ = builder.append(
+                    MessageBody(payload: $0),
+                    time: Timestamp(100 + number),
+                    digest: digest
+                )
             }
         }
         var header = ChunkHeader()
@@ -17,11 +22,16 @@ struct RelocationTests {
         return builder.finish(header)
     }()
 
-    private func relocate(_ kept: [UInt64], range: Range<UInt64> = 1..<9) -> Chunk {
+    private func relocate(
+        _ kept: [UInt64],
+        range: Range<UInt64> = 1..<9,
+        deleted: [UInt64] = []
+    ) -> Chunk {
         var rows: [Relocation.Row] = []
         for sequence in kept {
-            original.forEachMessage(from: Sequence(sequence)) { message in
-                rows.append(Relocation.Row(message))
+            original.forEachStoredRow(from: Sequence(sequence)) { row in
+                let keepsBody = !deleted.contains(sequence)
+                rows.append(Relocation.Row(row, keepsBody: keepsBody, windowStart: Timestamp(102)))
                 return false
             }
         }
@@ -69,6 +79,30 @@ struct RelocationTests {
         #expect(
             describe(relocation.chunks(from: Sequence(4))) == describe([original], only: [4, 7])
         )
+    }
+
+    private func digests(in chunk: Chunk) -> [UInt64] {
+        var found: [UInt64] = []
+        chunk.forEachStoredRow(from: Sequence(1)) { row in
+            if let digest = row.digest { found.append(digest.high) }
+            return true
+        }
+        return found
+    }
+
+    @Test func `a deleted message keeps only its digest, and readers see a gap`() throws {
+        let chunk = try Chunk.decode(whole: relocate([1, 2, 3, 4, 7], deleted: [2, 7]).bytes)
+        #expect(digests(in: chunk) == [2, 4, 7])
+        #expect(!chunk.bytes.contains("message 2".utf8))
+        let relocation = try #require(Relocation(chunk))
+        let gaps = relocation.gaps.map { $0.lowerBound.rawValue..<$0.upperBound.rawValue }
+        #expect(gaps == [2..<3, 5..<9] && relocation.lastSequence == Sequence(4))
+        #expect(describe(relocation.chunks()) == describe([original], only: [1, 3, 4]))
+    }
+
+    @Test func `digests outlast the erasure of their bodies`() throws {
+        let erased = try Chunk.decode(whole: try #require(original.erasing { _ in true }).bytes)
+        #expect(describe([erased]).isEmpty && digests(in: erased) == [1, 2, 4, 5, 6, 7, 8])
     }
 
     @Test func `a relocation may have no messages`() throws {

@@ -103,8 +103,10 @@ struct SampleArchive {
         var chunks: [Chunk] = []
         while !rest.isEmpty {
             let entry = EntryID(index: LogIndex(UInt64(chunks.count + 1)), term: Term(1))
-            let next = try state.importChunk(rest.prefix(7), group: GroupID(5), entry: entry)
-            state.recovered(next.chunk) { _ in Digest128(high: 0, low: 0) }
+            let next = try state.importChunk(rest.prefix(7), group: GroupID(5), entry: entry) { _ in
+                Digest128(high: 0, low: 1)
+            }
+            state.recovered(next.chunk)
             chunks.append(next.chunk)
             rest = rest.dropFirst(next.count)
         }

@@ -1,4 +1,5 @@
 import Foundation
+import TestDisk
 import Testing
 import WiberAuth
 import WiberBase
@@ -14,10 +15,19 @@ struct AccountTopicLimitTests {
         let harness: NodeHarness
         let client: TestClient
 
-        init(nodes: Int = 1, _ change: (inout JetStreamLimits) -> Void) {
+        init(
+            nodes: Int = 1,
+            reclaimBytesMin: UInt64 = CleanupSettings().reclaimBytesMin,
+            _ change: (inout JetStreamLimits) -> Void
+        ) {
             var limits = JetStreamLimits()
             change(&limits)
-            harness = NodeHarness.tenants(nodes: nodes) { $0["A"]?.jetStream = limits }
+            var options = NodeHarness.Options()
+            options.nodes = nodes
+            options.cleanup.reclaimBytesMin = reclaimBytesMin
+            harness = NodeHarness(options)
+            #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
+            harness.reloadTenants { $0["A"]?.jetStream = limits }
             client = harness.tenant("A")
         }
 
@@ -60,6 +70,13 @@ struct AccountTopicLimitTests {
                 String(repeating: "x", count: bytes),
                 header: header
             )
+        }
+
+        /// The size of the segments of all topics on the first node.
+        var segmentBytes: Int {
+            let disk = harness.machines[0].disk
+            let files = disk.paths.filter { $0.hasSuffix(".seg") && !$0.contains("meta") }
+            return files.reduce(0) { $0 + disk.bytes($1).count }
         }
 
         func count(_ name: String) -> UInt64? { api("STREAM.INFO.\(name)").number(of: "messages") }
@@ -223,24 +240,74 @@ struct AccountTopicLimitTests {
         #expect(tenant.count("m") ?? 0 > 5)
     }
 
-    @Test func `deleted messages with IDs cannot fill the disk`() {
-        let tenant = Tenant { $0.all.diskBytes = 50_000 }
-        tenant.harness.handle(0, .diskLimitsReloaded(DiskLimits(quota: 2 << 20)))
+    @Test func `message IDs count for the account, which can still acknowledge and purge`() {
+        let tenant = Tenant(reclaimBytesMin: 1 << 10) { $0.all.diskBytes = 4_000 }
         tenant.stream("s", #""max_msgs":1,"duplicate_window":3600000000000"#)
-        tenant.stream("t")
+        _ = tenant.consumer("c")
         var (reply, count) = ("", 0)
-        while count < 300, !reply.contains("error") {
+        while count < 400, !reply.contains("error") {
             count += 1
-            reply = tenant.publish("s.a", bytes: 8_000, header: "Nats-Msg-Id: \(count)")
-            tenant.harness.run(for: .milliseconds(100))
+            reply = tenant.publish("s.a", header: "Nats-Msg-Id: \(count)")
+            tenant.harness.run(for: .milliseconds(20))
         }
         #expect(reply.number(of: "err_code") == 10_002, "\(reply)")
-        #expect(count > 30, "While the disk has space, they may exceed the account's limit.")
+        #expect(count > 200, "An ID takes only the space of its digest.")
         #expect(tenant.publish("s.a", header: "Nats-Msg-Id: 1").contains("duplicate"))
-        #expect(tenant.publish("t.a").number(of: "seq") == 1)
+        #expect(tenant.consumer("d").number(of: "err_code") == 10_047)
+        tenant.api("CONSUMER.MSG.NEXT.s.c", "1")
+        tenant.harness.tenantRequest(tenant.client, tenant.client.lastReplySubject, "+ACK")
+        #expect(tenant.api("CONSUMER.INFO.s.c").number(of: "num_ack_pending") == 0)
+        #expect(tenant.api("STREAM.PURGE.s").contains("success"))
         tenant.stream("s", #""max_msgs":1,"duplicate_window":1000000000"#, verb: "UPDATE")
         tenant.harness.run(for: .seconds(5))
         #expect(tenant.publish("s.a").number(of: "seq") == UInt64(count))
+    }
+
+    @Test func `the files of deleted topics are kept only within the limit`() {
+        let tenant = Tenant { $0.all.diskBytes = 15_000 }
+        for _ in 0..<4 {
+            tenant.stream("s")
+            for _ in 0..<10 { tenant.publish("s.a") }
+            #expect(tenant.api("STREAM.DELETE.s").contains("success"))
+        }
+        tenant.harness.run(for: .seconds(2))
+        #expect((1...15_000).contains(tenant.segmentBytes))
+    }
+
+    @Test(arguments: [true, false])
+    func `a backup that nobody reads cannot keep much more than the limit`(isLeader: Bool) throws {
+        let tenant = Tenant(nodes: 3, reclaimBytesMin: 1 << 10) { $0.all.diskBytes = 4_000 }
+        let harness = tenant.harness
+        let names = ["r", "s", "t"]
+        for name in names { tenant.stream(name, #""max_msgs":1,"num_replicas":3"#) }
+        harness.run(for: .seconds(2))
+        let name = try #require(names.first { harness.leads("A/\($0)", 0) == isLeader })
+        let backup = try #require(harness.administer(.beginBackup(topic: name), in: "A"))
+        try #require("\(backup)".hasPrefix("block"))
+        for _ in 0..<(isLeader ? 30 : 150) {
+            tenant.publish("\(name).a")
+            harness.run(for: .milliseconds(20))
+            try #require(tenant.segmentBytes < (isLeader ? 25_000 : 100_000))
+        }
+        // A leader makes the publishers wait, and a follower ends the backup.
+        #expect(harness.machines[0].core?.metric("wiber_backups_open") == (isLeader ? 1 : 0))
+    }
+
+    @Test(arguments: [#""max_bytes":2500"#, #""max_msgs":2"#])
+    func `delayed messages count toward their topic's limit`(limit: String) {
+        let tenant = Tenant { _ in }
+        tenant.stream("s", limit)
+        for _ in 0..<3 { tenant.publish("s.a") }
+        let replies = (0..<3).map { _ in tenant.publish("s.a", header: "Wiber-Delay: 1d") }
+        #expect(replies.map { $0.contains("error") } == [false, false, true])
+        for _ in 0..<3 { tenant.publish("s.a") }
+        #expect(tenant.count("DELAYED_s") == 2)
+        let larger = tenant.publish(
+            "s.a",
+            bytes: 2_000,
+            header: "Wiber-Delay: 1d\r\nWiber-Replaces: 1"
+        )
+        #expect(larger.contains("error") == limit.contains("bytes"))
     }
 
     @Test func `restores in the same turn share the space that is left`() throws {

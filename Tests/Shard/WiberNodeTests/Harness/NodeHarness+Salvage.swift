@@ -15,10 +15,11 @@ extension NodeHarness {
             disk,
             nodeName: machines[nodeIndex].name,
             storeID: UniqueID(high: random.next(), low: 1),
-            now: time(nodeIndex).wall
+            now: time(nodeIndex).wall,
+            digester: Self.digester
         )
         try rebuild.write(
-            try NodeSalvage(machines[nodeIndex].disk, digester: Self.digester),
+            try NodeSalvage(machines[nodeIndex].disk),
             clusterID: UniqueID(high: random.next(), low: 1)
         )
         machines[nodeIndex].disk = disk.afterPowerCut(seed: 1)

@@ -24,7 +24,12 @@ struct EarlierImportTests {
             let entry = EntryID(index: group.lastEntry.index.next, term: group.lastEntry.term)
             core.replicas.consensus.propose(
                 slot,
-                try group.topic.importChunk([message], group: group.id, entry: entry).chunk
+                try group.topic.importChunk(
+                    [message],
+                    group: group.id,
+                    entry: entry,
+                    digester: NodeHarness.digester
+                ).chunk
             )
         }
         #expect(harness.administer(at: 0, .finishRestore(topic: "t")) == .done)

@@ -166,16 +166,17 @@ struct EraseTests {
         #expect(filesContainingSecret(harness) == [])
     }
 
-    @Test func `a message with an ID is erased after the deduplication window`() throws {
-        let harness = harness { $0.dedupWindow = 5_000_000_000 }
+    @Test func `a message with an ID is erased at once, and its ID stays in effect`() throws {
+        let harness = harness { $0.dedupWindow = 3_600_000_000_000 }
         #expect(harness.ask(node: 0, "PUBID news one \(Self.secret)") == ["OK 1"])
         #expect(harness.publish(node: 0, "news", "other") == 2)
         #expect(erase(harness, 1) == .done)
-        harness.run(for: .seconds(2))
-        #expect(!isDone(harness) && !filesContainingSecret(harness).isEmpty)
-        #expect(harness.ask(node: 1, "PUBID news one again") == ["OK 1 duplicate"])
-        #expect(harness.run(within: .seconds(60)) { isDone(harness) })
+        #expect(harness.run(within: .seconds(30)) { isDone(harness) })
         #expect(filesContainingSecret(harness) == [])
+        for nodeIndex in 0..<3 { harness.cutPower(nodeIndex) }
+        for nodeIndex in 0..<3 { harness.start(nodeIndex) }
+        #expect(harness.run { harness.isSettled("news") })
+        #expect(harness.ask(node: 1, "PUBID news one again") == ["OK 1 duplicate"])
     }
 
     @Test func `an erasure waits for a running backup`() throws {

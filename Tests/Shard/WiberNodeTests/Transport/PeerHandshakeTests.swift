@@ -50,7 +50,7 @@ struct PeerHandshakeTests {
         (0...UInt8.max).compactMap(FrameKind.init).filter { !$0.isHandshake }.compactMap { kind in
             if kind == .part { return .part(FramePart(position: 0, length: 3, bytes: [0])) }
             if kind == .logEndsRequest { return .logEndsRequest(request: 0, .global, known: 0) }
-            for length in 16...128 {
+            for length in 16...256 {
                 var body = [UInt8](repeating: 0, count: length)
                 if kind == .forwardReply || kind == .commandReply { body[8] = 1 }  // The status.
                 let bytes = FrameWriter.frame(kind: kind.rawValue, body: body)

@@ -49,7 +49,7 @@ struct TopicCommandTests {
         // A peer may send a chunk with sequence 0, which must not cause a trap.
         var header = ChunkHeader()
         header.baseSequence = .zero
-        topic.appended(Chunk.control(header)) { _ in Digest128(high: 0, low: 0) }
+        topic.appended(Chunk.control(header))
         #expect(topic.purge(command) <= Sequence(1))
     }
 }

@@ -20,7 +20,7 @@ struct ExpiryTests {
             wall: Timestamp(time),
             expiry: .zero
         )
-        if let chunk { topic.appended(chunk, digester: digester) }
+        if let chunk { topic.appended(chunk) }
         return chunk
     }
 
@@ -67,7 +67,7 @@ struct ExpiryTests {
         #expect(leader.areDeadlinesComplete && leader.deadlineCount == 5)
         // A restarted replica reads the expiry times from its log.
         var started = TopicState(configuration: configuration)
-        for chunk in chunks { started.recovered(chunk, digester: digester) }
+        for chunk in chunks { started.recovered(chunk) }
         for topic in [follower, started] {
             var topic = topic
             while let next = topic.indexNeeds() {
@@ -87,7 +87,7 @@ struct ExpiryTests {
             leader.applied(chunks[chunks.count - 1])
         }
         var topic = TopicState(configuration: configuration)
-        for chunk in chunks { topic.recovered(chunk, digester: digester) }
+        for chunk in chunks { topic.recovered(chunk) }
         #expect(topic.indexNeeds() == Sequence(1))
         for chunk in chunks[..<3] { topic.feedIndex(chunk) }
         #expect(topic.indexNeeds() == Sequence(4))
@@ -107,7 +107,7 @@ struct ExpiryTests {
         for index in 1...6 as ClosedRange<UInt64> {
             _ = leader.publish("x", subject: "t.\(index)", timeToLive: 3, wall: 10)
             log.append(leader.finished(at: index))
-            topic.recovered(log[log.count - 1], digester: digester)
+            topic.recovered(log[log.count - 1])
         }
         topic.askForIndex()
         topic.useStoredRows(MemoryStoredRows(rowsMax: 3), before: Sequence(5))

@@ -34,13 +34,13 @@ extension TopicState {
     mutating func finished(at index: UInt64, term: UInt64 = 1, expiry: UInt64 = 0) -> Chunk {
         let entry = EntryID(index: LogIndex(index), term: Term(term))
         let chunk = finish(group: GroupID(7), entry: entry, expiry: Timestamp(expiry))
-        appended(chunk, digester: digester)
+        appended(chunk)
         return chunk
     }
 
     /// Appends and applies a chunk, as a follower does that learns of both at once.
     mutating func follow(_ chunk: Chunk) {
-        appended(chunk, digester: digester)
+        appended(chunk)
         applied(chunk)
     }
 }

@@ -57,7 +57,7 @@ struct Replica {
     }
 
     mutating func append(_ chunk: Chunk) {
-        topic.appended(chunk, digester: digester)
+        topic.appended(chunk)
         log.append(chunk)
         chunk.forEachMessage { message in
             rows.append(
@@ -261,6 +261,7 @@ struct Replica {
         tail.liveMessages = UInt64(live.count)
         tail.liveBytes = live.reduce(0) { $0 + $1.length }
         tail.checksum = header.checksum
+        tail.followsDigests = header.followsDigests || header.hasDigests
         return tail
     }
 }

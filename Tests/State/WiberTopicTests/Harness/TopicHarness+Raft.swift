@@ -98,9 +98,9 @@ extension TopicHarness {
             from = min(from, removals ?? from)
             for chunk in old.log where chunk.header.index >= from {
                 if chunk.header.index <= replica.applied {
-                    replica.topic.recovered(chunk, digester: digester)
+                    replica.topic.recovered(chunk)
                 } else {
-                    replica.topic.appended(chunk, digester: digester)
+                    replica.topic.appended(chunk)
                 }
             }
         }
@@ -111,9 +111,9 @@ extension TopicHarness {
     mutating func cutFiles(_ node: Int) {
         let replica = replicas[node]
         let applied = replicas.map(\.applied).min() ?? .zero
-        let first = replica.topic.firstSequence
+        let first = replica.topic.firstNeeded
         let keep = replica.log.first { $0.header.nextSequence > first }?.header.index
-        var below = min(applied, keep ?? applied, replica.topic.ids.oldestIndex ?? applied)
+        var below = min(applied, keep ?? applied)
         below = min(
             below,
             LogIndex(replica.applied.rawValue > 4 ? replica.applied.rawValue - 4 : 0)

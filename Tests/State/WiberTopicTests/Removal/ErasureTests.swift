@@ -46,7 +46,7 @@ struct ErasureTests {
         let plain = { Removal(first: Sequence($0), count: 1) }
         #expect(chunk.removals == [plain(3), erasing(4, 2), plain(6)])
         #expect(chunk.header.isErasing && chunk.header.liveMessages == 6)
-        topic.appended(chunk, digester: digester)
+        topic.appended(chunk)
         #expect(topic.isErasureOpen(Sequence(4)) && !topic.hasErasures)
         topic.applied(chunk)
         #expect(!topic.isErasureOpen(Sequence(4)) && topic.isRemoved(Sequence(4)))
@@ -64,7 +64,7 @@ struct ErasureTests {
         let chunk = try trimmed(&topic, at: 3)
         #expect(chunk.removals == [erasing(3)])
         #expect(chunk.header.liveMessages == messages && chunk.header.liveBytes == bytes)
-        topic.appended(chunk, digester: digester)
+        topic.appended(chunk)
         #expect(topic.liveCount(from: Sequence(1), to: Sequence(11)) == 9)
         topic.applied(chunk)
         #expect(topic.liveCount(from: Sequence(1), to: Sequence(11)) == 9)
@@ -78,7 +78,7 @@ struct ErasureTests {
         #expect(!topic.isErasureOpen(Sequence(3)) && topic.isLive(Sequence(3)))
         topic.erase(Sequence(3), length: 5)
         let chunk = try trimmed(&topic, at: 2)
-        topic.appended(chunk, digester: digester)
+        topic.appended(chunk)
         topic.truncated(from: LogIndex(2), last: nil)
         #expect(!topic.isErasureOpen(Sequence(3)) && !topic.hasErasures)
     }
@@ -88,7 +88,7 @@ struct ErasureTests {
         topic.erase(Sequence(3), length: 5)
         let chunk = try trimmed(&topic, at: 2)
         var other = TopicState(configuration: configuration(.init()))
-        other.recovered(chunk, digester: digester)
+        other.recovered(chunk)
         #expect(other.takeErasures().map(\.first) == [Sequence(3)])
     }
 
@@ -106,7 +106,7 @@ struct ErasureTests {
     }
 
     @Test(arguments: [false, true])
-    func `a walk reaches each segment, and each deleted message with an ID`(hasIDs: Bool) throws {
+    func `a walk reaches each segment, whether or not the messages have IDs`(hasIDs: Bool) throws {
         var topic = TopicState(configuration: configuration(window: 1 << 40))
         for number in 1...10 {
             _ = topic.publish("text", id: hasIDs ? "id\(number)" : nil, subject: "t", wall: 1)
@@ -120,6 +120,6 @@ struct ErasureTests {
         while !walk.isDone {
             found += walk.next(most: 2, of: topic) { _ in [Sequence(1), Sequence(5)] }
         }
-        #expect(found.map(\.rawValue).sorted() == (hasIDs ? deleted : [3, 7, 8, 9]))
+        #expect(found.map(\.rawValue).sorted() == [3, 7, 8, 9])
     }
 }

@@ -46,7 +46,7 @@ final class LimitSweepTests {
     private func elect() {
         let budget = SubjectBudget()
         topic = TopicState(configuration: settings, subjects: budget)
-        for chunk in log { topic.recovered(chunk, digester: digester) }
+        for chunk in log { topic.recovered(chunk) }
         topic.useStoredRows(files, before: Sequence(9))
         for chunk in log { topic.feedIndex(chunk) }
         topic.beginLeading()

@@ -31,7 +31,7 @@ struct TopicCheckpointTests {
             checkpoints.append(TopicCheckpoint(of: leader, at: LogIndex(index - 1)).encoded)
             leader.applied(chunk)
             _ = leader.takeErasures()
-            replayed.recovered(chunk, digester: digester)
+            replayed.recovered(chunk)
             log.append(chunk)
         }
         let expected = TopicCheckpoint(of: replayed, at: LogIndex(30)).encoded
@@ -42,7 +42,7 @@ struct TopicCheckpointTests {
             let checkpoint = try #require(decode(bytes))
             checkpoint.restore(&topic, at: LogIndex(UInt64(index)), start: LogIndex(1))
             // A replay may start earlier, for the message IDs.
-            for chunk in log[max(0, index - 3)...] { topic.recovered(chunk, digester: digester) }
+            for chunk in log[max(0, index - 3)...] { topic.recovered(chunk) }
             #expect(TopicCheckpoint(of: topic, at: LogIndex(30)).encoded == expected)
             #expect(topic.removedCount == replayed.removedCount)
             #expect(topic.takeErasures() == erasures)

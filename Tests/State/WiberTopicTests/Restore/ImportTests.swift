@@ -32,13 +32,18 @@ struct ImportTests {
     ) throws -> [Chunk] {
         var chunks: [Chunk] = []
         func take(_ chunk: Chunk) {
-            topic.appended(chunk, digester: digester)
+            topic.appended(chunk)
             topic.applied(chunk)
             chunks.append(chunk)
         }
         var rest = messages[...]
         while !rest.isEmpty {
-            let next = try topic.importChunk(rest, group: GroupID(7), entry: entry(chunks))
+            let next = try topic.importChunk(
+                rest,
+                group: GroupID(7),
+                entry: entry(chunks),
+                digester: digester
+            )
             rest = rest.dropFirst(next.count)
             take(next.chunk)
         }
@@ -108,7 +113,8 @@ struct ImportTests {
             try topic.importChunk(
                 messages([1 << 40])[...],
                 group: GroupID(7),
-                entry: entry(chunks)
+                entry: entry(chunks),
+                digester: digester
             )
         }
     }
@@ -123,13 +129,14 @@ struct ImportTests {
             wall: Timestamp(1 << 60)
         )
         #expect(noOp.header.baseTime == .zero)
-        topic.appended(noOp, digester: digester)
+        topic.appended(noOp)
         let first = try topic.importChunk(
             messages([1])[...],
             group: GroupID(7),
-            entry: EntryID(index: LogIndex(2), term: Term(1))
+            entry: EntryID(index: LogIndex(2), term: Term(1)),
+            digester: digester
         )
-        topic.appended(first.chunk, digester: digester)
+        topic.appended(first.chunk)
         let other = topic.control(
             .noOp,
             [],
@@ -153,7 +160,12 @@ struct ImportTests {
                 .header.baseTime == Timestamp(1 << 60)
         )
         #expect(throws: ImportError.notRestoring) {
-            try topic.importChunk(messages([9])[...], group: GroupID(7), entry: .zero)
+            try topic.importChunk(
+                messages([9])[...],
+                group: GroupID(7),
+                entry: .zero,
+                digester: digester
+            )
         }
     }
 
@@ -179,7 +191,7 @@ struct ImportTests {
             expiry: .zero
         )
         chunks.append(try #require(trim))
-        topic.appended(chunks[chunks.count - 1], digester: digester)
+        topic.appended(chunks[chunks.count - 1])
         topic.applied(chunks[chunks.count - 1])
         #expect(topic.firstSequence == Sequence(30) && topic.liveMessages == 1)
         #expect(topic.headNeeds == nil)
@@ -215,7 +227,12 @@ struct ImportTests {
         var topic = topic()
         let chunks = try restore(messages([5]), &topic)
         func take(_ messages: [ImportedMessage]) throws {
-            _ = try topic.importChunk(messages[...], group: GroupID(7), entry: entry(chunks))
+            _ = try topic.importChunk(
+                messages[...],
+                group: GroupID(7),
+                entry: entry(chunks),
+                digester: digester
+            )
         }
         var late = messages([6])
         late[0].time = Timestamp(1_050)

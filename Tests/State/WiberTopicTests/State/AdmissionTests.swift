@@ -67,6 +67,7 @@ struct AdmissionTests {
         #expect(!topic.fits(length: 1, wall: Timestamp(50)))
         #expect(
             Int(topic.finished(at: 1).header.length) == ChunkHeader.lengthMax - Relocation.overhead
+                - Digest128.size
         )
     }
 

@@ -66,7 +66,7 @@ struct LastIDTests {
         let entry = EntryID(index: LogIndex(2), term: Term(2))
         let noOp = leader.control(.noOp, [], group: GroupID(7), entry: entry, wall: .zero)
         var topic = TopicState(configuration: configuration())
-        topic.recovered(noOp, digester: digester)
+        topic.recovered(noOp)
         #expect(!topic.knowsLastID)
         #expect(topic.publish("x", expecting("a"), wall: 9) == .refused(.lastIDUnknown))
         var gone = topic

@@ -9,7 +9,7 @@ struct RecoveryTests {
         var leader = TopicState(configuration: configuration())
         var follower = leader
         _ = leader.publish("a", id: "x", wall: 50)
-        follower.appended(leader.finished(at: 1), digester: digester)
+        follower.appended(leader.finished(at: 1))
         #expect(
             follower.publish("a", id: "x", wall: 60) == .duplicate(of: Sequence(1), at: LogIndex(1))
         )
@@ -19,7 +19,7 @@ struct RecoveryTests {
         var leader = TopicState(configuration: configuration())
         var follower = TopicState(configuration: configuration())
         _ = leader.publish("a", id: "x", wall: 50)
-        follower.appended(leader.finished(at: 1), digester: digester)
+        follower.appended(leader.finished(at: 1))
         follower.truncated(from: LogIndex(1), last: nil)
         #expect(follower.tail == Tail())
         #expect(follower.publish("a", id: "x", wall: 20) == .accepted(Sequence(1), Timestamp(20)))
@@ -54,40 +54,32 @@ struct RecoveryTests {
         )
     }
 
-    @Test func `the topic reports the entry of its oldest remembered ID`() {
+    @Test func `the topic reports the sequence of its oldest remembered ID`() {
         var topic = TopicState(configuration: configuration(window: 100))
-        #expect(topic.ids.oldestIndex == nil)
+        #expect(topic.ids.oldestSequence == nil)
         _ = topic.publish("a", id: "x", wall: 50)
         topic.applied(topic.finished(at: 1))
         _ = topic.publish("a", id: "y", wall: 60)
         topic.applied(topic.finished(at: 2))
-        #expect(topic.ids.oldestIndex == LogIndex(1))
+        #expect(topic.ids.oldestSequence == Sequence(1))
         _ = topic.publish("a", wall: 155)
         topic.applied(topic.finished(at: 3))
-        #expect(topic.ids.oldestIndex == LogIndex(2))
+        #expect(topic.ids.oldestSequence == Sequence(2))
     }
 
-    @Test func `a follower computes no digests for a chunk without IDs`() {
+    @Test func `a chunk without IDs stores no digests`() {
         var leader = TopicState(configuration: configuration())
         _ = leader.publish("a", wall: 50)
-        let chunk = leader.finished(at: 1)
-        var follower = TopicState(configuration: configuration())
-        follower.appended(chunk) { _ in
-            Issue.record("a digest without a need")
-            return Digest128(high: 0, low: 0)
-        }
-        #expect(follower.tail == leader.tail)
+        #expect(!leader.finished(at: 1).header.hasDigests)
     }
 
-    @Test func `a leader computes each digest only once`() {
+    @Test func `a follower learns the digests from a chunk that has lost its bodies`() throws {
         var leader = TopicState(configuration: configuration(dedup: .content))
         _ = leader.publish("a", wall: 50)
-        let entry = EntryID(index: LogIndex(1), term: Term(1))
-        let chunk = leader.finish(group: GroupID(7), entry: entry, expiry: .zero)
-        leader.appended(chunk) { _ in
-            Issue.record("a second digest")
-            return Digest128(high: 0, low: 0)
-        }
+        let chunk = leader.finished(at: 1)
+        var follower = TopicState(configuration: configuration(dedup: .content))
+        follower.appended(try #require(chunk.erasing { _ in true }))
         #expect(leader.ids.count == 1)
+        #expect(follower.publish("a", wall: 60) == .duplicate(of: Sequence(1), at: LogIndex(1)))
     }
 }

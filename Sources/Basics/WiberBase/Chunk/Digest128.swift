@@ -1,5 +1,3 @@
-public import WiberBase
-
 /// The first 128 bits of the SHA-256 hash of a message ID or a payload.
 @frozen
 public struct Digest128: Hashable, Sendable {
@@ -12,6 +10,19 @@ public struct Digest128: Hashable, Sendable {
     public init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low
+    }
+
+    /// The size of an encoded digest, in bytes.
+    public static let size = 16
+
+    /// The value that a chunk stores for a message without a digest.
+    static let absent = Digest128(high: 0, low: 0)
+
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendFields {
+            $0.put(high)
+            $0.put(low)
+        }
     }
 
     /// Lends the body that stands for a deleted message with this digest.

@@ -1,0 +1,132 @@
+import WiberBase
+import WiberCluster
+import WiberLog
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTransport
+
+/// Decides when a leader frees the dead entries of a topic early (decision 144).
+///
+/// A busy topic with enough space waits until its segments are full, which costs least. A topic at
+/// rest, or one that nears a limit, has its newest segment closed and its live entries relocated.
+final class ReclaimPolicy: TopicComponent {
+    /// A decision to free space now.
+    struct Goal {
+        /// The size of the log without its dead entries, in bytes.
+        let liveBytes: UInt64
+        /// The least that is worth freeing, in bytes.
+        let gain: UInt64
+        /// Whether a limit is near, so that the steps must follow each other quickly.
+        let isUrgent: Bool
+    }
+
+    /// The fraction of a full segment that is worth freeing on a disk that lacks space.
+    private static let fullDiskDivisor = 64
+
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let usage: DiskUsage
+    private let quotas: AccountQuotas
+
+    /// The growth of each topic that has enough to free, but may not be at rest, by slot.
+    private var watches: [GroupSlot: Watch] = [:]
+
+    private struct Watch {
+        let since: Instant
+        /// The group's `proposedBytes` at that time.
+        let proposedBytes: UInt64
+        /// Whether the log has hardly grown in the period before.
+        let isAtRest: Bool
+    }
+
+    private var settings: CleanupSettings { shard.configuration.cleanup }
+
+    init(_ lower: BrokerDependencies) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        usage = lower.cluster.diskUsage
+        quotas = lower.cluster.quotas
+    }
+
+    /// Returns what the leader should free now, or `nil` if the topic can wait.
+    func goal(_ slot: GroupSlot) -> Goal? {
+        var least = settings.reclaimBytesMin
+        if lacksSpace(slot) {
+            least = min(least, UInt64(log.groups.segmentSize / Self.fullDiskDivisor))
+        }
+        let reclaimable = usage.local(slot).reclaimable
+        guard reclaimable >= least else { return endWatch(slot) }
+
+        let live = usage.liveLogBytes(slot)
+        let isPressed = quotas.space(slot)?.isPressed == true
+        let gain = least &+ (isPressed ? live / 2 : live)
+        guard reclaimable >= gain else { return endWatch(slot) }
+        let isUrgent = isPressed || isTight(slot)
+        guard isUrgent || isAtRest(slot, liveBytes: live) else { return nil }
+        return Goal(liveBytes: live, gain: gain, isUrgent: isUrgent)
+    }
+
+    /// Returns whether a replica has enough dead entries that its closed segments should go soon.
+    func hasMuchToFree(_ slot: GroupSlot) -> Bool {
+        usage.local(slot).reclaimable >= settings.reclaimBytesMin
+    }
+
+    /// Returns whether a topic's account or a disk of its replicas nears a limit.
+    func isShortOfSpace(_ slot: GroupSlot) -> Bool {
+        isTight(slot) || quotas.space(slot)?.isPressed == true
+    }
+
+    /// Returns whether new messages must wait, because they arrive faster than space is freed.
+    func holdsMessages(_ slot: GroupSlot) -> Bool {
+        guard shard.tenancy.isEnabled, quotas.space(slot)?.isOverrun == true,
+            usage.local(slot).reclaimable >= 2
+                &* (usage.liveLogBytes(slot) &+ settings.reclaimBytesMin)
+        else { return false }
+        groups.markActive(slot)
+        groups.retryLater(slot)
+        return true
+    }
+
+    private func isTight(_ slot: GroupSlot) -> Bool {
+        lacksSpace(slot) || disk.isTight(for: usage.local(slot).total)
+    }
+
+    private func lacksSpace(_ slot: GroupSlot) -> Bool {
+        disk.lacksSpace
+            || peers.isAnyShortOfSpace && groups[slot].members.contains(where: peers.lacksSpace)
+    }
+
+    private func isAtRest(_ slot: GroupSlot, liveBytes: UInt64) -> Bool {
+        let proposed = groups[slot].proposedBytes
+        var watch =
+            watches[slot] ?? Watch(since: shard.now, proposedBytes: proposed, isAtRest: false)
+        if shard.now.since(watch.since) >= settings.restTime {
+            let most = max(settings.reclaimBytesMin / 2, liveBytes / 16)
+            let isAtRest = proposed &- watch.proposedBytes < most
+            watch = Watch(since: shard.now, proposedBytes: proposed, isAtRest: isAtRest)
+        }
+        watches[slot] = watch
+        groups.requestSweep(of: slot)
+        if Mutant.deadSegmentKept.isOn { return false }
+        return watch.isAtRest
+    }
+
+    private func endWatch(_ slot: GroupSlot) -> Goal? {
+        reset(slot)
+        return nil
+    }
+
+    func stopLeading(_ slot: GroupSlot) { reset(slot) }
+
+    func reset(_ slot: GroupSlot) {
+        if !watches.isEmpty { watches[slot] = nil }
+    }
+}

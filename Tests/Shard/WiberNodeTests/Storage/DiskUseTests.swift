@@ -1,0 +1,137 @@
+import TestDisk
+import Testing
+import WiberBackup
+import WiberBase
+import WiberLog
+
+@testable import WiberNode
+@testable import WiberShardContext
+
+@Suite("Disk use follows the live data (decision 144)")
+struct DiskUseTests {
+    private static let padding = String(repeating: "x", count: 2_000)
+    private static let count = 60
+
+    /// A stream `S` with a window of an hour, and segments that these tests never fill.
+    private func stream(nodes: Int = 3, _ settings: String) -> NodeHarness {
+        var options = NodeHarness.Options()
+        options.nodes = nodes
+        options.log.segmentSize = 1 << 20
+        options.cleanup.reclaimBytesMin = 4 << 10
+        options.cleanup.restTime = .milliseconds(500)
+        options.limits.replicaAbsence = .seconds(1)
+        let harness = NodeHarness(options)
+        #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
+        let all = #""num_replicas":\#(nodes),"duplicate_window":3600000000000,\#(settings)"#
+        #expect(harness.configure("CREATE", all).contains(#""did_create":true"#))
+        #expect(harness.run { harness.isSettled("S") })
+        return harness
+    }
+
+    /// Publishes the messages with the IDs from 1 to ``count``, and returns the replies.
+    @discardableResult
+    private func publish(
+        _ harness: NodeHarness,
+        to topic: String = "s.a",
+        at node: Int = 0
+    ) -> [String] {
+        let client = harness.connect(to: node)
+        harness.ask(client, (1...Self.count).map { "PUBID \(topic) id\($0) \(Self.padding)" })
+        return harness.answers(client)
+    }
+
+    private func expectDuplicates(
+        _ harness: NodeHarness,
+        in topic: String = "s.a",
+        at node: Int = 0
+    ) {
+        let expected = (1...Self.count).map { "OK \($0) duplicate" }
+        #expect(publish(harness, to: topic, at: node) == expected)
+    }
+
+    private func size(_ harness: NodeHarness, _ node: Int) -> Int {
+        harness.segments("S", node).reduce(0) { $0 + harness.machines[node].disk.bytes($1).count }
+    }
+
+    /// Waits until the running replicas have less than a tenth of what was published.
+    private func awaitFreeing(_ harness: NodeHarness) {
+        let running = harness.machines.indices.filter { harness.machines[$0].core != nil }
+        #expect(harness.eventually { running.allSatisfy { size(harness, $0) > 50_000 } })
+        #expect(harness.eventually { running.allSatisfy { size(harness, $0) < 12_000 } })
+    }
+
+    private func cutPower(_ harness: NodeHarness) {
+        for node in harness.machines.indices { harness.cutPower(node) }
+        for node in harness.machines.indices { harness.start(node) }
+        #expect(harness.run { harness.isSettled("S") })
+    }
+
+    @Test(arguments: [#""max_msgs":1"#, #""max_msgs_per_subject":1"#])
+    func `a topic at rest keeps only digests, which survive a power cut`(limit: String) {
+        let harness = stream(limit)
+        publish(harness)
+        awaitFreeing(harness)
+        let end = harness.applied("S", 0)
+        harness.run(for: .seconds(10))
+        #expect(harness.applied("S", 0)?.rawValue ?? .max <= (end?.rawValue ?? 0) + 1)
+        cutPower(harness)
+        expectDuplicates(harness)
+        #expect(harness.messages(of: "S", at: 1).contains(Self.padding))
+    }
+
+    @Test func `an emptied work queue frees its space, and keeps its consumer`() {
+        let harness = stream(nodes: 1, #""retention":"workqueue""#)
+        harness.addConsumer()
+        publish(harness)
+        let worker = Worker(harness, on: 0)
+        worker.confirm(worker.take(Self.count))
+        awaitFreeing(harness)
+        cutPower(harness)
+        expectDuplicates(harness)
+        #expect(harness.consumerAPI("INFO.S.C").number(of: "num_pending") == 0)
+    }
+
+    @Test func `a replica that starts from a snapshot learns the relocated digests`() throws {
+        let harness = stream(#""max_msgs":1"#)
+        let leader = try #require(harness.leader("S"))
+        let absent = (leader + 1) % 3
+        harness.kill(absent)
+        publish(harness, at: leader)
+        awaitFreeing(harness)
+        harness.start(absent)
+        #expect(
+            harness.eventually {
+                harness.machines[absent].core?.metric("wiber_dedup_ids_on_disk")
+                    == UInt64(Self.count)
+            }
+        )
+        harness.kill(leader)
+        #expect(harness.run { harness.leader("S").map { $0 != leader } ?? false })
+        expectDuplicates(harness, at: absent)
+    }
+
+    @Test func `a backup has the relocated digests`() throws {
+        let harness = stream(nodes: 1, #""max_msgs":1"#)
+        publish(harness)
+        awaitFreeing(harness)
+        let blocks = harness.backUp("S", at: 0)
+        #expect(harness.streams("DELETE.S").contains("success"))
+        let topic = try NodeHarness.topic(blocks).restored(as: "S")
+        #expect(harness.administer(at: 0, .createTopic(topic)) == .done)
+        for block in blocks.dropFirst() {
+            #expect(harness.importBlock(block, to: "S", at: 0) == .done)
+        }
+        #expect(harness.administer(at: 0, .finishRestore(topic: "S")) == .done)
+        expectDuplicates(harness)
+    }
+
+    @Test func `a topic that keeps growing is not rewritten while it has space`() {
+        let harness = stream(nodes: 1, #""max_msgs":1"#)
+        for _ in 0..<40 {
+            _ = harness.ask(node: 0, "PUB s.a \(Self.padding)")
+            harness.run(for: .milliseconds(100))
+        }
+        #expect(harness.segments("S", 0).count == 1)
+        awaitFreeing(harness)
+    }
+}

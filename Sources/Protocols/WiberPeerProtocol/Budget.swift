@@ -75,8 +75,9 @@ public enum Budget: UInt8, Sendable, CaseIterable {
         case .clientMemory: "Look for slow clients in the node's log, or raise client_memory."
         case .connections: "Close connections, or raise max_connections and `ulimit -n`."
         case .topics: "Delete a topic, or raise max_topics."
-        case .diskQuota: "Purge or delete topics, or raise disk_quota."
-        case .diskReserve, .diskSpace: "Purge or delete topics, or add disk space."
+        case .diskQuota: "Raise disk_quota, or run `wiber doctor` to see what holds the space."
+        case .diskReserve, .diskSpace:
+            "Add disk space, or run `wiber doctor` to see what holds the space."
         case .diskResponse: "Check the node's disk."
         }
     }

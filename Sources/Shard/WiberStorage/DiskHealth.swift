@@ -166,6 +166,9 @@ package final class DiskHealth {
         updateDiskSpace(free: diskSpace.free, size: diskSpace.size, emergency: emergency)
     }
 
+    /// The size of the write-ahead log's files in bytes, including those that await reuse.
+    package var walBytes: Int { log.store.statistics.walBytes }
+
     /// The quota, or else the size of the file system once that is known, in bytes.
     package var size: UInt64? { shard.diskLimits.quota ?? diskSpace?.size }
 

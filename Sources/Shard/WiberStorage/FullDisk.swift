@@ -39,16 +39,16 @@ package struct FullDisk {
     func refusal(_ shard: ShardContext, reserve: UInt64) -> String {
         let node = shard.configuration.nodeName
         var cause = "The disk of node \(node) is full"
-        var remedy = "free disk space on that node"
+        // A purge frees only messages, and the publisher may not learn of other accounts' topics.
+        let hint = "`wiber doctor` shows an operator what holds the space"
+        var remedy = "free disk space on that node. \(hint)"
         if isHung {
             cause = "The disk of node \(node) is not responding"
             remedy = "check the disk of that node"
         } else if isQuota {
             let quota = shard.diskLimits.quota ?? 0
             cause = "Node \(node) has nearly reached its disk_quota of \(quota) bytes"
-            remedy =
-                "delete or purge topics on that node, or raise the quota. Purged messages with IDs"
-                + " keep their space until the deduplication window ends or is shortened"
+            remedy = "raise the quota, or free space on that node. \(hint)"
         } else if !isExhausted {
             cause = "Node \(node) has less than \(reserve) bytes free (disk_reserve)"
         }

@@ -20,6 +20,7 @@ package final class TopicListing {
     private let eraser: Eraser
     private let meta: MetaStore
     private let reports: TopicReports
+    private let diskUsage: DiskUsage
     private let subscriptions: TopicSubscriptions
 
     init(_ lower: FrontendDependencies, _ subscriptions: TopicSubscriptions) {
@@ -29,6 +30,7 @@ package final class TopicListing {
         eraser = lower.repair.eraser
         meta = lower.cluster.meta
         reports = lower.cluster.reports
+        diskUsage = lower.cluster.diskUsage
         self.subscriptions = subscriptions
     }
 
@@ -128,6 +130,7 @@ package final class TopicListing {
             status.lastSequence = report?.next.previous.rawValue ?? 0
             status.messages = report?.messages ?? 0
             status.bytes = report?.bytes ?? 0
+            status.disk = report?.disk
             status.lastTime = (report?.next ?? Sequence(1)) > Sequence(1) ? report?.lastTime : nil
         } else {
             // The replicas' positions are those of the leader's report, which may be older.
@@ -137,6 +140,7 @@ package final class TopicListing {
             status.lastSequence = group.topic.appliedNextSequence.previous.rawValue
             status.messages = group.topic.liveMessages
             status.bytes = group.topic.countedBytes
+            status.disk = diskUsage.local(slot)
             status.lastTime = group.lastMessageTime
             status.firstTime = reports.firstTime(slot)
         }

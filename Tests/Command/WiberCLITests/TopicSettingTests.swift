@@ -126,6 +126,28 @@ struct TopicSettingTests {
         #expect(sections.last == expected)
     }
 
+    @Test func `the output shows the size on disk and its parts`() throws {
+        var disk = DiskUse()
+        disk.ids = 3 << 20
+        disk.reclaimable = 1 << 20
+        var status = TopicStatus(configuration: Self.blank)
+        status.disk = disk
+        var writer = JSONWriter()
+        status.write(into: &writer)
+        let sections = try TopicDetails(json: String(decoding: writer.bytes, as: UTF8.self))
+            .sections
+        #expect(sections[2].contains("  Size on disk          4 MiB"))
+        let expected = [
+            "Disk space of one replica",
+            "  Messages              0 B",
+            "  Message IDs           3 MiB",
+            "  Consumers             0 B",
+            "  Index                 0 B",
+            "  Reclaimable           1 MiB",
+        ]
+        #expect(sections.last == expected)
+    }
+
     @Test func `a parked copy names the limits that its activation applies`() throws {
         var topic = Self.blank
         #expect(try TopicReport(json: report(of: topic.parked)).activationDeletes == false)

@@ -50,7 +50,8 @@ extension EndToEnd {
             #expect(stats.contains("Maximum messages unlimited"), "\(stats)")
             for words in ["topic ls", "topics", "stats"] {
                 let row = lines(try node.run(words)).last ?? ""
-                #expect(row.contains(/^orders 1,234 [\d.]+ KiB 1,234 [\d.,]+ n1 n1 ok$/), "\(row)")
+                let pattern = /^orders 1,234 [\d.]+ KiB [\d.]+ \w+ 1,234 [\d.,]+ n1 n1 ok$/
+                #expect(row.contains(pattern), "\(row)")
             }
             let view = try node.run("topic view orders --from 7 --limit 1")
             #expect(view.isSuccess && view.output.contains("orders.eu"), "\(view)")

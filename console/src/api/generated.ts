@@ -1576,6 +1576,7 @@ export interface TopicReport {
   last_sequence: number;
   messages: number;
   bytes: number;
+  disk?: TopicReportDisk;
   term: number;
   removed: number;
   subscribers: number;
@@ -1615,6 +1616,15 @@ export interface TopicReport {
   republish?: { source?: string; destination?: string; headers_only?: boolean; };
   metadata?: Record<string, string>;
   jetstream?: { discard?: "old" | "new"; discard_new_per_subject?: boolean; storage?: "file" | "memory"; persist_mode?: "default" | "async"; no_ack?: boolean; mirror_direct?: boolean; };
+}
+
+export interface TopicReportDisk {
+  total_bytes: number;
+  message_bytes: number;
+  id_bytes: number;
+  consumer_bytes: number;
+  index_bytes: number;
+  reclaimable_bytes: number;
 }
 
 export interface TopicReportOrigin {
@@ -1726,6 +1736,22 @@ export interface UsageReportDisk {
   free_bytes: number | null;
   data_bytes: number;
   sync_ms?: number;
+  wal_bytes?: number;
+  other_bytes?: number;
+  parts?: UsageReportDiskPart[];
+}
+
+export interface UsageReportDiskHolder {
+  topic: string;
+  account?: string;
+  kind: string;
+  bytes: number;
+}
+
+export interface UsageReportDiskPart {
+  name: string;
+  bytes: number;
+  largest: UsageReportDiskHolder[];
 }
 
 export interface UsageReportMemory {

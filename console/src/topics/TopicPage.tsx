@@ -18,6 +18,7 @@ import { MonitoringOnly } from "../shell/MonitoringOnly";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { Archive, ArchiveNotice } from "./Archive";
+import { DiskSpace } from "./DiskSpace";
 import { SingleReplicaNotice } from "./ReplicaCount";
 import { Replicas } from "./Replicas";
 import { TopicSettings } from "./TopicSettings";
@@ -30,7 +31,7 @@ const allTabs = [
   { id: "consumers", title: "Consumers", View: ConsumerTable },
   { id: "history", title: "History", View: TopicCharts },
   { id: "sources", title: "Sources", View: Sources },
-  { id: "replicas", title: "Replicas", View: Replicas },
+  { id: "replicas", title: "Replicas", View: ReplicasTab },
   { id: "archive", title: "Archive", View: Archive },
   { id: "settings", title: "Settings", View: TopicSettings },
 ];
@@ -81,11 +82,16 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   );
 }
 
+function ReplicasTab({ topic }: { topic: TopicReport }) {
+  return <><Replicas topic={topic} />{topic.disk && <DiskSpace disk={topic.disk} />}</>;
+}
+
 function Figures({ topic }: { topic: TopicReport }) {
   return (
     <Facts layout="figures" facts={[
       ["Messages", formatCount(topic.messages)],
       ["Size", formatBytes(topic.bytes)],
+      ["On disk", topic.disk ? formatBytes(topic.disk.total_bytes) : missing],
       ["First sequence", topic.messages ? formatCount(topic.first_sequence) : missing],
       ["Last sequence", topic.last_sequence ? formatCount(topic.last_sequence) : missing],
       ["Publish rate", formatRate(topic.publish_rate)],

@@ -52,6 +52,13 @@ const columns: Column<TopicReport>[] = [
     cell: (topic) => formatBytes(topic.bytes),
   },
   {
+    title: "On disk",
+    sortKey: ({ disk }) => disk?.total_bytes ?? 0,
+    isNumeric: true,
+    isSecondary: true,
+    cell: ({ disk }) => (disk ? formatBytes(disk.total_bytes) : missing),
+  },
+  {
     title: "Publish rate",
     sortKey: (topic) => topic.publish_rate,
     isNumeric: true,

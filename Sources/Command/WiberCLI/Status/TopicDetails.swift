@@ -36,7 +36,7 @@ struct TopicDetails {
             DetailSection.lines(activeSettings == nil ? "Limits" : "Limits once active", limits),
             DetailSection.lines("State", state),
             ["Replicas"] + replicas.lines + singleReplicaNote,
-        ] + tiering + (topic.origins ?? []).map(\.section)
+        ] + disk + tiering + (topic.origins ?? []).map(\.section)
     }
 
     private var singleReplicaNote: [String] {
@@ -45,6 +45,17 @@ struct TopicDetails {
             "  Only one replica. \(SingleReplica.risk)",
             "  To add more, use `wiber topic replicas`.",
         ]
+    }
+
+    /// The section on the parts of the size on disk, if that is known.
+    private var disk: [[String]] {
+        guard let disk = topic.disk else { return [] }
+        let rows: [Row] = [
+            ("Messages", size(disk.messageBytes)), ("Message IDs", size(disk.idBytes)),
+            ("Consumers", size(disk.consumerBytes)), ("Index", size(disk.indexBytes)),
+            ("Reclaimable", size(disk.reclaimableBytes)),
+        ]
+        return [DetailSection.lines("Disk space of one replica", rows)]
     }
 
     /// The section on the archive, if the topic uses it.
@@ -111,6 +122,7 @@ struct TopicDetails {
             ("Once active", topic.onActivation?.joined(separator: "; ").unlessEmpty),
             ("Messages", count(topic.messages)),
             ("Size", size(topic.bytes)),
+            ("Size on disk", size(topic.disk?.totalBytes)),
             ("First sequence", topic.messages == 0 ? nil : first),
             ("Last sequence", sequence(topic.lastSequence, at: topic.lastTime)),
             ("Removed messages", topic.removed > 0 ? count(topic.removed) : nil),

@@ -19,10 +19,11 @@ enum TopicTable {
             return Terminal.say("There are no topics. Create one with `wiber topic add NAME`.")
         }
         let heading = [
-            "TOPIC", "MESSAGES", "SIZE", "LAST SEQ", "MSGS/S", "LEADER", "REPLICAS", "STATUS",
+            "TOPIC", "MESSAGES", "SIZE", "DISK", "LAST SEQ", "MSGS/S", "LEADER", "REPLICAS",
+            "STATUS",
         ]
         Table(
-            columns: [.text, .number, .number, .number, .number, .text, .text, .label],
+            columns: [.text, .number, .number, .number, .number, .number, .text, .text, .label],
             rows: [heading] + topics.map { row($0, namesAccounts, isClustered) }
         ).print()
         func explain(_ problem: String, of topic: TopicReport?) {
@@ -55,6 +56,7 @@ enum TopicTable {
         [
             namesAccount ? topic.qualifiedName.description : topic.name,
             Units.count(topic.messages), Units.bytes(topic.bytes),
+            topic.disk.map { Units.bytes($0.totalBytes) } ?? "-",
             Units.count(topic.lastSequence), Units.rate(topic.publishRate), topic.leader ?? "-",
             topic.replicas.map(\.node).joined(separator: ",")
                 + (isClustered && topic.replicas.count == 1 ? " only" : ""),

@@ -51,6 +51,8 @@ public struct TopicStatus: Sendable {
     public var messages: UInt64 = 0
     /// The total size of the message bodies, in bytes.
     public var bytes: UInt64 = 0
+    /// The disk space of the answering node's replica, or else of the leader's; `nil` if unknown.
+    public var disk: DiskUse?
     /// The number of deleted messages between the first and the last sequence.
     public var removed: UInt64 = 0
     /// The number of message ranges that the answering node has yet to erase from its disk.
@@ -121,6 +123,7 @@ public struct TopicStatus: Sendable {
             json.field("last_sequence", lastSequence)
             json.field("messages", messages)
             json.field("bytes", bytes)
+            if let disk { json.object("disk") { Self.write(disk, into: &$0) } }
             json.field("removed", removed)
             if refused > 0 { json.field("refused", refused) }
             if erasuresPending > 0 { json.field("erasures_pending", erasuresPending) }
@@ -135,6 +138,15 @@ public struct TopicStatus: Sendable {
             writeCopying(into: &json)
             if let archive { json.object("tiering") { Self.write(archive, into: &$0) } }
         }
+    }
+
+    private static func write(_ disk: DiskUse, into json: inout JSONWriter) {
+        json.field("total_bytes", disk.total)
+        json.field("message_bytes", disk.messages)
+        json.field("id_bytes", disk.ids)
+        json.field("consumer_bytes", disk.consumers)
+        json.field("index_bytes", disk.index)
+        json.field("reclaimable_bytes", disk.reclaimable)
     }
 
     private static func write(_ archive: ArchiveStatus, into json: inout JSONWriter) {

@@ -56,7 +56,7 @@ struct DoctorRoutes: Sendable {
 
     func add(to router: APIRouter) {
         router.respond(to: API.monitoring.usage) { _ in
-            .json(host.completed(try await host.inspect { $0.usageJSON() }))
+            .json(host.completed(try await host.scan { $0.usageJSON() }))
         }
         router.on(API.cluster.doctor) { call in
             try await diagnose(
@@ -77,7 +77,7 @@ struct DoctorRoutes: Sendable {
         let census = await userCensus(of: nil) ?? UserCensus()
         let scan = await ownConsumers.result()?.value
         let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: true) }
-        let usage = try await host.inspect { $0.usageJSON() }
+        let usage = try await host.scan { $0.usageJSON() }
         let report = try UsageReport(json: host.completed(usage))
         return Diagnosis(
             snapshot,
@@ -216,7 +216,7 @@ struct DoctorRoutes: Sendable {
     ) async throws -> [String: UsageReport?] {
         let cluster = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: false) }
             .cluster
-        let own = try await host.inspect { $0.usageJSON() }
+        let own = try await host.scan { $0.usageJSON() }
         return await withTaskGroup(of: (String, [UInt8]?).self) { group in
             for name in cluster.nodes.filter(\.isUp).map(\.id) {
                 group.addTask {

@@ -44,7 +44,7 @@ struct NodeFindings {
             findings.checkCertificate()
             if node.isUp {
                 findings.checkClock()
-                findings.checkExhaustion()
+                findings.checkExhaustion(usage)
                 findings.check(usage)
             } else {
                 findings.addFailure()
@@ -137,7 +137,9 @@ struct NodeFindings {
         )
     }
 
-    private mutating func checkExhaustion() {
+    private mutating func checkExhaustion(_ usage: Diagnosis.Usage) {
+        var disk: UsageReport.Disk?
+        if case .known(let reports) = usage { disk = reports[node.id]??.disk }
         let budgets = node.exhaustedBudgets.budgets
         // A full file system also exhausts the reserve, which is the same problem.
         for budget in budgets where budget != .diskReserve || !budgets.contains(.diskSpace) {
@@ -150,7 +152,9 @@ struct NodeFindings {
                     .clientMemory, .connections, .topics:
                     (.budgetExhausted, exhausted)
                 }
-            add(.critical, kind, title, cause: budget.effect, remedy: budget.remedy)
+            let holders = SpaceHolders(of: budget, on: disk)
+            let cause = budget.effect + (holders?.cause ?? "")
+            add(.critical, kind, title, cause: cause, remedy: holders?.remedy ?? budget.remedy)
         }
     }
 
@@ -177,7 +181,7 @@ struct NodeFindings {
     }
 
     private mutating func check(_ report: UsageReport) {
-        for use in report.budgets { check(use) }
+        for use in report.budgets { check(use, on: report.disk) }
         if let memory = report.memory { check(memory, report.budgets) }
         check(report.corruption)
         check(report.unreachableProviders ?? [])
@@ -247,7 +251,7 @@ struct NodeFindings {
         )
     }
 
-    private mutating func check(_ use: UsageReport.Budget) {
+    private mutating func check(_ use: UsageReport.Budget, on disk: UsageReport.Disk) {
         guard let budget = Budget.allCases.first(where: { $0.name == use.name }),
             !use.exhausted, !node.exhaustedBudgets.contains(BudgetSet(budget)), use.limit > 0
         else { return }
@@ -256,16 +260,19 @@ struct NodeFindings {
         let percent = Int(min(100, Double(used) * 100 / Double(use.limit)))
         guard percent >= Self.noticePercent else { return }
         let isDisk = budget == .diskReserve
+        let effect =
+            isDisk
+            ? "Publishes are refused once only the reserve is left."
+            : "At the limit: " + budget.effect
+        let holders = SpaceHolders(of: budget, on: disk)
         add(
             percent >= Self.warningPercent ? .warning : .notice,
             isDisk ? .diskLow : .budgetLow,
             isDisk
                 ? "The disk of \(node.id) is \(percent)% full"
                 : "Node \(node.id) has used \(percent)% of \(budget.name)",
-            cause: isDisk
-                ? "Publishes are refused once only the reserve is left."
-                : "At the limit: " + budget.effect,
-            remedy: budget.remedy
+            cause: effect + (holders?.cause ?? ""),
+            remedy: holders?.remedy ?? budget.remedy
         )
     }
 

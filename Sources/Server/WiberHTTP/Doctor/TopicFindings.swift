@@ -11,13 +11,12 @@ enum TopicFindings {
     /// The number of refusals in close succession from which bad publishes get a warning.
     private static let streakMin: UInt64 = 10
 
-    /// `now` is cluster time.
-    static func all(of topic: HealthSnapshot.Topic, now: Timestamp) -> [Finding] {
+    static func all(of topic: HealthSnapshot.Topic, in snapshot: HealthSnapshot) -> [Finding] {
         var availability = availability(of: topic)
         availability?.causes = topic.downNodes.map { .init(kind: .nodeDown, node: $0) }
         return [
-            availability, refusing(of: topic, now: now), copying(of: topic), archiving(of: topic),
-            reading(of: topic), restoring(of: topic),
+            availability, refusing(of: topic, in: snapshot), copying(of: topic),
+            archiving(of: topic), reading(of: topic), restoring(of: topic),
         ].compactMap(\.self)
     }
 
@@ -35,8 +34,12 @@ enum TopicFindings {
         }
     }
 
-    private static func refusing(of topic: HealthSnapshot.Topic, now: Timestamp) -> Finding? {
+    private static func refusing(
+        of topic: HealthSnapshot.Topic,
+        in snapshot: HealthSnapshot
+    ) -> Finding? {
         guard let last = topic.trouble.refusal else { return nil }
+        let now = snapshot.clusterTime
         let age = (now.rawValue - min(now, last.time).rawValue) / 1_000_000
         let limit = limit(behind: last.outcome)
         let isSerious = limit != nil || last.streak >= streakMin
@@ -51,13 +54,17 @@ enum TopicFindings {
             weight: topic.trouble.refused
         ) {
             let count = Wording.count(topic.trouble.refused, "publish", "publishes")
+            let holders =
+                last.outcome == .accountFull
+                ? SpaceHolders(ofAccountOf: topic, among: snapshot.topics) : nil
             return .init(
                 title: "Topic \(topic.name) \(isNow ? "refuses" : "has refused") publishes",
                 cause: "\(limit?.cause ?? reason(behind: last.outcome)) Its leader has refused"
-                    + " \(count), the last one \(Wording.duration(milliseconds: age)) ago.",
+                    + " \(count), the last one \(Wording.duration(milliseconds: age)) ago."
+                    + (holders?.cause ?? ""),
                 remedy: (isNow
                     ? "" : "Check whether the publishers have retried. If it happens again: ")
-                    + (limit?.remedy
+                    + (holders?.remedy ?? limit?.remedy
                         ?? "Fix the publishers, or change the topic with `wiber topic edit`.")
             )
         }
@@ -70,12 +77,7 @@ enum TopicFindings {
         case .quotaOfMessages: ("It reached its maximum number of messages.", raise)
         case .quotaOfBytes: ("It reached its maximum size.", raise)
         case .quotaOfSubject: ("A subject reached its maximum number of messages.", raise)
-        case .accountFull:
-            (
-                "Its account ran out of storage.",
-                "Delete messages, or raise the account's limit. If deleting does not help, shorten"
-                    + " the deduplication window, which keeps deleted messages."
-            )
+        case .accountFull: ("Its account ran out of storage.", "Raise the account's limit.")
         case .timesToLiveFull: ("ttl_memory is used up.", Budget.ttlMemory.remedy)
         case .clockUntrusted:
             ("The clocks disagree, and the clock policy is strict.", "Run `wiber time`.")

@@ -23,6 +23,16 @@ enum Wording {
         return count(milliseconds / length, name)
     }
 
+    /// A size, rounded down to one decimal: `512 B`, `1.5 GiB`.
+    static func size(_ bytes: UInt64) -> String {
+        let units: [(String, UInt64)] = [
+            ("TiB", 1 << 40), ("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10),
+        ]
+        let (name, length) = units.first { bytes >= $0.1 } ?? ("B", 1)
+        let tenths = bytes % length * 10 / length
+        return "\(bytes / length)\(tenths == 0 ? "" : ".\(tenths)") \(name)"
+    }
+
     /// A rate such as `6 messages per minute`, in the unit that suits the rate `other`.
     static func rate(_ perSecond: Double, beside other: Double) -> String {
         let (amount, unit) = other < 10 ? (perSecond * 60, "minute") : (perSecond, "second")

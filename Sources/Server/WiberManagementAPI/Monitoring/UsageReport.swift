@@ -1,3 +1,5 @@
+package import WiberBase
+
 /// The document at `/api/usage`.
 package struct UsageReport: Document {
     /// The file system of the data directory, whose size is `nil` until the node has measured it.
@@ -8,6 +10,35 @@ package struct UsageReport: Document {
         package let dataBytes: UInt64
         /// The time that most of the last syncs have needed at least; `nil` without recent ones.
         package let syncMs: UInt64?
+        /// The part of the node's own files that is the write-ahead log.
+        package let walBytes: UInt64?
+        /// The used space that does not belong to the node; `nil` until the node has measured it.
+        package let otherBytes: UInt64?
+        package let parts: [DiskPart]?
+    }
+
+    /// One part of the disk space of all local replicas, such as their messages.
+    package struct DiskPart: Document {
+        /// `messages`, `ids`, `consumers`, `index` or `reclaimable`.
+        package let name: String
+        package let bytes: UInt64
+        /// The topics that have most of it, with the largest first.
+        package let largest: [DiskHolder]
+    }
+
+    /// One topic's share of a part of the disk space.
+    package struct DiskHolder: Document {
+        package let topic: String
+        /// `nil` for the global account.
+        package let account: String?
+        /// The use of the topic, such as a bucket.
+        package let kind: String
+        package let bytes: UInt64
+
+        /// The topic's identity in the cluster, which prints as `account/name`.
+        package var qualifiedName: TopicName {
+            TopicName(topic, in: account.flatMap { AccountName($0) } ?? .global)
+        }
     }
 
     /// The unit of a budget.

@@ -14,6 +14,13 @@ package struct TopicReport: Document {
         package let current: Bool
     }
 
+    /// The disk space of one replica, of which the other five sizes add up to the total.
+    package struct Disk: Document {
+        package let totalBytes, messageBytes, idBytes, consumerBytes, indexBytes: UInt64
+        /// The deleted messages and outdated records, which the topic frees by itself.
+        package let reclaimableBytes: UInt64
+    }
+
     /// The state of a topic's archive, as the leader last reported it.
     package struct Tiering: Document {
         /// `ok`, `behind` or `failing`.
@@ -85,6 +92,8 @@ package struct TopicReport: Document {
     package let restoredFrom: String?
     /// A replica that lags reports older values.
     package let firstSequence, lastSequence, messages, bytes: UInt64
+    /// The answering node's replica, or else the leader's; `nil` before the leader's first report.
+    package let disk: Disk?
     package let term, removed, subscribers, consumers: UInt64
     @Nullable package var commitIndex: UInt64?
     @Nullable package var firstTime: String?

@@ -110,7 +110,7 @@ extension ShardCore {
     }
 
     /// The JSON of `/api/usage`.
-    public func usageJSON() -> [UInt8] { status.usageJSON }
+    public func usageJSON() -> [UInt8] { status.usageJSON().complete() }
 
     /// The JSON of `/api/stats`.
     public func statsJSON() -> [UInt8] { status.statsJSON().complete() }

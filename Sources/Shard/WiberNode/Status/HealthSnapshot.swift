@@ -47,6 +47,26 @@ public struct HealthSnapshot: Sendable {
         case saved
     }
 
+    /// The topics of an account that share one limit on storage.
+    public struct Pool: Equatable, Sendable {
+        /// Whether the limit is `max_memory` instead of `max_disk`.
+        public var isMemory = false
+        /// The number of replicas; `nil` if the account has no tiers, so that each replica counts.
+        public var tier: Int?
+    }
+
+    /// The space that one replica of a topic takes of its account's limit.
+    public struct Storage: Sendable {
+        /// The size of the messages as the limits count it, in bytes.
+        public var messageBytes: UInt64 = 0
+        /// The disk space of the leader's replica, or of the local one if no report has arrived.
+        public var disk = DiskUse()
+        /// The limit that the topic counts for.
+        public var pool = Pool()
+        /// The size of that limit in bytes; `nil` if there is none.
+        public var limit: UInt64?
+    }
+
     /// The state of one topic.
     public struct Topic: Sendable {
         /// The topic's account and name.
@@ -55,6 +75,10 @@ public struct HealthSnapshot: Sendable {
         public var availability: Availability
         /// The number of stored messages.
         public var messages: UInt64 = 0
+        /// The purpose of the topic.
+        public var kind = TopicKind.plain
+        /// The space that the topic takes.
+        public var storage = Storage()
         /// The number of consumers.
         public var consumers = 0
         /// The number of replicas.

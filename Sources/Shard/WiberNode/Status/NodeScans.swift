@@ -37,6 +37,9 @@ public struct NodeScans {
     /// The JSON of `/api/stats`.
     public func statsJSON() -> Scan<[UInt8]> { core.status.statsJSON() }
 
+    /// The JSON of `/api/usage`.
+    public func usageJSON() -> Scan<[UInt8]> { core.status.usageJSON() }
+
     /// All metrics; the series of one name are adjacent.
     public func metrics() -> Scan<[Metric]> { core.status.metrics() }
 

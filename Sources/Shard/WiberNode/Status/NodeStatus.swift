@@ -203,7 +203,12 @@ final class NodeStatus {
     }
 
     /// The JSON of `/api/usage`.
-    var usageJSON: [UInt8] { NodeUsage(lower, turns).json }
+    func usageJSON() -> Scan<[UInt8]> {
+        replicas.groups.scanTopics(into: DiskTally()) { [self] tally, slot, group in
+            guard group.raft != nil else { return }
+            tally.add(cluster.diskUsage.local(slot), of: group.configuration)
+        }.map { [self] in NodeUsage(lower, turns, $0).json }
+    }
 
     private var quorum: HealthSnapshot.Quorum {
         guard metaLeader == nil, !shard.configuration.isMesh else { return .present }
@@ -347,6 +352,13 @@ final class NodeStatus {
         guard group.id != .meta else { return metrics }
         add("wiber_stream_messages", "Messages in the topic.", group.topic.liveMessages)
         add("wiber_stream_bytes", "Bytes of messages in the topic.", group.topic.countedBytes)
+        let disk = cluster.diskUsage.local(slot)
+        add("wiber_stream_disk_bytes", "Size of this node's replica on disk, in bytes.", disk.total)
+        for part in DiskPart.allCases where part.bytes(in: disk) > 0 {
+            let help = "Size of one part of this node's replica on disk, in bytes."
+            let metric = Metric.gauge("wiber_stream_disk_part_bytes", help, part.bytes(in: disk))
+            metrics.append(metric.labelled(labels + [("part", part.rawValue)]))
+        }
         let refused = Metric.counter(
             "wiber_topic_refused_total",
             "Publishes that this node has refused as leader, other than for a failed condition.",

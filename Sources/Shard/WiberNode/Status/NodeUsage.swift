@@ -19,8 +19,10 @@ struct NodeUsage {
     private let lower: NodeDependencies
     private let metrics: [Metric]
     private let loopBusyPercent: UInt64
+    private let tally: DiskTally
 
-    init(_ lower: NodeDependencies, _ turns: TurnMonitor) {
+    init(_ lower: NodeDependencies, _ turns: TurnMonitor, _ tally: DiskTally) {
+        self.tally = tally
         loopBusyPercent = turns.busyPercent
         self.lower = lower
         metrics =
@@ -65,6 +67,10 @@ struct NodeUsage {
         json.field("data_bytes", data)
         let sync = lower.storage.log.recentSyncs.typical(at: lower.shard.now)
         json.field("sync_ms", sync.map { $0.nanoseconds / 1_000_000 })
+        json.field("wal_bytes", UInt64(clamping: lower.storage.disk.walBytes))
+        let own = data + (value("wiber_disk_emergency_bytes") ?? 0)
+        if size != nil { json.field("other_bytes", used - min(used, own)) }
+        tally.write(into: &json)
     }
 
     private func write(_ budget: Budget, into json: inout JSONWriter) {

@@ -1,24 +1,30 @@
+import WiberAuth
 import WiberBase
 import WiberCluster
 import WiberMeta
 import WiberPeerProtocol
 import WiberReplica
+import WiberShardContext
 import WiberTopic
 import WiberTransport
 
 /// Describes the topics for one ``HealthSnapshot``.
 struct TopicHealth {
     let zones: Zones
+    private let shard: ShardContext
     private let groups: GroupTable
     private let peers: PeerTable
     private let reports: TopicReports
     private let meta: MetaStore
+    private let diskUsage: DiskUsage
 
     init(_ lower: NodeDependencies) {
+        shard = lower.shard
         groups = lower.replicas.groups
         peers = lower.transport.peers
         reports = lower.cluster.reports
         meta = lower.cluster.meta
+        diskUsage = lower.cluster.diskUsage
         zones = Zones(meta.state.nodes.filter { !$0.isLeaving })
     }
 
@@ -32,6 +38,8 @@ struct TopicHealth {
         topic.messages =
             group.memberID != nil ? group.topic.liveMessages : reports.received(slot)?.messages ?? 0
         topic.consumers = reports.consumerCount(slot)
+        topic.kind = settings.kind
+        topic.storage = storage(of: group, slot)
         (topic.isInternal, topic.isLedHere) = (settings.isInternal, group.isLeader)
         topic.standby = standbyRole(of: settings)
         topic.awaitsAcknowledgements = settings.stream.retentionPolicy != .limits
@@ -62,6 +70,20 @@ struct TopicHealth {
         }
         if reports.isArchiveBehind(slot) { topic.lateArchive = reports.current(slot)?.archive }
         return topic
+    }
+
+    private func storage(of group: Group, _ slot: GroupSlot) -> HealthSnapshot.Storage {
+        let settings = group.configuration
+        let report = group.isLeader ? nil : reports.received(slot)
+        var storage = HealthSnapshot.Storage()
+        storage.messageBytes = report?.bytes ?? group.topic.countedBytes
+        storage.disk = report?.disk ?? diskUsage.local(slot)
+        storage.pool.isMemory = settings.stream.isMemory
+        guard let limits = shard.accounts[group.account]?.jetStream else { return storage }
+        storage.pool.tier = limits.tiers.isEmpty ? nil : settings.replicas
+        let own = limits.tiers.isEmpty ? limits.all : limits.tiers[settings.replicas]
+        storage.limit = settings.stream.isMemory ? own?.memoryBytes : own?.diskBytes
+        return storage
     }
 
     private func standbyRole(of settings: TopicConfiguration) -> HealthSnapshot.StandbyRole {

@@ -26,6 +26,13 @@ struct StatusTests {
         topic.lastSequence = 12
         topic.messages = 10
         topic.bytes = 1_280
+        var disk = DiskUse()
+        disk.messages = 1_500
+        disk.ids = 400
+        disk.consumers = 30
+        disk.index = 2
+        disk.reclaimable = 8_000
+        topic.disk = disk
         topic.lastTime = start
         topic.subscribers = 2
         topic.publishRateThousandths = 12_500
@@ -38,7 +45,9 @@ struct StatusTests {
                 + #"{"node":"n1","role":"leader","match_index":9,"current":true},"#
                 + #"{"node":"n2","role":"follower","match_index":null,"current":false}],"#
                 + #""kind":"plain","term":4,"commit_index":9,"#
-                + #""first_sequence":3,"last_sequence":12,"messages":10,"bytes":1280,"removed":0,"#
+                + #""first_sequence":3,"last_sequence":12,"messages":10,"bytes":1280,"#
+                + #""disk":{"total_bytes":9932,"message_bytes":1500,"id_bytes":400,"#
+                + #""consumer_bytes":30,"index_bytes":2,"reclaimable_bytes":8000},"removed":0,"#
                 + #""first_time":null,"last_time":"2026-11-23T00:36:04.000000001Z","#
                 + #""subscribers":2,"consumers":0,"#
                 + #""publish_rate":12.500,"retention":{"policy":"limits","max_age_ms":86400000,"#

@@ -339,6 +339,7 @@ struct SystemAccountTests {
         }
         #expect(Set(series).count == series.count)
         #expect(series.contains("wiber_stream_bytes{account=A,topic=orders}"))
+        #expect(series.contains("wiber_stream_disk_bytes{account=A,topic=orders}"))
         #expect(series.contains("wiber_account_clients{account=B}"))
     }
 }

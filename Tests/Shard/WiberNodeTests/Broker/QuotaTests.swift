@@ -133,7 +133,7 @@ struct QuotaTests {
         let reply = fillUp(harness, at: 0)
         let expected = "ERR DISK_FULL Node n1 has nearly reached its disk_quota of \(quota) bytes"
         #expect(reply.hasPrefix(expected), "\(reply)")
-        #expect(reply.contains("until the deduplication window ends"))
+        #expect(reply.contains("`wiber doctor`") && !reply.contains("purge"))
         harness.run(for: .seconds(5))
         #expect(harness.machines[0].core?.budget("disk_quota", "exhausted") == 1)
         #expect(fileBytes(harness, 0) > quota / 2 && fileBytes(harness, 0) <= quota)

@@ -1,0 +1,104 @@
+import Testing
+import WiberBase
+import WiberClientProtocols
+import WiberManagementAPI
+import WiberNode
+import WiberPeerProtocol
+
+@testable import WiberHTTP
+
+@Suite("Naming the holders of disk space")
+struct SpaceHolderTests {
+    private let make = DoctorTests()
+
+    /// The finding for a node on which one part of the queue `shop/mail` takes 400 MiB.
+    private func text(_ budget: Budget, part: DiskPart, otherMiB: Int = 0) throws -> Finding.Text {
+        let report = try UsageReport(
+            json: """
+                {"node":"n1","disk":{"total_bytes":null,"free_bytes":null,"data_bytes":1,
+                "wal_bytes":\(16 << 20),"other_bytes":\(otherMiB << 20),"parts":[
+                {"name":"\(part.rawValue)","bytes":\(400 << 20),"largest":[
+                {"topic":"mail","account":"shop","kind":"queue","bytes":\(400 << 20)}]}]},
+                "setup":\(String(decoding: UsageReport.Setup().json, as: UTF8.self)),
+                "hubs_disconnected":0,"loop_busy_percent":0,"topics_ahead":0,"budgets":[],
+                "corruption":{"found":0,"repairing":0,"impaired_replicas":0,"diverged_replicas":0}}
+                """
+        )
+        var state = make.snapshot()
+        state.cluster.nodes[0].exhaustedBudgets = BudgetSet(budget)
+        return try #require(Diagnosis(state, make.scan(), .known(["n1": report])).findings.first)
+            .text()
+    }
+
+    /// A topic with two replicas, in an account with a limit of 16 MiB.
+    private func topic(_ name: TopicName, messageMiB: UInt64, idMiB: UInt64) -> HealthSnapshot.Topic
+    {
+        var topic = make.topic(name)
+        topic.replicas = 2
+        topic.storage.limit = 16 << 20
+        topic.storage.messageBytes = messageMiB << 20
+        topic.storage.disk.messages = messageMiB << 20
+        topic.storage.disk.ids = idMiB << 20
+        topic.storage.disk.reclaimable = 1 << 30
+        return topic
+    }
+
+    /// The finding for the first topic, which has refused a publish because its account is full.
+    private func refusal(among topics: HealthSnapshot.Topic...) throws -> Finding.Text {
+        var state = make.snapshot(topics)
+        state.topics[0].trouble.refusal = .init(.accountFull, at: state.clusterTime)
+        let findings = Diagnosis(state, make.scan(), .hidden).findings
+        return try #require(findings.first { $0.kind == .topicRefusing }).text()
+    }
+
+    @Test(arguments: DiskPart.allCases)
+    func `a purge is advised only if messages hold the space`(part: DiskPart) throws {
+        let text = try text(.diskSpace, part: part)
+        #expect(text.cause.hasSuffix(" 400 MiB in shop/mail."), "\(text.cause)")
+        #expect(text.remedy.contains("purge") == (part == .messages))
+        #expect(text.remedy.contains("`wiber queue edit --dedup-window`") == (part == .ids))
+        #expect(text.remedy.hasSuffix(" You can also add disk space."))
+    }
+
+    @Test func `other files count for the disk, but not for the quota`() throws {
+        let disk = try text(.diskReserve, part: .messages, otherMiB: 9_728)
+        #expect(disk.cause.hasSuffix("refused. Files outside Wiber take 9.5 GiB."))
+        #expect(!disk.remedy.contains("purge"))
+        let quota = try text(.diskQuota, part: .messages, otherMiB: 9_728)
+        #expect(quota.cause.hasSuffix("refused. Messages take 400 MiB in shop/mail."))
+        #expect(quota.remedy.hasSuffix("`wiber queue purge`. You can also raise disk_quota."))
+    }
+
+    @Test func `no purge is advised for a node that has not answered`() {
+        var state = make.snapshot()
+        state.cluster.nodes[0].exhaustedBudgets = BudgetSet(.diskSpace)
+        let finding = Diagnosis(state, make.scan(), .known(["n1": nil])).findings.first
+        #expect(finding?.text().remedy == "Add disk space.")
+    }
+
+    @Test func `a full account names only the topics that share its limit`() throws {
+        var inMemory = topic("shop/cache", messageMiB: 50, idMiB: 0)
+        inMemory.storage.pool.isMemory = true
+        let text = try refusal(
+            among: topic("shop/small", messageMiB: 1, idMiB: 0),
+            topic("shop/large", messageMiB: 7, idMiB: 2),
+            topic("other/secret", messageMiB: 900, idMiB: 0),
+            inMemory
+        )
+        let holders =
+            "Messages take 16 MiB, including 14 MiB in shop/large and 2 MiB in shop/small."
+        #expect(text.cause.hasSuffix(" ago. " + holders), "\(text.cause)")
+        #expect(text.remedy.contains("purge") && !text.remedy.contains("window"))
+    }
+
+    @Test func `an account that is full of IDs is not advised to purge`() throws {
+        let text = try refusal(among: topic("shop/mail", messageMiB: 1, idMiB: 14))
+        #expect(text.cause.hasSuffix(" ago. Message IDs take 28 MiB in shop/mail."))
+        #expect(text.remedy.contains("--dedup-window") && !text.remedy.contains("purge"))
+    }
+
+    @Test func `an account that has space again names no holder`() throws {
+        let text = try refusal(among: topic("shop/mail", messageMiB: 1, idMiB: 1))
+        #expect(text.cause.hasSuffix(" ago.") && text.remedy == "Raise the account's max_disk.")
+    }
+}

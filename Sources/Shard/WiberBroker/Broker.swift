@@ -20,6 +20,7 @@ package final class Broker {
     private let restorer: Restorer
     private let outlines: OutlineImporter
     private let indexFlags: IndexFlagWriter
+    private let copyEraser: CopyEraser
 
     package let commits: CommitQueue
     package let consumerLog: ConsumerLog
@@ -98,6 +99,14 @@ package final class Broker {
         restorer = Restorer(lower, commits, consumerLog, purger, archiver, validator)
         outlines = OutlineImporter(lower, commits, consumerLog, retention, validator)
         messages = MessageReader(lower)
+        copyEraser = CopyEraser(
+            lower,
+            consumerLog,
+            admission.rewriter.recent,
+            messages,
+            backups.finishedJobs,
+            purger
+        )
         jobStore = JobStore(lower, commits, consumerLog, retention, backups.finishedJobs)
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission, validator)
@@ -209,6 +218,10 @@ package final class Broker {
             return purger.refuseAsLeader(origin, CommandRefusal(.badState, text), slot)
         }
         backups.finishedJobs.willPerform(command, slot)
+        if case .erase(let sequence) = command { return copyEraser.erase(sequence, slot, origin) }
+        if case .eraseCopied(let end) = command {
+            return copyEraser.eraseCopied(before: end, slot, origin)
+        }
         purger.begin(groups.withTopic(slot) { command.sparingSchedules(in: $0) }, slot, origin)
     }
 

@@ -923,6 +923,7 @@ export interface MQTTSessionPage {
 export interface MessageDeletion {
   status: string;
   erasing?: boolean;
+  warning?: string;
 }
 
 export interface MessagePage {

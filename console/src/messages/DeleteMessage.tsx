@@ -1,5 +1,6 @@
 import { createContext, useState } from "react";
 import { change, endpoint } from "../api/client";
+import { MessageDeletion } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 
 /** The name of the topic that stores the listed messages. Core NATS messages have none. */
@@ -22,9 +23,11 @@ export function DeleteMessageButton(props: Props) {
 function DeleteDialog({ topic, sequence, onDeleted, onClose }: Props & { onClose: () => void }) {
   const [erases, setErases] = useState(false);
   async function submit() {
-    await change("DELETE", endpoint(["topics", topic, "messages", sequence], { erase: erases ? "true" : undefined }));
+    const url = endpoint(["topics", topic, "messages", sequence], { erase: erases ? "true" : undefined });
+    const { warning } = await change<MessageDeletion>("DELETE", url);
     onDeleted();
-    return `Deleted message ${sequence}.${erases ? " Every replica erases it in the background." : ""}`;
+    const text = `Deleted message ${sequence}.${erases ? " Every replica erases it in the background." : ""}`;
+    return warning ? `${text} ${warning}` : text;
   }
   return (
     <FormDialog

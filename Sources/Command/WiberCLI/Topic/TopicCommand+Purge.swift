@@ -94,9 +94,15 @@ extension TopicCommand {
             try confirmation.require(to: "permanently delete \(message)", output: client.output)
             let query = ["erase": erase ? "true" : nil]
             try await client.manage { api in
-                try await api.call(API.messages.delete, topic.text, "\(sequence)", query: query)
+                let result = try await api.call(
+                    API.messages.delete,
+                    topic.text,
+                    "\(sequence)",
+                    query: query
+                ).value
                 return "Deleted \(message)."
                     + (erase ? " Every replica erases it in the background." : "")
+                    + (result.warning.map { "\n\($0)" } ?? "")
             }
         }
     }

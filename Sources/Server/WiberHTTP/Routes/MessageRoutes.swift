@@ -31,7 +31,11 @@ struct MessageRoutes: Sendable {
                 try await host.administerForCaller(.remove(topic: call.name, sequence)).reply()
                 return MessageDeletion()
             case "erase=true":
-                try await host.administerForCaller(.erase(topic: call.name, sequence)).reply()
+                let outcome = try await host.administerForCaller(.erase(topic: call.name, sequence))
+                if case .doneWithWarning(let text) = outcome {
+                    return MessageDeletion(erasing: true, warning: text)
+                }
+                try outcome.reply()
                 return MessageDeletion(erasing: true)
             case let query:
                 throw APIFailure(

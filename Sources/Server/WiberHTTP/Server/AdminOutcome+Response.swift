@@ -9,7 +9,7 @@ extension AdminOutcome {
     @discardableResult
     func reply() throws(APIFailure) -> [UInt8] {
         switch self {
-        case .done: return Done().json
+        case .done, .doneWithWarning: return Done().json
         case .message(let json): return json
         case .failed(let code, let text): throw APIFailure(code, text)
         case .unconfirmed(let nodes):

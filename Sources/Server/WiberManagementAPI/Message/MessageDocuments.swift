@@ -35,8 +35,13 @@ package struct MessageDeletion: Document {
     private var status = "done"
     /// `true` if the replicas are erasing its bytes, and otherwise `nil`.
     package let erasing: Bool?
+    /// The copies that the erasure may not have reached, and how to erase them.
+    package let warning: String?
 
-    package init(erasing: Bool? = nil) { self.erasing = erasing }
+    package init(erasing: Bool? = nil, warning: String? = nil) {
+        self.erasing = erasing
+        self.warning = warning
+    }
 }
 
 /// Some of the gaps in a topic.

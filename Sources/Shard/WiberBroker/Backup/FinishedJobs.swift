@@ -85,7 +85,7 @@ package final class FinishedJobs {
         case .remove(let sequence) where count < Self.deletedMax,
             .erase(let sequence) where count < Self.deletedMax:
             marks[slot]?.window.deleted.insert(sequence)
-        case .remove, .erase, .purge, .keep, .purgeSubject, .importBlock:
+        case .remove, .erase, .eraseCopied, .purge, .keep, .purgeSubject, .importBlock:
             let window = Window(first: end(slot))
             marks[slot]?.window = window
         }

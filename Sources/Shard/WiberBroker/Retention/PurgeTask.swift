@@ -30,6 +30,14 @@ struct PurgeTask {
         case listed(LogIndex)
     }
 
+    /// The additions to an erasure of a message that has copies.
+    struct Options {
+        /// The deleted messages that are erased first.
+        var deleted: DeletedMessages?
+        /// The text of the reply, which names the copies that may remain.
+        var warning = ""
+    }
+
     let origin: CommandOrigin
     var work: Work
     /// The token of the read that confirms this node's leadership, or `nil` once it is confirmed.
@@ -37,6 +45,7 @@ struct PurgeTask {
     /// A purge that finds no messages commits no entry, so a deposed leader would not notice that
     /// its state is stale (docs/invariants.md, "Linearizable reads").
     var confirmation: UInt64?
+    let options: Options
 
     /// The messages that must go before a single message does; `nil` until they are first sought.
     var replaced: ReplacedMessages?

@@ -7,7 +7,6 @@ import WiberRaft
 import WiberReplica
 import WiberShardContext
 import WiberStorage
-import WiberSubject
 import WiberTopic
 
 /// Deletes messages on request.
@@ -60,15 +59,34 @@ package final class Purger: TopicComponent {
 
     /// Accepts a command as the topic's leader, or refuses it.
     func begin(_ command: TopicCommand, _ slot: GroupSlot, _ origin: CommandOrigin) {
+        if admits(command, slot, origin) { start(command, slot, origin, PurgeTask.Options()) }
+    }
+
+    /// Returns whether a command may start now, and otherwise tells `origin` why not.
+    func admits(_ command: TopicCommand, _ slot: GroupSlot, _ origin: CommandOrigin) -> Bool {
         guard !shard.isStopping, disk.fullDisk?.isLogOpen ?? true,
             groups[slot].raft?.refusal == nil, !groups[slot].awaitsReopening,
             topicSync.areTopicsKnown,  // Otherwise this node may have missed a retention hold.
             states[slot].purges.count < Self.purgesMax
-        else { return commands.answer(origin, .notNow) }
+        else {
+            commands.answer(origin, .notNow)
+            return false
+        }
         commits.finishChunk(slot)
-        if let cause = refusal(of: command, slot) { return refuseAsLeader(origin, cause, slot) }
+        guard let cause = groups[slot].refusal(of: command) else { return true }
+        refuseAsLeader(origin, cause, slot)
+        return false
+    }
+
+    /// Starts a command that ``admits(_:_:_:)`` has just accepted.
+    func start(
+        _ command: TopicCommand,
+        _ slot: GroupSlot,
+        _ origin: CommandOrigin,
+        _ options: PurgeTask.Options
+    ) {
         purgeCount += 1
-        enqueue(work(for: command, slot), slot, origin)
+        enqueue(work(for: command, slot), slot, origin, options)
         advance(slot, isSweep: false)
         shard.requestTopicSweep()
     }
@@ -79,7 +97,7 @@ package final class Purger: TopicComponent {
         guard states[slot].purges.count < Self.purgesMax else {
             return commands.answer(origin, .notNow)
         }
-        enqueue(.refused(cause), slot, origin)
+        enqueue(.refused(cause), slot, origin, PurgeTask.Options())
     }
 
     /// Returns whether a purge of the topic is in progress.
@@ -95,84 +113,10 @@ package final class Purger: TopicComponent {
         }
     }
 
-    /// Returns why a command cannot be performed, or `nil` if it can.
-    private func refusal(of command: TopicCommand, _ slot: GroupSlot) -> CommandRefusal? {
-        guard !groups[slot].configuration.isRestoring else {
-            return CommandRefusal(
-                .restoring,
-                "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
-                    + " restore` to finish, or delete the topic."
-            )
-        }
-        let topic = groups[slot].configuration
-        let protected = topic.awaitsActivation ? topic.intended : topic
-        let text = command.protectionText(in: protected) { groups[slot].topic.isLive($0) }
-        if let text {
-            return CommandRefusal(protected.stream.isSealed ? .sealed : .badState, text)
-        }
-        // The state of a parked topic does not know its retention hold.
-        if topic.isFrozen || topic.successor != nil || protected.keepFrom != topic.keepFrom {
-            return .badState(topic.inertText)
-        }
-        if groups[slot].configuration.isSupervised {
-            return .badState(
-                "Topic \(groups[slot].configuration.name) is a standby. Delete its messages on the"
-                    + " primary."
-            )
-        }
-        let isHeld = groups[slot].topic.reachesFloor(command)
-        let hold = isHeld ? CommandRefusal(.kept, retentionHoldText(slot)) : nil
-        switch command {
-        case .purge, .keep: return hold
-        case .importBlock: return nil
-        case .remove(let sequence):
-            guard !groups[slot].topic.isLive(sequence) else {
-                return hold
-            }
-
-            return CommandRefusal(
-                .noMessage,
-                "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
-                    + " may already have been removed."
-            )
-        case .erase(let sequence):
-            // Success would tell the client that a message is cancelled, although it has fired.
-            if groups[slot].configuration.stream.isDelayQueue, !groups[slot].topic.isLive(sequence)
-            {
-                return CommandRefusal(.noMessage, "Message \(sequence) is no longer waiting.")
-            }
-            guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
-                return hold
-            }
-            return CommandRefusal(
-                .noMessage,
-                "Message \(sequence) never existed in topic \(groups[slot].configuration.name)."
-            )
-        case .purgeSubject(let purge):
-            let isValid = purge.pattern.withUnsafeBytes { Subject.isValid($0) }
-            guard isValid else {
-                return CommandRefusal(
-                    .badName,
-                    "Invalid subject: use tokens separated by dots, such as orders.*.paid."
-                )
-            }
-            return hold
-        }
-    }
-
-    private func retentionHoldText(_ slot: GroupSlot) -> String {
-        let topic = groups[slot].configuration
-        let hold = topic.keepFrom ?? 0
-        return
-            "Nothing was removed: topic \(topic.name) has a retention hold from sequence"
-            + " \(hold). Purge with --before \(hold) or lower, or first run `wiber topic"
-            + " edit \(topic.name) --keep-from none`."
-    }
-
     /// Starts a command in the topic's state, and returns the work that remains.
     private func work(for command: TopicCommand, _ slot: GroupSlot) -> PurgeTask.Work {
         switch command {
-        case .purge, .keep, .importBlock: return .head(topics[slot].purge(command))
+        case .purge, .keep, .eraseCopied, .importBlock: return .head(topics[slot].purge(command))
         case .remove(let sequence): return .message(sequence, isReading: false)
         case .erase(let sequence): return .erasure(sequence, .waiting)
         case .purgeSubject(var purge):
@@ -183,10 +127,17 @@ package final class Purger: TopicComponent {
         }
     }
 
-    private func enqueue(_ work: PurgeTask.Work, _ slot: GroupSlot, _ origin: CommandOrigin) {
+    private func enqueue(
+        _ work: PurgeTask.Work,
+        _ slot: GroupSlot,
+        _ origin: CommandOrigin,
+        _ options: PurgeTask.Options
+    ) {
         let id = shard.token()
         if !hasPurges(slot) { states[slot].watch = PurgeWatch(now: shard.now) }
-        states[slot].purges.append(PurgeTask(origin: origin, work: work, confirmation: id))
+        states[slot].purges.append(
+            PurgeTask(origin: origin, work: work, confirmation: id, options: options)
+        )
         readIndex.request(slot) { [unowned self] result in
             switch result {
             case .applied: finishConfirmation(id, slot, isConfirmed: true)
@@ -230,7 +181,9 @@ package final class Purger: TopicComponent {
                 case .gap, .end: break  // It is not committed yet.
                 }
             case .erasure(let sequence, let stage):
-                guard stage == .waiting, removeReplaced(by: sequence, index, slot) else { continue }
+                guard stage == .waiting, removeReplaced(by: sequence, index, slot),
+                    states[slot].purges[index].options.deleted?.erase(slot) ?? true
+                else { continue }
                 states[slot].purges[index].work = .erasure(sequence, advanceErasure(sequence, slot))
             case .subject(_, let progress):
                 guard !progress.isDecided, progress.pendingRead == nil else { continue }
@@ -374,7 +327,7 @@ package final class Purger: TopicComponent {
             guard case .head(let target) = task.work else { continue }
             _ = topics[slot].purge(.purge(before: target))
         }
-        for task in held { commands.refuse(task.origin, .kept, retentionHoldText(slot)) }
+        for task in held { commands.refuse(task.origin, .kept, groups[slot].retentionHoldText) }
     }
 
     // MARK: - Listing erasures
@@ -392,8 +345,10 @@ package final class Purger: TopicComponent {
                 commits.finishChunk(slot)
                 return groups.markDirty(slot)
             }
+            let deleted = states[slot].purges[index].options.deleted?.last
             let changes = ErasureList(consumerLog.appendedPositions(slot)).changes(
-                erasing: sequence,
+                erasing: deleted == nil ? sequence : Sequence(1),
+                through: max(sequence, deleted ?? .zero),
                 at: shard.clock.estimate
             )
             let last = LogIndex(groups[slot].lastEntry.index.rawValue + UInt64(changes.count))
@@ -427,7 +382,12 @@ package final class Purger: TopicComponent {
             } else if case .subject(_, let progress) = purge.work, progress.wasHeld {
                 commands.answer(purge.origin, .unknown, text: Self.heldText)
             } else {
-                commands.answer(purge.origin, .done, at: groups[slot].applied)
+                commands.answer(
+                    purge.origin,
+                    .done,
+                    at: groups[slot].applied,
+                    text: purge.options.warning
+                )
             }
         }
     }

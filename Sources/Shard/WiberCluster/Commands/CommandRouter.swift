@@ -276,6 +276,7 @@ package final class CommandRouter {
         case .done where adminTasks[token]?.awaitsAllNodes == true:
             adminTasks[token]?.stage = .spreading
             barrier.wait(for: index) { [unowned self] in decide(token, .done, at: index) }
+        case .done where !reply.text.isEmpty: decide(token, .doneWithWarning(reply.text), at: index)
         case .done: decide(token, .done, at: index)
         case .refused:
             let code = reply.code.flatMap { ErrorCode(rawValue: $0) } ?? .badState

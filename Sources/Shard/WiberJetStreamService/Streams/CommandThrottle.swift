@@ -22,6 +22,7 @@ final class CommandThrottle {
         let deadline: Instant
         let start: (_ token: UInt64) -> Void
         let completion: (Outcome) -> Void
+        let warn: (String) -> Void
     }
 
     private static let runningMax = 32
@@ -46,10 +47,13 @@ final class CommandThrottle {
     }
 
     /// Calls `start` with the token of an admin command, and `completion` once that has ended.
+    ///
+    /// If the command succeeds with a warning, `warn` is called first.
     func submit(
         for account: AccountName,
         start: @escaping (_ token: UInt64) -> Void,
-        completion: @escaping (Outcome) -> Void
+        completion: @escaping (Outcome) -> Void,
+        warn: @escaping (String) -> Void = { _ in }
     ) {
         guard budget.admits(1, in: account) else { return completion(.failed(.tooManyRequests)) }
         budget.charge(1, to: account)
@@ -58,7 +62,8 @@ final class CommandThrottle {
                 account: account,
                 deadline: shard.now + Self.waitMax,
                 start: start,
-                completion: completion
+                completion: completion,
+                warn: warn
             ),
             for: account
         )
@@ -98,6 +103,9 @@ final class CommandThrottle {
     private func finish(_ command: Command, _ outcome: AdminOutcome) {
         switch outcome {
         case .done: command.completion(.done)
+        case .doneWithWarning(let text):
+            command.warn(text)
+            command.completion(.done)
         case .failed(.overloaded, _): command.completion(.failed(.tooManyRequests))
         case .failed(_, let text) where !outcome.isLate: command.completion(.refused(text))
         case .failed(.unknown, _): command.completion(.failed(.outcomeUnknown))

@@ -117,7 +117,7 @@ final class MessageDeleter {
         // A purge that finds no message must still end the export of finished jobs.
         finishedJobs.willPerform(command, slot)
         guard count > 0 else { return respond() }
-        submit(command, request, slot, done: respond) { .purgeFailed($0) }
+        submit(command, request, slot, done: { _ in respond() }, refused: { .purgeFailed($0) })
     }
 
     // MARK: Deleting one message
@@ -145,9 +145,17 @@ final class MessageDeleter {
             throw isMemory ? notFound : .messageDeleteFailed("no message found")
         }
         guard !group.topic.isRemoved(sequence) else { throw notFound }
+        let isDelayQueue = group.configuration.stream.isDelayQueue
         submit(query.skipsErasure ? .remove(sequence) : .erase(sequence), request, slot) {
-            [responder] in
-            responder.respond(to: request) { $0.field("success", true) }
+            [responder] warning in
+            // Success would tell the client that a message is cancelled, although it has fired.
+            if isDelayQueue, let warning {
+                return responder.fail(request, .messageDeleteFailed(warning))
+            }
+            responder.respond(to: request) { json in
+                json.field("success", true)
+                if let warning { json.field("wiber_warning", warning) }
+            }
         } refused: { [groups, id = group.id] text in
             // A limit or another request may have removed the message while this one waited.
             let isLive = groups.slotOfGroup[id].map { groups[$0].topic.isLive(sequence) }
@@ -159,15 +167,16 @@ final class MessageDeleter {
         _ command: TopicCommand,
         _ request: APIRequest,
         _ slot: GroupSlot,
-        done: @escaping () -> Void,
+        done: @escaping (_ warning: String?) -> Void,
         refused: @escaping (String) -> APIError
     ) {
         let group = groups[slot].id
+        var warning: String?
         queue.submit(for: request.account) { [commands] token in
             commands.beginDeletion(token, command.encoded, group)
         } completion: { [groups, responder] outcome in
             switch outcome {
-            case .done: done()
+            case .done: done(warning)
             case .refused(let text):
                 responder.fail(
                     request,
@@ -175,6 +184,8 @@ final class MessageDeleter {
                 )
             case .failed(let error): responder.fail(request, error)
             }
+        } warn: {
+            warning = $0
         }
     }
 }

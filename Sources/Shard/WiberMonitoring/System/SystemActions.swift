@@ -100,7 +100,8 @@ final class SystemActions {
         case .done: nil
         case .failed(.overloaded, _): APIError.tooManyRequests
         case .failed(_, let text) where !outcome.isLate: APIError(500, 10_041, text)
-        case .failed, .block, .elsewhere, .message, .unconfirmed: APIError.unavailable
+        case .failed, .block, .elsewhere, .message, .unconfirmed, .doneWithWarning:
+            APIError.unavailable
         }
     }
 

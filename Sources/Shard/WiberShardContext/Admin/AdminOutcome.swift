@@ -6,6 +6,8 @@ public enum AdminOutcome: Equatable, Sendable {
     ///
     /// After a transfer, the node leads. A move or a drain has only started.
     case done
+    /// A message is erased, and the text names the copies that may remain.
+    case doneWithWarning(String)
     /// A change of users is committed, but these nodes may not have applied it.
     case unconfirmed(nodes: [String])
     /// The command failed, and the text gives the reason and the remedy.
@@ -20,6 +22,9 @@ public enum AdminOutcome: Equatable, Sendable {
     case elsewhere(host: String, httpPort: Int)
     /// A JSON document, such as a message.
     case message([UInt8])
+
+    /// Whether the command succeeded without a result, with or without a warning.
+    public var isDone: Bool { if case .doneWithWarning = self { true } else { self == .done } }
 
     /// Creates the outcome of a refused command.
     package init(_ refusal: CommandRefusal) { self = .failed(refusal.code, refusal.text) }

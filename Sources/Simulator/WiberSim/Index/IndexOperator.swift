@@ -93,7 +93,7 @@ final class IndexOperator {
     ) {
         topic.record.deletionRequests.formUnion(sequences)
         world.ask(random.index(below: world.machines.count), command) { world, outcome in
-            guard outcome == .done else { return }
+            guard outcome.isDone else { return }
             world.checker.told(.deleted(topic.name, sequences.map { $0..<$0 + 1 }), world)
         }
     }

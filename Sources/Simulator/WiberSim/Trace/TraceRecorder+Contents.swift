@@ -15,7 +15,7 @@ extension TraceRecorder {
 
     mutating func note(_ outcome: AdminOutcome) {
         switch outcome {
-        case .done: note("done")
+        case .done, .doneWithWarning: note("done")
         case .unconfirmed(let nodes): note("unconfirmed \(nodes.joined(separator: " "))")
         case .failed(let code, let text): note("\(code.rawValue) \(text)")
         case .elsewhere(let host, let port): note("elsewhere \(host) \(port)")

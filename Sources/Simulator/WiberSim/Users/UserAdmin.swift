@@ -73,7 +73,7 @@ final class UserAdmin {
         case .unconfirmed(let nodes):
             silent = nodes
             world.statistics.features.users.unconfirmed += 1
-        case .failed, .block, .elsewhere, .message: return
+        case .failed, .block, .elsewhere, .message, .doneWithWarning: return
         }
         let confirming = world.machines.filter {
             sender.core?.inspector.hasNode($0.id) == true && !silent.contains($0.name)

@@ -113,7 +113,7 @@ final class UserSwitchover {
                 world.statistics.features.users.confirmedInSwitchover += 1
                 checker.didConfirm(change, of: old)
                 for each in clusters { checker.check(each.checker.metadata.current, in: each) }
-            case .failed, .block, .elsewhere, .message:
+            case .failed, .block, .elsewhere, .message, .doneWithWarning:
                 world.statistics.features.users.refusedInSwitchover += 1
             }
         }

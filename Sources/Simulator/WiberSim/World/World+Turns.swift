@@ -115,7 +115,7 @@ extension World {
         case .adminDone(let token, let outcome):
             trace.note(.admin, machineIndex, token, 0, now)
             trace.note(outcome)
-            if outcome == .done, let promise = promises[token] { checker.told(promise, self) }
+            if outcome.isDone, let promise = promises[token] { checker.told(promise, self) }
             pendingRequests.removeValue(forKey: token)?(self, outcome)
         case .authenticate(let connection, let login):
             sharing?.authenticate(login, on: connection, of: machineIndex, self)

@@ -5,7 +5,7 @@ public import WiberBase
 /// They are stored as positions with the highest keys, so checkpoints and outlines carry them.
 ///
 ///     key                origin                  next            lastTime
-///     max-129 ... max-2  time of one erasure     its sequence    the same
+///     max-129 ... max-2  time of one erasure     its lowest      its highest
 ///     max-1              time of the last older  lowest of them  highest of them
 public struct ErasureList: Sendable {
     /// A position to log.
@@ -26,12 +26,18 @@ public struct ErasureList: Sendable {
     }
 
     /// Returns the positions that add an erasure, in the order in which they must be logged.
-    public func changes(erasing sequence: Sequence, at time: Timestamp) -> [Change] {
+    ///
+    /// With `last`, the erasure covers all deleted messages up to that one.
+    public func changes(
+        erasing sequence: Sequence,
+        through last: Sequence? = nil,
+        at time: Timestamp
+    ) -> [Change] {
         let unique = entries.reduce(time) { max($0, Timestamp($1.position.origin.rawValue &+ 1)) }
         let new = CopyPosition(
             origin: unique,
             next: sequence,
-            lastTime: Timestamp(sequence.rawValue)
+            lastTime: Timestamp((last ?? sequence).rawValue)
         )
         let used = Set(entries.map(\.key))
         if let free = Self.singleKeys.first(where: { !used.contains($0) }) { return [(free, new)] }
@@ -55,11 +61,11 @@ public struct ErasureList: Sendable {
 
     /// Returns ranges that contain each erasure of a primary that this list lacks.
     ///
-    /// At most one range has several sequences, of which any number may not be erased.
+    /// In a range of several sequences, any number may not be erased.
     public func missing(from primary: ErasureList) -> [Range<Sequence>] {
         let known = Set(entries.map(\.position.origin))
-        return primary.entries.filter { !known.contains($0.position.origin) }.map { key, position in
-            let last = key == Self.olderKey ? min(position.lastTime.rawValue, .max / 2) : 0
+        return primary.entries.filter { !known.contains($0.position.origin) }.map { _, position in
+            let last = min(position.lastTime.rawValue, .max / 2)
             return position.next..<max(position.next, Sequence(last)).next
         }
     }

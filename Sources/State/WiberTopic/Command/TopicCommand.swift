@@ -15,6 +15,8 @@ public enum TopicCommand: Equatable, Sendable {
     case remove(Sequence)
     /// Deletes one message if it still exists, and makes every replica erase its body.
     case erase(Sequence)
+    /// Erases the deleted messages of a delay queue that its topic has copied up to a sequence.
+    case eraseCopied(before: Sequence)
     /// Imports one block of the backup from which the topic is being restored.
     case importBlock([UInt8])
 
@@ -26,6 +28,7 @@ public enum TopicCommand: Equatable, Sendable {
         case purgeSubject = 3
         case remove = 4
         case erase = 5
+        case eraseCopied = 6
         case importBlock = 20
     }
 
@@ -50,6 +53,9 @@ public enum TopicCommand: Equatable, Sendable {
         case .erase(let sequence):
             bytes.append(Tag.erase.rawValue)
             bytes.appendInteger(sequence.rawValue)
+        case .eraseCopied(let before):
+            bytes.append(Tag.eraseCopied.rawValue)
+            bytes.appendInteger(before.rawValue)
         case .importBlock(let block):
             bytes.append(Tag.importBlock.rawValue)
             bytes += block
@@ -93,6 +99,7 @@ public enum TopicCommand: Equatable, Sendable {
             command = .purgeSubject(SubjectPurge(pattern: pattern, before: before, keep: keep))
         case .remove: command = .remove(try reader.identifier())
         case .erase: command = .erase(try reader.identifier())
+        case .eraseCopied: command = .eraseCopied(before: try reader.identifier())
         case .importBlock: command = .importBlock(Array(try reader.slice(reader.remaining)))
         }
         guard reader.remaining == 0 else {

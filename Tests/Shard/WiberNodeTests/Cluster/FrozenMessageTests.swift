@@ -54,7 +54,7 @@ struct FrozenMessageTests {
             .purge(before: Sequence(2)), .keep(newest: 3), .remove(Sequence(4)),
             .erase(Sequence(5)),
             .purgeSubject(SubjectPurge(pattern: Array("a.*".utf8), before: Sequence(6), keep: 7)),
-            .importBlock([8]),
+            .importBlock([8]), .eraseCopied(before: Sequence(9)),
         ]
         func decode(_ reader: inout ByteReader) throws -> TopicCommand {
             try TopicCommand.decode(Array(reader.bytes))

@@ -17,7 +17,7 @@ extension NodeHarness {
         case .message(let json): String(decoding: json, as: UTF8.self)
         case .failed(let code, let text): "\(code.rawValue): \(text)"
         case .elsewhere(let host, _): "elsewhere: \(host)"
-        case .done, .unconfirmed, .block, nil: "nothing"
+        case .done, .doneWithWarning, .unconfirmed, .block, nil: "nothing"
         }
     }
 

@@ -15,7 +15,7 @@ struct TopicCommandTests {
         #expect(try TopicCommand.decode(command.encoded) == command)
     }
 
-    @Test(arguments: commands + [.erase(Sequence(12))])
+    @Test(arguments: commands + [.erase(Sequence(12)), .eraseCopied(before: Sequence(4))])
     func `a command round-trips, and missing or extra bytes are rejected`(
         command: TopicCommand
     ) throws {

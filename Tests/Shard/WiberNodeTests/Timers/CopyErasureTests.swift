@@ -1,0 +1,179 @@
+import TestDisk
+import Testing
+import WiberBase
+import WiberConsumer
+import WiberReplica
+import WiberTopic
+
+@testable import WiberNode
+@testable import WiberRepair
+@testable import WiberShardContext
+
+@Suite("Erasure of the copies of a message (decision 145)")
+struct CopyErasureTests {
+    private static let secret = "the-secret-that-nobody-may-find"
+
+    @Test func `an erasure through a follower reaches a delay queue with another leader`() {
+        let harness = cluster()
+        #expect(holders(harness).count == 3)
+        #expect(erase(1, in: "S", harness, at: 2) == .done)
+        expectErased(harness)
+        #expect(erase(1, in: "S", harness, at: 2) == .done)
+        #expect(count("DELAYED_S", harness) == 1)
+    }
+
+    @Test(arguments: [0, 1], [0, 1, 50, 150, 300] as [UInt64])
+    func `an erasure that a leader's death interrupts can be repeated`(
+        victim: Int,
+        milliseconds: UInt64
+    ) {
+        let harness = cluster()
+        harness.handle(2, .admin(7, .erase(topic: "S", Sequence(1))))
+        harness.run(for: .milliseconds(milliseconds))
+        harness.cutPower(victim)
+        harness.run(for: .seconds(12))
+        harness.start(victim)
+        #expect(harness.run { harness.isSettled("S") && harness.isSettled("DELAYED_S") })
+        // A message that is gone needs no second command, because the queue goes first.
+        if count("S", harness) == 1 { #expect(erase(1, in: "S", harness, at: 2) == .done) }
+        expectErased(harness)
+    }
+
+    @Test func `the erasure of a deleted message reaches the delay queue`() {
+        let harness = single()
+        #expect(harness.run { count("S", harness) == 1 })
+        #expect(harness.administer(at: 0, .remove(topic: "S", Sequence(1))) == .done)
+        #expect(!holders(harness).isEmpty)
+        #expect(erase(1, in: "S", harness) == .done)
+        expectErased(harness)
+    }
+
+    @Test func `an erasure reaches the forms before each rescheduling, in any segment`() {
+        let harness = single(delay: "1h")
+        // This erasure closes the segment with the first form.
+        publish("other", "Wiber-Delay: 1h", to: harness)
+        #expect(erase(3, in: "DELAYED_S", harness) == .done)
+        publish(Self.secret, "Wiber-Delay: 2h", "Wiber-Replaces: 2", to: harness)
+        publish(Self.secret, "Wiber-Delay: 3h", "Wiber-Replaces: 4", to: harness)
+        let response = harness.streams("MSG.DELETE.DELAYED_S", #"{"seq":5}"#)
+        #expect(response.contains(#""success":true"#))
+        expectErased(harness)
+        #expect(count("DELAYED_S", harness) == 1)
+    }
+
+    @Test func `an erasure by ID after the due time names the copy in the topic`() {
+        let harness = single()
+        #expect(harness.run { count("S", harness) == 1 && count("DELAYED_S", harness) == 1 })
+        #expect(warning(erase(2, in: "DELAYED_S", harness)).contains("`wiber topic rmm S "))
+        #expect(harness.streams("MSG.DELETE.DELAYED_S", #"{"seq":2}"#).contains("err_code"))
+        #expect(harness.streams("MSG.DELETE.S", #"{"seq":1}"#).contains(#""success":true"#))
+        expectErased(harness)
+    }
+
+    @Test func `a canceled message can be erased by its ID`() {
+        let harness = single(delay: "1h")
+        #expect(harness.administer(at: 0, .remove(topic: "DELAYED_S", Sequence(2))) == .done)
+        #expect(warning(erase(2, in: "DELAYED_S", harness)).contains("no longer waiting"))
+        expectErased(harness)
+    }
+
+    @Test func `an erasure names the dead letters and the original that it does not reach`() {
+        let harness = NodeHarness.stream()
+        #expect(!harness.streams("CREATE.D", #"{"name":"D"}"#).contains("err_code"))
+        #expect(!harness.addConsumer(more: #""metadata":{"wiber.dlq":"D"}"#).contains("err_code"))
+        harness.store(letters: "ab")
+        let worker = Worker(harness, on: 0)
+        worker.pull("1")
+        #expect(worker.waitForMessages(1))
+        worker.send("PUB \(worker.ackSubjects.first ?? "none") 5\r\n+TERM\r\n")
+        #expect(harness.run { count("D", harness) == 1 })
+        #expect(warning(erase(1, in: "S", harness)).contains("dead letters in D"))
+        #expect(harness.streams("MSG.DELETE.S", #"{"seq":2}"#).contains(#""wiber_warning":"#))
+        #expect(warning(erase(1, in: "D", harness)).contains("message 1 of topic S"))
+    }
+
+    @Test func `a standby repeats the erasure of all deleted messages`() {
+        var primary = CopyPositions()
+        let standby = ErasureList(primary)
+        let changes = standby.changes(erasing: Sequence(1), through: Sequence(9), at: Timestamp(1))
+        for (key, position) in changes { primary[key] = position }
+        #expect(standby.missing(from: ErasureList(primary)) == [Sequence(1)..<Sequence(10)])
+    }
+
+    // MARK: Helpers
+
+    /// Returns a node whose secret has the ID 2, behind a message that keeps the queue's files.
+    private func single(delay: String = "1s") -> NodeHarness {
+        let harness = NodeHarness.stream()
+        publish("later", "Wiber-Delay: 1h", to: harness)
+        publish(Self.secret, "Wiber-Delay: \(delay)", to: harness)
+        return harness
+    }
+
+    /// Returns a cluster whose secret was just due; n1 leads the topic, and n2 its queue.
+    private func cluster() -> NodeHarness {
+        let harness = NodeHarness.stream(nodes: 3, replicas: 3)
+        publish("later", "Wiber-Delay: 1h", to: harness)
+        #expect(harness.run { harness.isSettled("DELAYED_S") })
+        #expect(harness.administer(at: 0, .transfer(topic: "S", node: "n1")) == .done)
+        #expect(harness.administer(at: 0, .transfer(topic: "DELAYED_S", node: "n2")) == .done)
+        publish(Self.secret, "Wiber-Delay: 1s", to: harness)
+        #expect(harness.run { count("S", harness) == 1 })
+        return harness
+    }
+
+    private func publish(_ payload: String, _ headers: String..., to harness: NodeHarness) {
+        let client = harness.natsClient(0)
+        let block = "NATS/1.0\r\n" + headers.map { $0 + "\r\n" }.joined() + "\r\n"
+        let size = block.utf8.count
+        let head = "HPUB s.a ack.\(client.name) \(size) \(size + payload.utf8.count)\r\n"
+        harness.send(client, Array((head + block + payload + "\r\n").utf8))
+        #expect(harness.run { !client.messages.isEmpty })
+        #expect(client.replies.last?.contains("err_code") == false)
+    }
+
+    private func erase(
+        _ sequence: UInt64,
+        in topic: String,
+        _ harness: NodeHarness,
+        at nodeIndex: Int = 0
+    ) -> AdminOutcome? {
+        harness.administer(at: nodeIndex, .erase(topic: topic, Sequence(sequence)))
+    }
+
+    private func warning(_ outcome: AdminOutcome?) -> String {
+        if case .doneWithWarning(let text) = outcome { text } else { "" }
+    }
+
+    /// Returns the number of messages that the first node has applied.
+    private func count(_ topic: String, _ harness: NodeHarness) -> UInt64? {
+        guard let core = harness.machines[0].core, let slot = core.slotOfName[Array(topic.utf8)]
+        else { return nil }
+        return core.groups[slot].topic.liveMessages
+    }
+
+    /// Returns the names of the nodes that have the secret in any file.
+    private func holders(_ harness: NodeHarness) -> [String] {
+        let bytes = Array(Self.secret.utf8)
+        return harness.machines.filter { machine in
+            machine.disk.paths.contains { path in
+                let file = machine.disk.bytes(path)
+                return file.indices.contains {
+                    file[$0] == bytes[0] && file[$0...].starts(with: bytes)
+                }
+            }
+        }.map(\.name)
+    }
+
+    private func expectErased(_ harness: NodeHarness) {
+        harness.run(for: .seconds(1))
+        let isDone = harness.run(within: .seconds(60)) {
+            harness.machines.allSatisfy { machine in
+                machine.core.map { $0.inspector.erasures == 0 && !$0.repair.eraser.isErasing }
+                    ?? true
+            }
+        }
+        #expect(isDone)
+        #expect(holders(harness) == [])
+    }
+}

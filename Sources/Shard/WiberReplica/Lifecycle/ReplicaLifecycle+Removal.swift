@@ -35,7 +35,7 @@ extension ReplicaLifecycle {
     package func deleteGroup(_ slot: GroupSlot, at index: LogIndex) {
         let id = groups[slot].id
         let account = groups[slot].account
-        let bytes = UInt64(log.groups.segmentBytes(id))
+        let bytes = UInt64(log.groups.storedBytes(id))
         groups.remove(at: slot)
         delegate?.slotWasReset(slot)
         removeDeletedReplica(id, at: index)

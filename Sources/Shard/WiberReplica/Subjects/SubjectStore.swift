@@ -45,12 +45,12 @@ package final class SubjectStore: TopicComponent {
         reads.onDamage = { [unowned self] in didFindDamage(in: $0, of: $1) }
     }
 
-    /// A topic and its files refer to each other.
     /// The size of a topic's index files, in bytes.
     package func fileBytes(_ slot: GroupSlot) -> Int {
         topics[slot]?.parts.reduce(0) { $0 + $1.file.byteCount } ?? 0
     }
 
+    /// A topic and its files refer to each other.
     deinit { for topic in topics.values { topic.group.topic.useStoredRows(nil, before: .zero) } }
 
     var tuning: IndexTuning {

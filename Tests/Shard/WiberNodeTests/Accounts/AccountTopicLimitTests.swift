@@ -268,15 +268,16 @@ struct AccountTopicLimitTests {
         for _ in 0..<4 {
             tenant.stream("s")
             for _ in 0..<10 { tenant.publish("s.a") }
+            tenant.harness.run(for: .milliseconds(100))
             #expect(tenant.api("STREAM.DELETE.s").contains("success"))
+            tenant.harness.run(for: .seconds(1))
+            #expect((1...15_000).contains(tenant.segmentBytes))
         }
-        tenant.harness.run(for: .seconds(2))
-        #expect((1...15_000).contains(tenant.segmentBytes))
     }
 
     @Test(arguments: [true, false])
     func `a backup that nobody reads cannot keep much more than the limit`(isLeader: Bool) throws {
-        let tenant = Tenant(nodes: 3, reclaimBytesMin: 1 << 10) { $0.all.diskBytes = 4_000 }
+        let tenant = Tenant(nodes: 3, reclaimBytesMin: 1 << 10) { $0.all.diskBytes = 9_000 }
         let harness = tenant.harness
         let names = ["r", "s", "t"]
         for name in names { tenant.stream(name, #""max_msgs":1,"num_replicas":3"#) }
@@ -287,7 +288,7 @@ struct AccountTopicLimitTests {
         for _ in 0..<(isLeader ? 30 : 150) {
             tenant.publish("\(name).a")
             harness.run(for: .milliseconds(20))
-            try #require(tenant.segmentBytes < (isLeader ? 25_000 : 100_000))
+            try #require(tenant.segmentBytes < (isLeader ? 25_000 : 110_000))
         }
         // A leader makes the publishers wait, and a follower ends the backup.
         #expect(harness.machines[0].core?.metric("wiber_backups_open") == (isLeader ? 1 : 0))

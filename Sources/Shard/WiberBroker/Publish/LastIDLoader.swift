@@ -1,11 +1,13 @@
 import WiberBase
 import WiberLog
 import WiberReplica
+import WiberShardContext
 import WiberStorage
 import WiberTopic
 
 /// Finds the ID of a topic's last message, which a new leader does not know.
 final class LastIDLoader {
+    private let shard: ShardContext
     private let log: LogScheduler
     private let diskReads: DiskReads
     private let groups: GroupTable
@@ -16,6 +18,7 @@ final class LastIDLoader {
     private var reading: Set<GroupID> = []
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
+        shard = lower.shard
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
@@ -23,9 +26,24 @@ final class LastIDLoader {
         self.commits = commits
     }
 
-    /// Loads the ID of the last message for `Nats-Expected-Last-Msg-Id`, unless it is known or
-    /// loading.
-    func load(_ slot: GroupSlot) {
+    /// Drops the condition on the last ID if a digest proves it, or else loads that ID.
+    ///
+    /// Only the digest is left once the space of a deleted message is freed (decision 144).
+    func prepare(_ conditions: inout PublishConditions, _ slot: GroupSlot) {
+        let group = groups[slot]
+        if let expected = conditions.lastID, let last = group.lastMessage,
+            groups.withSettings(slot, { $0.dedupKey == .id }),
+            last.sequence.next == groups.withTopic(slot, { $0.admittedNextSequence }),
+            last.digest == expected.withUnsafeBytes(shard.digester)
+        {
+            conditions.lastID = nil
+        } else if !groups.withTopic(slot, { $0.knowsLastID }) {
+            load(slot)
+        }
+    }
+
+    /// Loads the ID of the last message, unless it is known or loading.
+    private func load(_ slot: GroupSlot) {
         commits.finishChunk(slot)
         guard !groups[slot].topic.knowsLastID, !reading.contains(groups[slot].id) else { return }
         let id = groups[slot].id
@@ -40,6 +58,8 @@ final class LastIDLoader {
             case .plan(let plan): readLastID(plan, slot)
             case .gap, .end: break  // Its relocation is not applied yet.
             }
+        case .belowStart where !groups[slot].isTermCommitted:
+            break  // The announcement with its digest may not be applied yet.
         case .belowStart, .beyondEnd: topics[slot].findLastID(in: nil)
         }
     }

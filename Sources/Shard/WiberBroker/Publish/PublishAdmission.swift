@@ -322,7 +322,6 @@ final class PublishAdmission: TopicComponent {
             try PriorityHeader.check(in: headers)
             body.eventTime = try applyTimeHeaders(options, headers, &context)
         }
-        if conditions.lastID != nil, !context.group.topic.knowsLastID { lastIDs.load(context.slot) }
         return conditions
     }
 
@@ -336,7 +335,8 @@ final class PublishAdmission: TopicComponent {
         _ outcomes: inout PublishOutcomes
     ) throws(PublishRefusal) {
         var body = publish
-        let conditions = try resolve(&body, options, rewrite, &context)
+        var conditions = try resolve(&body, options, rewrite, &context)
+        if conditions.lastID != nil { lastIDs.prepare(&conditions, context.slot) }
         var admission = add(body, conditions, key, &context)
         if admission == nil {
             commits.finishChunk(context.slot)

@@ -271,11 +271,16 @@ package final class Retention: TopicComponent {
         guard lowest > states[slot].replicatedTo || startsSegment else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         if startsSegment { closer.didPropose(entry, slot) }
+        let announcement = TrimAnnouncement(
+            replicated: lowest,
+            startsSegment: startsSegment,
+            lastMessage: groups[slot].lastMessage
+        )
         consensus.propose(
             slot,
             groups[slot].topic.control(
                 .trim,
-                TrimAnnouncement(replicated: lowest, startsSegment: startsSegment).encoded,
+                announcement.encoded,
                 group: groups[slot].id,
                 entry: entry,
                 wall: clocks.logTime(slot)

@@ -1,4 +1,5 @@
 public import WiberBase
+package import WiberLog
 package import WiberRaft
 package import WiberTime
 public import WiberTopic
@@ -59,8 +60,10 @@ package final class Group {
     ///
     /// After a snapshot, later entries delete, relocate or archive the earlier messages.
     package internal(set) var missingBefore = Sequence.zero
-    /// The timestamp of the last committed message, or `nil` if there is none.
-    package internal(set) var lastMessageTime: Timestamp?
+    /// The last committed message, even if it was deleted; `nil` if there is none.
+    package internal(set) var lastMessage: LastMessage?
+    /// The timestamp of ``lastMessage``.
+    package var lastMessageTime: Timestamp? { lastMessage?.time }
     /// Whether the group has work to do before the event-loop turn ends.
     @exclusivity(unchecked) var isDirty = false
     /// A counter that grows whenever ``raft`` is stepped or replaced.
@@ -176,7 +179,19 @@ package final class Group {
         }
         applied = applied.next
         update(&topic)
-        if let time = chunk.lastMessageTime { lastMessageTime = time }
+        noteLastMessage(in: chunk)
+    }
+
+    /// Learns the last message from a committed entry that has it, or that repeats its facts.
+    func noteLastMessage(in chunk: Chunk) {
+        if let last = LastMessage(of: chunk) {
+            lastMessage = last
+        } else if let last = TrimAnnouncement(chunk)?.lastMessage,
+            last.sequence > lastMessage?.sequence ?? .zero
+                || last.sequence == lastMessage?.sequence && last.digest != nil
+        {
+            lastMessage = last
+        }
     }
 
     // MARK: Membership

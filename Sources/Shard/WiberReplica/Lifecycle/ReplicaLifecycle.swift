@@ -385,7 +385,7 @@ package final class ReplicaLifecycle: TopicComponent {
             index = end.header.index.next
         }
         findMissingMessages(slot)
-        findLastMessageTime(slot)
+        findLastMessage(slot)
         return true
     }
 
@@ -411,36 +411,6 @@ package final class ReplicaLifecycle: TopicComponent {
             let end = log.groups.header(id, at: applied) ?? log.groups.lastHeader(id)
         else { return nil }
         return groups[slot].topic.recoveryNeeds(committed: end)
-    }
-
-    /// Looks up the last message's timestamp, which later entries without messages do not record.
-    private func findLastMessageTime(_ slot: GroupSlot) {
-        let next = groups[slot].topic.appliedNextSequence
-        guard groups[slot].id != .meta, next > Sequence(1) else { return }
-        // After a restore, the last sequences may have no message.
-        let newest = groups[slot].topic.start(ofNewest: 1)
-        groups[slot].lastMessageTime =
-            lastMessageTime(of: next.previous, slot) ?? lastMessageTime(of: newest, slot)
-            ?? groups[slot].topic.archive.last?.lastTime
-    }
-
-    /// The timestamp of the last message in the chunk that contains `sequence`, if there is one.
-    private func lastMessageTime(of sequence: Sequence, _ slot: GroupSlot) -> Timestamp? {
-        switch groups.locate(of: sequence, slot) {
-        case .chunk(let chunk): return recoverLastMessage(chunk, slot)
-        case .plan(let plan):
-            let chunk = (try? log.readBlocking(plan))?.first {
-                $0.header.nextSequence > sequence
-            }
-            return chunk.flatMap { recoverLastMessage($0, slot) }
-        case .gap, .end: return nil
-        }
-    }
-
-    /// Restores the topic's last message ID from `chunk`, and returns that message's timestamp.
-    private func recoverLastMessage(_ chunk: Chunk, _ slot: GroupSlot) -> Timestamp? {
-        groups[slot].topic.findLastID(in: chunk)
-        return chunk.lastMessageTime
     }
 
     // MARK: Metrics

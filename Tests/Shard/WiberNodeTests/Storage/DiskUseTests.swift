@@ -5,6 +5,7 @@ import WiberBase
 import WiberLog
 
 @testable import WiberNode
+@testable import WiberReplica
 @testable import WiberShardContext
 
 @Suite("Disk use follows the live data (decision 144)")
@@ -108,6 +109,63 @@ struct DiskUseTests {
         harness.kill(leader)
         #expect(harness.run { harness.leader("S").map { $0 != leader } ?? false })
         expectDuplicates(harness, at: absent)
+    }
+
+    /// Purges the stream, and returns the `last_ts` that it had before.
+    private func empty(_ harness: NodeHarness, at node: Int) -> Substring? {
+        publish(harness, at: node)
+        let time = lastTime(harness, at: node)
+        #expect(time?.hasPrefix("0001") == false)
+        #expect(harness.streams("PURGE.S", at: node).contains("success"))
+        let running = harness.machines.indices.filter { harness.machines[$0].core != nil }
+        harness.run(for: .seconds(10))
+        #expect(harness.eventually { running.allSatisfy { size(harness, $0) < 12_000 } })
+        return time
+    }
+
+    private func lastTime(_ harness: NodeHarness, at node: Int) -> Substring? {
+        let info = harness.streams("INFO.S", at: node)
+        return info.firstRange(of: #""last_ts":""#).map {
+            info[$0.upperBound...].prefix { $0 != "\"" }
+        }
+    }
+
+    private func expectLastID(_ harness: NodeHarness, at node: Int) {
+        harness.run(for: .seconds(3))
+        let client = harness.natsClient(node)
+        func publish(after id: Int) -> String {
+            harness.publish(client, "s.a", "Nats-Expected-Last-Msg-Id: id\(id)")
+        }
+        #expect(publish(after: Self.count - 1).number(of: "err_code") == 10_070)
+        #expect(publish(after: Self.count).number(of: "seq") == UInt64(Self.count + 1))
+        #expect(publish(after: Self.count).number(of: "err_code") == 10_070)
+    }
+
+    @Test func `an emptied topic keeps the time and the ID of its last message`() {
+        let harness = stream(nodes: 1, #""discard":"old""#)
+        let time = empty(harness, at: 0)
+        cutPower(harness)
+        #expect(harness.eventually { lastTime(harness, at: 0) == time })
+        expectLastID(harness, at: 0)
+    }
+
+    @Test func `a replica that starts from a snapshot learns the last message`() throws {
+        let harness = stream(#""discard":"old""#)
+        let leader = try #require(harness.leader("S"))
+        let absent = (leader + 1) % 3
+        harness.kill(absent)
+        harness.run(for: .seconds(3))
+        let time = empty(harness, at: leader)
+        harness.start(absent)
+        func lastMessage(_ node: Int) -> LastMessage? {
+            harness.machines[node].core?.groups.first { $0.configuration.name == "S" }?.lastMessage
+        }
+        #expect(lastMessage(leader)?.digest != nil)
+        #expect(harness.eventually { lastMessage(absent) == lastMessage(leader) })
+        cutPower(harness)
+        #expect(harness.eventually { lastMessage(absent)?.digest != nil })
+        #expect(harness.eventually { lastTime(harness, at: absent) == time })
+        expectLastID(harness, at: absent)
     }
 
     @Test func `a backup has the relocated digests`() throws {

@@ -8,6 +8,8 @@ import WiberTopic
 package final class TopicCheckpoints: TopicComponent {
     /// The log grows by at least this multiple of a checkpoint's size before the next is taken.
     private static let growthPerByte = 4
+    /// The fraction of `reclaimBytesMin` that a file may waste, however small its topic is.
+    private static let wasteDivisor = 4
 
     private let shard: ShardContext
     private let log: LogScheduler
@@ -105,6 +107,7 @@ package final class TopicCheckpoints: TopicComponent {
     package func sweep(_ slot: GroupSlot) {
         let state = states[slot]
         let id = groups[slot].id
+        if isOversized(slot) { state.isUnusable = true }
         guard id != .meta,
             state.isUnusable || state.taken != nil || log.groups.hasClosedSegment(id),
             groups[slot].memberID != nil
@@ -122,6 +125,17 @@ package final class TopicCheckpoints: TopicComponent {
         files.account(checkpoint.byteCountMax, to: id)
         writtenCount += 1
         didStore(checkpoint, at: entry, slot)
+    }
+
+    /// Whether most of the file describes messages that have left the topic (decision 144).
+    ///
+    /// A topic that has become small may never grow enough for its next checkpoint.
+    private func isOversized(_ slot: GroupSlot) -> Bool {
+        let waste = Int(clamping: shard.configuration.cleanup.reclaimBytesMin) / Self.wasteDivisor
+        guard states[slot].byteCount > waste else { return false }
+        let applied = groups[slot].applied
+        let needed = groups.withTopic(slot) { TopicCheckpoint(of: $0, at: applied).byteCountMax }
+        return states[slot].byteCount - 2 * needed > waste
     }
 
     private func takeIfDue(_ slot: GroupSlot) {

@@ -116,6 +116,21 @@ struct ShortStartTests {
         #expect(topic(harness)?.lastID == "id-90")
     }
 
+    @Test func `the checkpoint shrinks when its topic is emptied`() {
+        let harness = NodeHarness.single { $0.cleanup.reclaimBytesMin = 4 << 10 }
+        func fill() { for _ in 0..<5 { harness.store(subjects: (0..<1_000).map { _ in "s.a" }) } }
+        func size() -> Int { path(harness).map { harness.machines[0].disk.bytes($0).count } ?? 0 }
+        // Each block of 4,096 sequences with a deletion takes a bitmap of 512 bytes.
+        for _ in 0..<3 { fill() }
+        for sequence: UInt64 in [2, 5_000, 10_000, 14_000] {
+            #expect(harness.administer(at: 0, .remove(topic: "S", Sequence(sequence))) == .done)
+        }
+        fill()
+        #expect(harness.eventually { size() > 1_500 })
+        #expect(harness.streams("PURGE.S").contains("success"))
+        #expect(harness.eventually { size() < 600 })
+    }
+
     @Test func `a topic without removals has no checkpoint`() {
         let harness = NodeHarness.news()
         harness.fill("news")

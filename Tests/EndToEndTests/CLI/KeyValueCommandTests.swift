@@ -85,6 +85,8 @@ extension EndToEnd {
             #expect(
                 try fields("name", "messages", of: cluster.succeed("wiber kv ls --json")) == ["b 1"]
             )
+            #expect(try cluster.succeed("wiber kv ls --json").contains(#""disk_bytes""#))
+            #expect(try cluster.succeed("wiber kv ls").contains(" DISK "))
             #expect(
                 try cluster.succeed("wiber kv del b --yes >/dev/null; wiber kv ls --names") == ""
             )

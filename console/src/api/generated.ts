@@ -203,6 +203,7 @@ export interface BucketReport {
   sealed: boolean;
   messages: number;
   bytes: number;
+  disk_bytes?: number;
   last_revision: number;
   history?: number;
   max_bytes?: number;

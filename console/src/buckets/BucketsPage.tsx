@@ -84,6 +84,13 @@ const bucketColumns = (kind: BucketReport["kind"], leaderlessTopics: Set<string>
   ...(kind === "kv" ? [revisionsColumn] : []),
   { title: "Size", sortKey: (row) => row.bytes, isNumeric: true, cell: (row) => formatBytes(row.bytes) },
   {
+    title: "On disk",
+    sortKey: (row) => row.disk_bytes ?? 0,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => (row.disk_bytes === undefined ? missing : formatBytes(row.disk_bytes)),
+  },
+  {
     title: "TTL",
     sortKey: (row) => row.ttl_ms || null,
     isNumeric: true,

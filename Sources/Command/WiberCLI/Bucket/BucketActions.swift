@@ -55,10 +55,13 @@ struct BucketActions {
     func list(namesOnly: Bool) async throws {
         try await client.withJetStream(kind) { jetStream in
             let buckets = try await jetStream.buckets(kind)
-            let heading = ["BUCKET", "MESSAGES", "SIZE", "TTL", "REPLICAS", "DESCRIPTION"]
-            let rows = buckets.map { bucket in
+            let needsSizes = !namesOnly && !buckets.isEmpty && jetStream.client.server.isWiber
+            let reports = buckets.reports(among: needsSizes ? topics() : [])
+            let heading = ["BUCKET", "MESSAGES", "SIZE", "DISK", "TTL", "REPLICAS", "DESCRIPTION"]
+            let rows = zip(buckets, reports).map { bucket, report -> [String] in
                 [
                     bucket.name, Units.count(bucket.messages), Units.bytes(bucket.bytes),
+                    report.diskBytes.map { Units.bytes($0) } ?? "-",
                     Self.duration(bucket.configuration.maxAge) ?? "-",
                     Self.isSingle(bucket, in: jetStream)
                         ? "1 only" : "\(bucket.configuration.replicas ?? 1)",
@@ -66,11 +69,11 @@ struct BucketActions {
                 ]
             }
             Listing(
-                columns: [.text, .number, .number, .number, .number, .text],
+                columns: [.text, .number, .number, .number, .number, .number, .text],
                 heading: heading,
                 whenEmpty: "There are no \(kind)s. Create one with"
                     + " `wiber \(kind.rawValue) add NAME`."
-            ).print(rows, json: buckets.map(\.report), namesOnly: namesOnly, as: client.output)
+            ).print(rows, json: reports, namesOnly: namesOnly, as: client.output)
             let single = buckets.count { Self.isSingle($0, in: jetStream) }
             guard client.output == .text, !namesOnly else { return }
             SingleReplica.printNote(
@@ -87,6 +90,13 @@ struct BucketActions {
             let bucket = try Bucket(kind, name, in: jetStream)
             try await bucket.withRemedies { try await body(bucket) }
         }
+    }
+
+    /// Returns the account's topics, because the JetStream API reports no size on disk.
+    ///
+    /// A failure yields no topics, because the list of buckets is useful without those sizes.
+    private func topics() -> [TopicReport] {
+        (try? [TopicReport](json: TopicClient(servers: client.server).topicsJSON())) ?? []
     }
 
     private static func isSingle(_ bucket: Bucket.Status, in jetStream: JetStream) -> Bool {

@@ -4,6 +4,7 @@ import WiberBase
 import WiberClient
 import WiberManagementAPI
 import WiberNIO
+import WiberNode
 import WiberOperations
 
 /// The routes that browse key-value buckets and object buckets, and that put and delete keys.
@@ -27,7 +28,8 @@ struct BucketRoutes: Sendable {
         router.respond(to: API.buckets.list) { call in
             try await respond { jetStream in
                 let buckets = try await jetStream.buckets(.keyValue) + jetStream.buckets(.object)
-                return try call.page(of: buckets) { BucketList(buckets: $0.map(\.report)) }
+                let topics = try await bucketTopics()
+                return try call.page(of: buckets) { BucketList(buckets: $0.reports(among: topics)) }
             }
         }
         router.respond(to: API.buckets.objects) { call in
@@ -96,6 +98,19 @@ struct BucketRoutes: Sendable {
                 return KeyReceipt(revision: revision)
             }
         }
+    }
+
+    /// The topics of the caller's buckets, because the JetStream API reports no size on disk.
+    private func bucketTopics() async throws -> [TopicReport] {
+        let account = Caller.current.account
+        var topics: [TopicReport] = []
+        for prefix in Bucket.Kind.allCases.map(\.topicPrefix) {
+            let page = try await host.scan { core in
+                core.topicsPage(in: account, search: prefix, offset: 0, limit: .max)
+            }
+            topics += try [TopicReport](json: String(decoding: page.json, as: UTF8.self))
+        }
+        return topics
     }
 
     /// Describes an object with a bounded size, although its writer chose the description.

@@ -28,6 +28,19 @@ extension Bucket.Status {
     }
 }
 
+extension [Bucket.Status] {
+    /// The documents for a list, with the sizes on disk from the account's `topics`.
+    package func reports(among topics: [TopicReport]) -> [BucketReport] {
+        var sizes: [String: UInt64] = [:]
+        for topic in topics { sizes[topic.name] = topic.disk?.totalBytes }
+        return map { bucket in
+            var report = bucket.report
+            report.diskBytes = sizes[report.topic]
+            return report
+        }
+    }
+}
+
 extension KeyValueEntry {
     /// The entry as a document, without a value if that was not read.
     package var report: KeyRevision {

@@ -36,6 +36,7 @@ struct SpaceHolderTests {
         var topic = make.topic(name)
         topic.replicas = 2
         topic.storage.limit = 16 << 20
+        topic.storage.neededMax = 28 << 20
         topic.storage.messageBytes = messageMiB << 20
         topic.storage.disk.messages = messageMiB << 20
         topic.storage.disk.ids = idMiB << 20

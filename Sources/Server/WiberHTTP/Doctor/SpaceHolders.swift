@@ -97,12 +97,13 @@ struct SpaceHolders {
         // An account has a limit on its messages, and a higher one on all the space that it needs.
         // Reclaimable space counts for neither.
         let limit = Double(topic.storage.limit ?? .max)
+        let neededMax = Double(topic.storage.neededMax ?? .max)
         let messages = holder(.messages) { $0.messageBytes }
         let needed = [DiskPart.messages, .ids, .consumers, .index].map { part in
             holder(part) { part.bytes(in: $0.disk) }
         }
         var holders: [Holder] = []
-        if needed.reduce(0, { $0 + Double($1.bytes) }) >= 0.9 * (1.5 * limit + Double(4 << 20)) {
+        if needed.reduce(0, { $0 + Double($1.bytes) }) >= 0.9 * neededMax {
             holders = needed
             // Compressed or archived messages can reach their own limit with little disk space.
             if Double(messages.bytes) >= 0.9 * limit { holders[0] = messages }

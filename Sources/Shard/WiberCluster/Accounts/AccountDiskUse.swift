@@ -14,7 +14,7 @@ package struct AccountDiskUse {
     private var total: UInt64 = 0
 
     /// Creates the space of an account without topics.
-    init(limit: UInt64, reclaimBytesMin: UInt64) {
+    package init(limit: UInt64, reclaimBytesMin: UInt64) {
         self.limit = min(limit, .max / 8)
         slack = 8 * reclaimBytesMin
     }
@@ -33,8 +33,11 @@ package struct AccountDiskUse {
     /// Whether topics that consist mostly of dead entries must free those before they take more.
     package var isOverrun: Bool { total > 2 * limit + 4 * slack }
 
+    /// The most space that the topics may need before the account is full, in bytes.
+    package var neededMax: UInt64 { limit + limit / 2 + slack }
+
     /// Whether the account must take no more publishes and consumers.
-    package var isFull: Bool { needed > limit + limit / 2 + slack }
+    package var isFull: Bool { needed > neededMax }
 
     /// Whether it must not even take dead letters, or follow a primary.
     package var isOverfull: Bool { needed > 2 * limit + limit / 2 + slack }

@@ -65,6 +65,8 @@ public struct HealthSnapshot: Sendable {
         public var pool = Pool()
         /// The size of that limit in bytes; `nil` if there is none.
         public var limit: UInt64?
+        /// The disk space that the topics of the pool may need, in bytes; `nil` without a limit.
+        public var neededMax: UInt64?
     }
 
     /// The state of one topic.

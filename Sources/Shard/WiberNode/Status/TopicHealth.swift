@@ -83,6 +83,10 @@ struct TopicHealth {
         storage.pool.tier = limits.tiers.isEmpty ? nil : settings.replicas
         let own = limits.tiers.isEmpty ? limits.all : limits.tiers[settings.replicas]
         storage.limit = settings.stream.isMemory ? own?.memoryBytes : own?.diskBytes
+        let reclaimBytesMin = shard.configuration.cleanup.reclaimBytesMin
+        storage.neededMax = storage.limit.map {
+            AccountDiskUse(limit: $0, reclaimBytesMin: reclaimBytesMin).neededMax
+        }
         return storage
     }
 

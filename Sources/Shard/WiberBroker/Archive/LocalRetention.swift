@@ -1,4 +1,5 @@
 import WiberBase
+import WiberCluster
 import WiberLog
 import WiberRaft
 import WiberReplica
@@ -14,6 +15,7 @@ struct LocalRetention {
     private let peers: PeerTable
     private let groups: GroupTable
     private let clocks: TopicClocks
+    private let quotas: AccountQuotas
 
     init(_ lower: BrokerDependencies) {
         log = lower.storage.log
@@ -21,9 +23,13 @@ struct LocalRetention {
         peers = lower.transport.peers
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
+        quotas = lower.cluster.quotas
     }
 
-    /// Returns the segments beyond the local limits, or all closed ones if a replica lacks space.
+    /// Returns the segments beyond the local limits, or all closed ones if space is short.
+    ///
+    /// A full account counts as short of space, because nothing else frees the outdated records of
+    /// a tiered topic's consumers, and those records are never refused.
     func surplus(_ slot: GroupSlot) -> SurplusSegments? {
         let group = groups[slot]
         guard group.configuration.isTiered, !groups.withTopic(slot, { $0.limitsWait }) else {
@@ -31,7 +37,7 @@ struct LocalRetention {
         }
         let limits = group.configuration.localRetention
         let lacksSpace =
-            disk.lacksSpace
+            disk.lacksSpace || quotas.space(slot)?.isFull == true
             || peers.isAnyShortOfSpace && group.members.contains(where: peers.lacksSpace)
         let now = clocks.expiryTime(slot).rawValue
         return log.groups.surplus(

@@ -81,6 +81,7 @@ final class Restorer: TopicComponent {
             guard [.messages, .removals].contains(block.kind) || consumerLog.mayAppend(slot) else {
                 return commands.answer(origin, .notNow)
             }
+            try validator.checkFiles(slot)
             task = try makeTask(block, slot, origin)
         } catch let refusal as ImportRefusal {
             return purger.refuseAsLeader(origin, CommandRefusal(.badArguments, refusal.text), slot)

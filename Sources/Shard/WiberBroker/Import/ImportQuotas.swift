@@ -51,6 +51,14 @@ struct ImportQuotas {
         guard allowance.admits(size: size) else { throw storageRefusal("data", slot) }
     }
 
+    /// Refuses any block of a restore if the account's files are far beyond its limit.
+    ///
+    /// A block can grow the log without adding anything that counts, for example by repeating a
+    /// consumer.
+    func checkFiles(_ slot: GroupSlot) throws(ImportRefusal) {
+        if quotas.space(slot)?.refusesRestores == true { throw storageRefusal("data", slot) }
+    }
+
     func didGrow(_ slot: GroupSlot) { quotas.didGrow(slot) }
 
     /// Refuses rising sequences if the record of the account's gaps would exceed its storage limit.
@@ -139,7 +147,11 @@ struct ImportQuotas {
         let bytes = piece.configurations.reduce(size(of: kept) + outside + piece.memoryBytes) {
             $0 + $1.storedBytes
         }
-        guard bytes <= size(of: present) || hasMemory(for: bytes, slot) else {
+        guard bytes > size(of: present) else { return }
+        if quotas.space(slot)?.isOverfull == true {
+            throw storageRefusal("state of the consumers", slot)
+        }
+        guard hasMemory(for: bytes, slot) else {
             throw ImportRefusal(
                 "\(start) need more than consumer_memory, or than the account's share of it."
             )

@@ -136,6 +136,9 @@ package final class ImportValidator {
         return nil
     }
 
+    /// Checks that the account has disk space for another block of a restore, of any kind.
+    func checkFiles(_ slot: GroupSlot) throws(ImportRefusal) { try quotas.checkFiles(slot) }
+
     /// Counts an appended chunk at once, so that the account's other imports cannot use its space.
     func didAppend(_ slot: GroupSlot) { quotas.didGrow(slot) }
 

@@ -42,6 +42,9 @@ package struct AccountDiskUse {
     /// Whether it must not even take dead letters, or follow a primary.
     package var isOverfull: Bool { needed > 2 * limit + limit / 2 + slack }
 
+    /// Whether it must take no block of a restore, whose dead entries stay until the restore ends.
+    package var refusesRestores: Bool { isExcessive(reclaimable: total) }
+
     /// Whether one replica has so many dead entries that a backup may not keep them any longer.
     package func isExcessive(reclaimable bytes: UInt64) -> Bool { bytes > 3 * limit + 8 * slack }
 }

@@ -169,6 +169,45 @@ struct ImportValidationTests {
         #expect(try harness.bringIn(topic, by: .restore).contains("consumer_memory"))
     }
 
+    /// A node on which `B` may store 4,000 bytes, and a topic with consumers of that size each.
+    private func smallAccount(consumers count: Int) -> (NodeHarness, ForgedTopic) {
+        var options = NodeHarness.Options()
+        options.nodes = 1
+        options.cleanup.reclaimBytesMin = 1 << 10
+        let harness = NodeHarness(options)
+        #expect(harness.becomesReady(0))
+        harness.reloadTenants { $0["B"]?.jetStream?.all.diskBytes = 4_000 }
+        var topic = ForgedTopic()
+        for number in 0..<count {
+            topic.addConsumer("c\(number)") {
+                $0.description = ByteString(String(repeating: "x", count: 4_000))
+            }
+        }
+        return (harness, topic)
+    }
+
+    @Test func `imported consumers count for the account's storage`() throws {
+        let (harness, first) = smallAccount(consumers: 7)
+        try harness.bringIn(first, by: .restore)
+        harness.run(for: .seconds(2))
+        var topic = first
+        topic.settings = TopicConfiguration(name: "u", replicas: 1)
+        #expect(try harness.bringIn(topic, by: .restore).contains("limit on storage"))
+    }
+
+    @Test func `a restore cannot fill the disk by repeating a block`() throws {
+        let (harness, topic) = smallAccount(consumers: 1)
+        let blocks = topic.blocks(withConsumers: true)
+        let settings = try NodeHarness.topic(blocks).restored(as: "t")
+        #expect(harness.administer(.createTopic(settings), in: "B")?.refusal == nil)
+        var refusal: String?
+        for _ in 0..<60 where refusal == nil {
+            refusal = harness.administer(.importBlock(topic: "t", blocks[1]), in: "B")?.refusal
+            harness.run(for: .milliseconds(50))
+        }
+        #expect(refusal?.contains("limit on storage") == true)
+    }
+
     @Test func `small messages between large gaps count with their gaps`() throws {
         var topic = ForgedTopic()
         for number in UInt64(1)...400 { topic.add(at: number << 32) }

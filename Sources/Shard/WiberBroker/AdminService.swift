@@ -43,10 +43,17 @@ package final class AdminService {
     }
 
     /// Starts a command, or fails with `OVERLOADED` if too many are in progress.
-    package func submit(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
+    ///
+    /// `grant` has the rules of a restricted caller, which limit the copies that an erasure deletes.
+    package func submit(
+        _ token: UInt64,
+        _ command: AdminCommand,
+        in account: AccountName,
+        with grant: PublishGrant? = nil
+    ) {
         commandCount += 1
         // These have their own limits.
-        if case .changeUsers = command { return perform(token, command, in: account) }
+        if case .changeUsers = command { return perform(token, command, in: account, with: nil) }
         guard let token = command.isRead ? token : takePlace(for: token, in: account) else {
             let text = "Too many admin commands are in progress. Try again in a moment."
             return shard.finishCommand(token, .failed(.overloaded, text))
@@ -55,11 +62,11 @@ package final class AdminService {
         let isUnknown =
             command.topic.map { groups.slot(named: $0.utf8, in: account) == nil } ?? false
         guard isUnknown || command == .confirmState else {
-            return perform(token, command, in: account)
+            return perform(token, command, in: account, with: grant)
         }
         lookups.lookUp(isCommand: !command.isRead) { [unowned self] result in
             switch result {
-            case .current: perform(token, command, in: account)
+            case .current: perform(token, command, in: account, with: grant)
             case .busy(let text): shard.finishCommand(token, .failed(.overloaded, text))
             case .late(let text): shard.finishCommand(token, .failed(.noLeader, text))
             }
@@ -140,7 +147,12 @@ package final class AdminService {
         return .resize(group, to: Array(repeating: .zero, count: count))
     }
 
-    private func perform(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
+    private func perform(
+        _ token: UInt64,
+        _ command: AdminCommand,
+        in account: AccountName,
+        with grant: PublishGrant?
+    ) {
         switch command {
         case .transfer(let topic, let node): transfer(token, topic, in: account, to: node)
         case .balance: commands.balanceReplicas(token)
@@ -163,7 +175,8 @@ package final class AdminService {
             )
             send(token, name, in: account, .purgeSubject(purge))
         case .remove(let name, let sequence): send(token, name, in: account, .remove(sequence))
-        case .erase(let name, let sequence): send(token, name, in: account, .erase(sequence))
+        case .erase(let name, let sequence):
+            send(token, name, in: account, .erasure(of: sequence, rules: grant?.encoded))
         case .moveTopic(let name, let nodes):
             guard let topic = topicID(name, in: account, token), let nodes = nodeIDs(nodes, token)
             else {

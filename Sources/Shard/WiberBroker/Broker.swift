@@ -210,15 +210,16 @@ package final class Broker {
             return isStandby
                 ? outlines.begin(block, slot, origin) : restorer.begin(block, slot, origin)
         }
-        guard let isSchedule = schedules.isTarget(of: command, slot) else {
+        guard let isSchedule = schedules.isTarget(of: command.plain, slot) else {
             return cluster.commands.answer(origin, .notNow)
         }
         guard !isSchedule else {
             let text = "This message is a schedule. Delete it with `wiber schedule rm`."
             return purger.refuseAsLeader(origin, CommandRefusal(.badState, text), slot)
         }
-        backups.finishedJobs.willPerform(command, slot)
+        backups.finishedJobs.willPerform(command.plain, slot)
         if case .erase(let sequence) = command { return copyEraser.erase(sequence, slot, origin) }
+        if case .erasureStep(let step) = command { return copyEraser.perform(step, slot, origin) }
         if case .eraseCopied(let end) = command {
             return copyEraser.eraseCopied(before: end, slot, origin)
         }

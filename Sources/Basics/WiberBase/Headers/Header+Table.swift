@@ -254,6 +254,8 @@ extension Header {
     package static let mqttQoS = Self("Nmqtt-Pub", .server, "The QoS, as on nats-server.")
     package static let mqttFlags = Self("Nmqtt-RFlags", .server,
         "The flags of a retained message that came from nats-server.")
+    package static let mqttID = Self("Mqtt-Id", .server,
+        "A number that all stored copies of a publish share, by which an erasure finds them.")
     package static let mqttRetain = Self("Mqtt-Retain", .server,
         "The sequence of the retained copy, if the retain flag is set.")
     package static let mqttStored = Self("Mqtt-Stored", .server,
@@ -275,7 +277,7 @@ extension Header {
         "MQTT",
         "These headers carry the parts of an [MQTT message](../concepts/mqtt.md).",
         [
-            .mqttQoS, .mqttFlags, .mqttRetain, .mqttStored, .mqttOrigin, .mqttExpires,
+            .mqttQoS, .mqttFlags, .mqttID, .mqttRetain, .mqttStored, .mqttOrigin, .mqttExpires,
             .mqttPayloadFormat, .mqttResponseTopic, .mqttCorrelationData, .mqttUserProperty,
         ])
 

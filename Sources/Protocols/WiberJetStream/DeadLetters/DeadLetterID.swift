@@ -10,6 +10,8 @@ public import WiberConsumer
 ///
 /// If the message was itself a dead letter, that letter's ID follows after a space. It can
 /// therefore still be redriven after it has come back. Names contain no dots or spaces.
+///
+/// Further lines list the message's ancestors (``Ancestor``).
 public enum DeadLetterID {
     /// The message and the consumer that the ID of a letter names.
     public struct Death {
@@ -50,10 +52,11 @@ public enum DeadLetterID {
     ) -> [UInt8] {
         let origin = "\(group.rawValue).\(consumer.created.rawValue).\(consumer.id)"
         let own = "\(letterStart(topic, consumer.configuration.name))\(origin).\(message.sequence)"
-        guard let earlier = letterID(of: message.body), earlier.count <= earlierLengthMax else {
-            return Array(own.utf8)
+        var id = Array(own.utf8)
+        if let earlier = letterID(of: message.body), earlier.count <= earlierLengthMax {
+            id += [separator] + earlier
         }
-        return Array(own.utf8) + [separator] + earlier
+        return id + Ancestor.lines(forCopyOf: message, in: group, named: topic)
     }
 
     /// Returns the ID with which a letter of the topic `group` goes back to a consumer.
@@ -62,15 +65,16 @@ public enum DeadLetterID {
     public static func redrive(
         of letter: Message,
         in group: GroupID,
+        named letterTopic: ByteString,
         topic: ByteString,
         consumer: ByteString
     ) -> [UInt8] {
         let origin = "\(group.rawValue).\(letter.sequence).\(letter.time.rawValue)"
-        let own = Array("\(redriveStart)\(topic).\(consumer).\(origin)".utf8)
-        guard let earlier = letterID(of: letter.body)?.drop(while: { $0 != separator }) else {
-            return own
+        var id = Array("\(redriveStart)\(topic).\(consumer).\(origin)".utf8)
+        if let earlier = letterID(of: letter.body)?.drop(while: { $0 != separator }) {
+            id += earlier.prefix(1 + earlierLengthMax)
         }
-        return own + earlier.prefix(1 + earlierLengthMax)
+        return id + Ancestor.lines(forCopyOf: letter, in: group, named: letterTopic)
     }
 
     /// Returns whether a message is a dead letter of this consumer.
@@ -107,7 +111,7 @@ public enum DeadLetterID {
         of body: MessageBody,
         after start: String
     ) -> (names: ByteString, numbers: [UInt64])? {
-        guard let id = body.internalID, id.starts(with: start.utf8) else { return nil }
+        guard let id = firstLine(of: body), id.starts(with: start.utf8) else { return nil }
         let words = id.prefix { $0 != separator }.split(separator: UInt8(ascii: ".")).dropFirst()
         return (
             ByteString(bytes: Array(words.prefix(2).joined(separator: ".".utf8))),
@@ -121,8 +125,12 @@ public enum DeadLetterID {
 
     /// The ID that a message has as a dead letter, or `nil` if it is none.
     private static func letterID(of body: MessageBody) -> Slice<UnsafeRawBufferPointer>? {
-        guard let id = body.internalID else { return nil }
-        guard id.starts(with: redriveStart.utf8) else { return id[...] }
+        guard let id = firstLine(of: body) else { return nil }
+        guard id.starts(with: redriveStart.utf8) else { return id }
         return id.firstIndex(of: separator).map { id[($0 + 1)...] }
+    }
+
+    private static func firstLine(of body: MessageBody) -> Slice<UnsafeRawBufferPointer>? {
+        body.internalID?.prefix { $0 != Ancestor.separator }
     }
 }

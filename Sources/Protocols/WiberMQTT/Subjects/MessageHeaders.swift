@@ -8,6 +8,8 @@ import WiberBase
 public struct MessageHeaders: Equatable, Sendable {
     /// The QoS of the publish, which is 0 for a message from a NATS client.
     public var qos = QoS.atMostOnce
+    /// The number that all stored copies of the publish share; `nil` if MQTT stores none.
+    public var id: UInt64?
     /// The sequence of the retained copy, or 0 if it is not known; `nil` without the retain flag.
     public var retainedSequence: UInt64?
     /// The checksum for `Mqtt-Stored`.
@@ -51,6 +53,8 @@ public struct MessageHeaders: Equatable, Sendable {
     private mutating func readOwn(_ name: Text, _ value: Text) -> Bool {
         if Self.equals(name, .mqttQoS) {
             qos = Self.number(value).flatMap { QoS(rawValue: UInt8(clamping: $0)) } ?? .atMostOnce
+        } else if Self.equals(name, .mqttID) {
+            id = Self.number(value)
         } else if Self.equals(name, .mqttStored) {
             storedTag = Self.number(value)
         } else if Self.equals(name, .mqttRetain) {
@@ -120,6 +124,7 @@ public struct MessageHeaders: Equatable, Sendable {
         }
         block.appendLiteral("NATS/1.0")
         add(.mqttQoS, UInt64(qos.rawValue))
+        add(.mqttID, id)
         add(.mqttStored, storedTag)
         add(.mqttRetain, retainedSequence)
         add(.mqttOrigin, origin)

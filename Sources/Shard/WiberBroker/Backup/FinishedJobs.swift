@@ -88,6 +88,7 @@ package final class FinishedJobs {
         case .remove, .erase, .eraseCopied, .purge, .keep, .purgeSubject, .importBlock:
             let window = Window(first: end(slot))
             marks[slot]?.window = window
+        case .erasureStep: break  // It reports each of its erasures as another command.
         }
     }
 

@@ -12,7 +12,7 @@ package struct LeaderRequest {
     /// The subjects that the requester must not read, separated by spaces; `nil` if there are none.
     ///
     /// Only the leader knows the filters of a consumer, so it compares them with these.
-    /// A request about a schedule has the requester's rules for publishing here instead.
+    /// A request about a schedule, or to delete a message, has a ``PublishGrant`` here instead.
     package let deniedPatterns: UnsafeRawBufferPointer?
     /// The encoded ``Fence`` of a request that this node makes under a lease.
     package var fence: UnsafeRawBufferPointer?

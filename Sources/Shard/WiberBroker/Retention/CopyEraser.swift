@@ -6,11 +6,15 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Extends an erasure to the copies of the message in a delay queue (decision 145).
+/// Extends an erasure to the copies that nodes have made of the message (decision 145).
 ///
-/// The queue logs its erasures before the topic logs its own. A command that is interrupted
-/// therefore leaves the message in place, and can be repeated.
+/// The copies are erased before the message. A command that is interrupted therefore leaves the
+/// message in place, and can be repeated. This type handles the delay queue, and ``CopyErasure``
+/// the other topics.
 final class CopyEraser {
+    /// The maximum number of erasures that search other topics at a time.
+    private static let runningMax = 16
+
     private let lower: BrokerDependencies
     private let groups: GroupTable
     private let commands: CommandRouter
@@ -19,6 +23,9 @@ final class CopyEraser {
     private let messages: MessageReader
     private let finishedJobs: FinishedJobs
     private let purger: Purger
+    private let finder: CopyFinder
+    /// The account of each erasure that searches other topics, by a token.
+    private var running: [UInt64: AccountName] = [:]
 
     init(
         _ lower: BrokerDependencies,
@@ -30,6 +37,7 @@ final class CopyEraser {
     ) {
         groups = lower.replicas.groups
         commands = lower.cluster.commands
+        finder = CopyFinder(lower)
         self.lower = lower
         self.consumerLog = consumerLog
         self.recent = recent
@@ -40,20 +48,115 @@ final class CopyEraser {
 
     // MARK: - The leader of the message's topic
 
-    /// Erases a message and its copies, and replies to `origin`.
-    func erase(_ sequence: Sequence, _ slot: GroupSlot, _ origin: CommandOrigin) {
+    /// Performs a step of an erasure, and replies to `origin`.
+    func perform(_ step: ErasureStep, _ slot: GroupSlot, _ origin: CommandOrigin) {
+        switch step.kind {
+        case .restricted: erase(step.sequence, slot, origin, PublishGrant(encoded: step.argument))
+        case .single:
+            guard purger.admits(.erase(step.sequence), slot, origin) else { return }
+            guard let trail = trail(of: step.sequence, slot, isNeeded: false) else {
+                return commands.answer(origin, .notNow)
+            }
+            eraseSingle(step.sequence, trail, slot, origin, warning: "")
+        case .find: finder.find(step, slot, origin)
+        case .deleted:
+            let group = groups[slot].id
+            guard let queue = delayQueue(of: slot) else {
+                return eraseDeleted(from: step.sequence, in: group, origin)
+            }
+            eraseInQueue(queue, of: slot, origin) { [unowned self] _ in
+                eraseDeleted(from: step.sequence, in: group, origin)
+            }
+        }
+    }
+
+    /// Erases a message and its copies, and replies to `origin`; `grant` limits a restricted user.
+    func erase(
+        _ sequence: Sequence,
+        _ slot: GroupSlot,
+        _ origin: CommandOrigin,
+        _ grant: PublishGrant? = nil
+    ) {
         guard purger.admits(.erase(sequence), slot, origin) else { return }
         consumerLog.load(slot)
-        guard let consumers = consumerLog.consumers(slot), let trail = trail(of: sequence, slot)
-        else { return commands.answer(origin, .notNow) }
-        let topic = groups[slot].configuration.intended
-        var options = PurgeTask.Options()
+        guard let consumers = consumerLog.consumers(slot) else {
+            return commands.answer(origin, .notNow)
+        }
+        let (topic, account) = (groups[slot].configuration.intended, groups[slot].account)
+        let letters = Set(consumers.all.compactMap(\.definition.configuration.deadLetterTopic))
+        let mqttTopics = CopyPlaces.mqttTopics(in: account, groups)
+        let hasLetters = !letters.isEmpty || CopyPlaces.hasLetters(of: slot, groups)
+        // A dead-letter topic inherits the subjects of the topics that send it letters.
+        let isNeeded = hasLetters || !mqttTopics.isEmpty || !topic.stream.inheritedSubjects.isEmpty
+        guard let trail = trail(of: sequence, slot, isNeeded: isNeeded) else {
+            return commands.answer(origin, .notNow)
+        }
         if topic.stream.isDelayQueue {
-            options.warning = trail.warning(inQueue: topic, sequence)
-            if trail.mayHaveEarlierForms { options.deleted = deletedMessages(slot) }
+            var options = PurgeTask.Options(warning: trail.warning(inQueue: topic, sequence))
+            if trail.mayHaveEarlierForms {
+                options.deleted = deletedMessages(from: Sequence(1), slot)
+            }
             return purger.start(.erase(sequence), slot, origin, options)
         }
-        options.warning = trail.warning(in: topic, consumers, mqttTopics(in: groups[slot].account))
+        let unreached = trail.unreached(
+            in: topic,
+            letterTopics: letters.sorted(),
+            mqttTopics: mqttTopics
+        )
+        guard topic.stream.queue == nil, !groups[slot].configuration.isInert,
+            hasLetters || trail.isDeleted && !topic.stream.inheritedSubjects.isEmpty
+                || !trail.ancestors.isEmpty || trail.publish != nil
+        else {
+            return eraseSingle(sequence, trail, slot, origin, warning: CopyTrail.warning(unreached))
+        }
+        let request = CopyErasure.Request(
+            group: groups[slot].id,
+            sequence: sequence,
+            account: account,
+            trail: trail,
+            key: trail.key(sequence, in: topic, groups[slot].id),
+            grant: grant
+        )
+        start(request, unreached, origin)
+    }
+
+    private func start(
+        _ request: CopyErasure.Request,
+        _ unreached: [String],
+        _ origin: CommandOrigin
+    ) {
+        let hasPlace = lower.shard.tenancy.admitsPlace(
+            own: running.values.count { $0 == request.account },
+            used: running.count,
+            limit: Self.runningMax,
+            in: request.account
+        )
+        guard hasPlace, commands.taskCount <= CommandRouter.tasksMax else {
+            return commands.answer(origin, .notNow)
+        }
+        let token = lower.shard.token()
+        running[token] = request.account
+        CopyErasure(request, lower) { [unowned self] result in
+            running[token] = nil
+            switch result {
+            case .success(let skipped):
+                let index = groups.slotOfGroup[request.group].map { groups[$0].applied } ?? .zero
+                let warning = CopyTrail.warning(unreached, skipping: skipped)
+                commands.answer(origin, .done, at: index, text: warning)
+            case .failure(let cause): commands.refuse(origin, cause.code, cause.text)
+            }
+        }.beginPass()
+    }
+
+    /// Erases a message that the purger has just admitted, after its forms in the delay queue.
+    private func eraseSingle(
+        _ sequence: Sequence,
+        _ trail: CopyTrail,
+        _ slot: GroupSlot,
+        _ origin: CommandOrigin,
+        warning: String
+    ) {
+        let options = PurgeTask.Options(warning: warning)
         guard trail.mayHaveEarlierForms, let queue = delayQueue(of: slot) else {
             return purger.start(.erase(sequence), slot, origin, options)
         }
@@ -65,15 +168,17 @@ final class CopyEraser {
     }
 
     /// Returns what a message tells about its copies, or `nil` until it is loaded.
-    private func trail(of sequence: Sequence, _ slot: GroupSlot) -> CopyTrail? {
-        let stream = groups[slot].configuration.intended.stream
-        // A dead-letter topic inherits the subjects of the topics that send it letters.
-        guard
-            stream.isDelayQueue || !stream.inheritedSubjects.isEmpty || delayQueue(of: slot) != nil
-        else { return CopyTrail() }
+    ///
+    /// Without `isNeeded`, the message is read only for a delay queue.
+    private func trail(of sequence: Sequence, _ slot: GroupSlot, isNeeded: Bool) -> CopyTrail? {
+        let topic = groups[slot].configuration.intended
+        guard isNeeded || topic.stream.isDelayQueue || delayQueue(of: slot) != nil else {
+            return CopyTrail()
+        }
         guard groups[slot].topic.isLive(sequence) else { return .ofDeletedMessage }
-        return recent.message(sequence, slot)?.body.withBody {
-            CopyTrail($0, isInDelayQueue: stream.isDelayQueue)
+        guard let found = recent.message(sequence, slot) else { return nil }
+        return found.body.withBody {
+            CopyTrail($0, at: found.time, in: topic, lower.shard.digester)
         }
     }
 
@@ -81,12 +186,6 @@ final class CopyEraser {
         let name = DelayQueue.name(for: groups[slot].configuration.name)
         return groups.slot(named: name.utf8, in: groups[slot].account).flatMap {
             groups[$0].configuration.intended.stream.isDelayQueue ? $0 : nil
-        }
-    }
-
-    private func mqttTopics(in account: AccountName) -> [ByteString] {
-        ["msgs", "rmsgs"].map { TopicKind.mqtt.topic($0) }.filter {
-            groups.slot(named: $0.utf8, in: account) != nil
         }
     }
 
@@ -138,26 +237,29 @@ final class CopyEraser {
         let due = MessageQuery.next(subject: "\(DelayQueue.duePrefix)>", from: Sequence(1))
         messages.find(due, slot) { [unowned self] result in
             switch result {
-            case .found(_, let sequence) where sequence >= end: eraseDeleted(in: group, origin)
-            case .missing: eraseDeleted(in: group, origin)
+            case .found(_, let sequence) where sequence >= end:
+                eraseDeleted(from: Sequence(1), in: group, origin)
+            case .missing: eraseDeleted(from: Sequence(1), in: group, origin)
             case .found, .failed: commands.answer(origin, .notNow)
             }
         }
     }
 
-    private func eraseDeleted(in group: GroupID, _ origin: CommandOrigin) {
+    // MARK: - Deleted messages
+
+    private func eraseDeleted(from start: Sequence, in group: GroupID, _ origin: CommandOrigin) {
         guard let slot = leadingSlot(of: group, origin),
             purger.admits(.eraseCopied(before: .zero), slot, origin)
         else { return }
-        let deleted = deletedMessages(slot)
+        let deleted = deletedMessages(from: start, slot)
         // An empty purge only confirms that this node still leads.
         let command = deleted.last.map(TopicCommand.erase) ?? .purge(before: .zero)
         purger.start(command, slot, origin, PurgeTask.Options(deleted: deleted))
     }
 
-    private func deletedMessages(_ slot: GroupSlot) -> DeletedMessages {
+    private func deletedMessages(from start: Sequence, _ slot: GroupSlot) -> DeletedMessages {
         finishedJobs.willPerform(.eraseCopied(before: .zero), slot)
-        return DeletedMessages(in: slot, lower)
+        return DeletedMessages(from: start, in: slot, lower)
     }
 
     /// Returns the slot of a group that this node still leads, or makes `origin` send again.

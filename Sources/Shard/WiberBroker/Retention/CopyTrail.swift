@@ -1,5 +1,4 @@
 import WiberBase
-import WiberConsumer
 import WiberJetStream
 
 /// The facts that a message gives about its copies, for an erasure (decision 145).
@@ -7,13 +6,18 @@ struct CopyTrail {
     /// A deleted message cannot be read, so it may have had any history.
     static var ofDeletedMessage: CopyTrail {
         var trail = CopyTrail()
-        trail.mayHaveEarlierForms = true
-        trail.original = "the original, if the message was a dead letter"
+        (trail.isDeleted, trail.mayHaveEarlierForms) = (true, true)
         return trail
     }
 
+    private(set) var isDeleted = false
     /// Whether the delay queue may have the message under other sequences, which are deleted.
     private(set) var mayHaveEarlierForms = false
+    private(set) var ancestors: [Ancestor] = []
+    /// The MQTT publish that the message is a copy of, if any.
+    private(set) var publish: CopyKey.Publish?
+    private(set) var subject: [UInt8] = []
+    private var time = Timestamp.zero
     private var isWaiting = false
     /// The description of the message of which this one is a dead letter.
     private var original: String?
@@ -21,14 +25,36 @@ struct CopyTrail {
     /// Creates the trail of a message that is not a copy.
     init() {}
 
-    init(_ body: MessageBody, isInDelayQueue: Bool) {
-        isWaiting =
-            isInDelayQueue && body.subject?.starts(with: DelayQueue.waitingPrefix.utf8) == true
+    init(_ body: MessageBody, at time: Timestamp, in topic: TopicConfiguration, _ hash: Digester) {
+        self.time = time
+        subject = body.subject.map { Array($0) } ?? []
+        isWaiting = topic.stream.isDelayQueue && subject.starts(with: DelayQueue.waitingPrefix.utf8)
         mayHaveEarlierForms =
             NATSHeaders.bytes(of: isWaiting ? .replaces : .delayID, in: body.headers) != nil
+        ancestors = Ancestor.all(of: body)
+        // A copy that a user has configured keeps the header, and does not lead back to its origin.
+        if let id = CopyKey.Publish.id(of: body), body.hops == 0,
+            topic.stream.copying.mirror == nil,
+            NATSHeaders.bytes(of: .source, in: body.headers) == nil
+        {
+            publish = CopyKey.Publish(id: id, payload: hash(body.payload))
+        }
         guard let death = DeadLetterID.Death(body) else { return }
         let topic = ByteString(bytes: Array(death.sender.utf8.prefix { $0 != UInt8(ascii: ".") }))
         original = "the original, which is message \(death.sequence) of topic \(topic)"
+    }
+
+    /// Returns the key that recognizes the copies of this message, which has `sequence` in `topic`.
+    func key(_ sequence: Sequence, in topic: TopicConfiguration, _ group: GroupID) -> CopyKey {
+        // The older copies of a restored topic's messages name another group.
+        let isAnyGroup = isDeleted && topic.restoredFrom != nil
+        let own = Ancestor(
+            topic: topic.name,
+            group: isAnyGroup ? GroupID(0) : group,
+            sequence: sequence,
+            time: time
+        )
+        return CopyKey(original: ancestors.first ?? own, publish: publish)
     }
 
     /// Returns the warning for an erasure in a delay queue, which is empty for a waiting message.
@@ -40,26 +66,40 @@ struct CopyTrail {
             + " SEQUENCE --erase`. If it was rescheduled, erase its new ID too."
     }
 
-    /// Returns the warning that names the copies that an erasure does not reach; empty if none.
-    func warning(
+    /// Describes the possible copies that an erasure cannot find.
+    ///
+    /// `letterTopics` are the dead-letter topics of the topic's consumers.
+    func unreached(
         in topic: TopicConfiguration,
-        _ consumers: ConsumerState,
-        _ mqttTopics: [ByteString]
-    ) -> String {
+        letterTopics: [ByteString],
+        mqttTopics: [ByteString]
+    ) -> [String] {
         var places: [String] = []
-        if let original, !topic.stream.inheritedSubjects.isEmpty { places.append(original) }
-        let letters = Set(consumers.all.compactMap(\.definition.configuration.deadLetterTopic))
-        if !letters.isEmpty {
-            places.append("dead letters in \(Self.list(letters.sorted())), and redriven messages")
+        let isOfQueue = topic.stream.queue != nil
+        let takesLetters = !topic.stream.inheritedSubjects.isEmpty
+        if isDeleted, takesLetters || !letterTopics.isEmpty {
+            places.append("the original, if the deleted message was a dead letter or was redriven")
+        } else if let original, takesLetters, isOfQueue || ancestors.isEmpty {
+            places.append(original)
+        }
+        if isOfQueue, !letterTopics.isEmpty {
+            places.append("dead letters in \(Self.list(letterTopics)), and redriven messages")
         }
         if topic.stream.allowsSchedules || topic.isJobQueue {
             places.append("a schedule and its runs")
         }
+        guard isDeleted || isOfQueue else { return places }
         if topic.kind == .mqtt, mqttTopics.contains(topic.name) {
             places.append("the message in each other topic that has stored its subject")
         } else if !mqttTopics.isEmpty, topic.kind == .plain || topic.isJobQueue {
             places.append("the copies of an MQTT publish in \(Self.list(mqttTopics))")
         }
+        return places
+    }
+
+    /// Returns the warning that names the copies that an erasure does not reach; empty if none.
+    static func warning(_ unreached: [String], skipping topics: [ByteString] = []) -> String {
+        let places = unreached + (topics.isEmpty ? [] : ["copies in \(list(topics))"])
         guard !places.isEmpty else { return "" }
         return
             "The erasure does not reach these possible copies: \(places.joined(separator: "; "))."

@@ -5,12 +5,14 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Logs the erasure of all deleted messages of a delay queue, as its leader (decision 145).
+/// Logs the erasure of a topic's deleted messages, as its leader (decision 145).
 final class DeletedMessages {
     /// The maximum number of erasures that are uncommitted at a time.
     private static let batchMax = 256
 
-    /// The last message that is erased, or `nil` if the queue has no deleted message.
+    /// The start of the range in which deleted messages are erased.
+    let first: Sequence
+    /// The last message that is erased, or `nil` if the range has no deleted message.
     let last: Sequence?
 
     private let lower: BrokerDependencies
@@ -21,11 +23,12 @@ final class DeletedMessages {
     private var batch: [Sequence]?
 
     /// - Precondition: No chunk is open.
-    init(in slot: GroupSlot, _ lower: BrokerDependencies) {
+    init(from first: Sequence, in slot: GroupSlot, _ lower: BrokerDependencies) {
         let group = lower.replicas.groups[slot]
-        var walk = ErasureWalk([Sequence(1)..<max(Sequence(1), group.topic.tail.nextSequence)])
+        var walk = ErasureWalk([first..<max(first, group.topic.tail.nextSequence)])
         last = walk.next(most: 1, of: group.topic) { _ in [] }.first
         start = group.lastEntry.index
+        self.first = first
         self.walk = walk
         self.lower = lower
     }

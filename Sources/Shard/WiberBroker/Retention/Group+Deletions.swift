@@ -34,7 +34,7 @@ extension Group {
         let hold = isHeld ? CommandRefusal(.kept, retentionHoldText) : nil
         switch command {
         case .purge, .keep: return hold
-        case .eraseCopied, .importBlock: return nil
+        case .eraseCopied, .erasureStep, .importBlock: return nil
         case .remove(let sequence):
             guard !self.topic.isLive(sequence) else {
                 return hold

@@ -116,7 +116,8 @@ package final class Purger: TopicComponent {
     /// Starts a command in the topic's state, and returns the work that remains.
     private func work(for command: TopicCommand, _ slot: GroupSlot) -> PurgeTask.Work {
         switch command {
-        case .purge, .keep, .eraseCopied, .importBlock: return .head(topics[slot].purge(command))
+        case .purge, .keep, .eraseCopied, .erasureStep, .importBlock:
+            return .head(topics[slot].purge(command))
         case .remove(let sequence): return .message(sequence, isReading: false)
         case .erase(let sequence): return .erasure(sequence, .waiting)
         case .purgeSubject(var purge):
@@ -345,10 +346,10 @@ package final class Purger: TopicComponent {
                 commits.finishChunk(slot)
                 return groups.markDirty(slot)
             }
-            let deleted = states[slot].purges[index].options.deleted?.last
+            let deleted = states[slot].purges[index].options.deleted
             let changes = ErasureList(consumerLog.appendedPositions(slot)).changes(
-                erasing: deleted == nil ? sequence : Sequence(1),
-                through: max(sequence, deleted ?? .zero),
+                erasing: deleted?.last == nil ? sequence : deleted?.first ?? sequence,
+                through: max(sequence, deleted?.last ?? .zero),
                 at: shard.clock.estimate
             )
             let last = LogIndex(groups[slot].lastEntry.index.rawValue + UInt64(changes.count))

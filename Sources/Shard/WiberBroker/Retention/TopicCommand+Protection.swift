@@ -9,7 +9,7 @@ extension TopicCommand {
         switch self {
         case .purge(let before): end = before
         case .keep(let count): end = topic.start(ofNewest: count)
-        case .purgeSubject, .remove, .erase, .eraseCopied, .importBlock: return self
+        case .purgeSubject, .remove, .erase, .eraseCopied, .erasureStep, .importBlock: return self
         }
         return .purgeSubject(SubjectPurge(pattern: Array(">".utf8), before: end, keep: 0))
     }
@@ -24,7 +24,7 @@ extension TopicCommand {
             switch self {
             case .purge, .keep, .purgeSubject: (topic.stream.deniesPurge, "deny_purge")
             case .remove, .erase: (topic.stream.deniesDelete, "deny_delete")
-            case .eraseCopied, .importBlock: (false, "")
+            case .eraseCopied, .erasureStep, .importBlock: (false, "")
             }
         guard isDenied else { return nil }
         // Sealing a stream sets both flags.

@@ -192,7 +192,7 @@ package final class NamedSchedules: TopicComponent {
             return admission.rewriter.recent.message(sequence, slot)?.body.withBody {
                 $0.isSchedule
             }
-        case .purge, .keep, .purgeSubject, .eraseCopied, .importBlock: return false
+        case .purge, .keep, .purgeSubject, .eraseCopied, .erasureStep, .importBlock: return false
         }
     }
 

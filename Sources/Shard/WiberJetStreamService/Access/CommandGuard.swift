@@ -1,3 +1,4 @@
+package import WiberAuth
 package import WiberBase
 import WiberBroker
 import WiberCluster
@@ -29,14 +30,17 @@ package final class CommandGuard {
     }
 
     /// Starts a command; `isCurrent` tells that the metadata was confirmed for it.
+    ///
+    /// `caller` has the permissions that have allowed the command.
     package func submit(
         _ token: UInt64,
         _ command: AdminCommand,
         in account: AccountName,
-        isCurrent: Bool = false
+        isCurrent: Bool = false,
+        caller: Permissions? = nil
     ) {
         if case .jetStream(let subject, let payload) = command {
-            return router.submit(token, subject: subject, payload: payload, in: account)
+            return router.submit(token, subject: subject, payload: payload, in: account, by: caller)
         }
         if case .mqtt(let request) = command {
             if let mqtt { return mqtt.perform(token, request, in: account) }
@@ -44,11 +48,16 @@ package final class CommandGuard {
             return shard.finishCommand(token, .failed(.notFound, text))
         }
         guard case .restricted(let permissions, let inner) = command else {
-            return admin.submit(token, command, in: account)
+            return admin.submit(
+                token,
+                command,
+                in: account,
+                with: caller.map { PublishGrant($0.publish) }
+            )
         }
         do {
             try TopicAccess(permissions, groups, in: account).check(inner)
-            submit(token, inner, in: account)
+            submit(token, inner, in: account, caller: permissions)
         } catch {
             guard !isCurrent else {
                 return shard.finishCommand(token, .failed(.forbidden, error.text))

@@ -191,6 +191,7 @@ final class Redriver {
             id: DeadLetterID.redrive(
                 of: letter,
                 in: page.group,
+                named: page.request.stream,
                 topic: query.topic,
                 consumer: query.consumer
             ),

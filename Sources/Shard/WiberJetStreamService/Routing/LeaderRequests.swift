@@ -281,6 +281,9 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             return scheduleAPI.perform(request, with: grant, slot)
         }
         guard request.endpoint.isConsumerRequest else {
+            if request.endpoint == .messageDelete {
+                request.rules = sent.deniedPatterns.map { Array($0) }
+            }
             return streamAPI.perform(request, asLeaderOf: slot)
         }
         guard let topic = consumers[slot] else { return responder.fail(request, .streamRestoring) }

@@ -202,8 +202,15 @@ package final class RequestRouter {
     }
 
     /// Performs the request of an admin command, which ends with the response.
-    package func submit(_ token: UInt64, subject: String, payload: [UInt8], in account: AccountName)
-    {
+    ///
+    /// The permissions of `caller` are already checked, except for the copies of an erased message.
+    package func submit(
+        _ token: UInt64,
+        subject: String,
+        payload: [UInt8],
+        in account: AccountName,
+        by caller: Permissions? = nil
+    ) {
         let subject = Array("\(Endpoint.apiRoot)\(subject)".utf8)
         let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
         guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
@@ -217,8 +224,9 @@ package final class RequestRouter {
             )
         }
         guard let reply = gateway.begin(token) else { return }
+        let rules = endpoint == .messageDelete ? caller : nil
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
-            _ = route(message, in: account, with: nil, inbox: { nil }, isPrivate: { _ in false })
+            _ = route(message, in: account, with: rules, inbox: { nil }, isPrivate: { _ in false })
         }
     }
 
@@ -317,7 +325,7 @@ package final class RequestRouter {
             return submit(LeaderRequest(message), endpoint, slot, inbox: inbox)
         }
         guard admit(message, access) else { return }
-        if endpoint.isScheduleRequest {
+        if endpoint.isScheduleRequest || endpoint == .messageDelete {
             return PublishGrant(access.permissions.publish).encoded.withUnsafeBytes { rules in
                 submit(LeaderRequest(message, deniedPatterns: rules), endpoint, slot, inbox: inbox)
             }

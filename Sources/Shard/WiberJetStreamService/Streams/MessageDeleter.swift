@@ -146,7 +146,8 @@ final class MessageDeleter {
         }
         guard !group.topic.isRemoved(sequence) else { throw notFound }
         let isDelayQueue = group.configuration.stream.isDelayQueue
-        submit(query.skipsErasure ? .remove(sequence) : .erase(sequence), request, slot) {
+        let erasure = TopicCommand.erasure(of: sequence, rules: request.rules)
+        submit(query.skipsErasure ? .remove(sequence) : erasure, request, slot) {
             [responder] warning in
             // Success would tell the client that a message is cancelled, although it has fired.
             if isDelayQueue, let warning {

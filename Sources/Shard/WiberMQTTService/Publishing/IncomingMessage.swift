@@ -49,6 +49,7 @@ final class IncomingMessage {
             space.context.time + 1_000 * UInt64($0)
         }
         if publish.isRetained { headers.retainedSequence = 0 }
+        if publish.isRetained || publish.qos > .atMostOnce { headers.id = number }
     }
 
     /// The subject after the account's mappings; `nil` if there is nothing to deliver.

@@ -52,8 +52,8 @@ final class Intake {
         context.counters.publishes += 1
         let earlier =
             publish.qos == .exactlyOnce ? peer.lease.record.incoming[publish.packetID] : nil
-        let number =
-            earlier?.number ?? (publish.qos > .atMostOnce ? context.shard.random.next() : 0)
+        let hasCopies = publish.qos > .atMostOnce || publish.isRetained
+        let number = earlier?.number ?? (hasCopies ? context.shard.random.next() : 0)
         let clearance = Result { () throws(MQTTError) in try peer.admit(publish) }
         let message = IncomingMessage(
             publish,

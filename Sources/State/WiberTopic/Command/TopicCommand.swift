@@ -17,6 +17,8 @@ public enum TopicCommand: Equatable, Sendable {
     case erase(Sequence)
     /// Erases the deleted messages of a delay queue that its topic has copied up to a sequence.
     case eraseCopied(before: Sequence)
+    /// Performs a part of the erasure of a message and its copies.
+    case erasureStep(ErasureStep)
     /// Imports one block of the backup from which the topic is being restored.
     case importBlock([UInt8])
 
@@ -29,6 +31,7 @@ public enum TopicCommand: Equatable, Sendable {
         case remove = 4
         case erase = 5
         case eraseCopied = 6
+        case erasureStep = 7
         case importBlock = 20
     }
 
@@ -56,6 +59,9 @@ public enum TopicCommand: Equatable, Sendable {
         case .eraseCopied(let before):
             bytes.append(Tag.eraseCopied.rawValue)
             bytes.appendInteger(before.rawValue)
+        case .erasureStep(let step):
+            bytes.append(Tag.erasureStep.rawValue)
+            step.encode(into: &bytes)
         case .importBlock(let block):
             bytes.append(Tag.importBlock.rawValue)
             bytes += block
@@ -100,6 +106,7 @@ public enum TopicCommand: Equatable, Sendable {
         case .remove: command = .remove(try reader.identifier())
         case .erase: command = .erase(try reader.identifier())
         case .eraseCopied: command = .eraseCopied(before: try reader.identifier())
+        case .erasureStep: command = .erasureStep(try ErasureStep(from: &reader))
         case .importBlock: command = .importBlock(Array(try reader.slice(reader.remaining)))
         }
         guard reader.remaining == 0 else {

@@ -20,7 +20,7 @@ extension TopicState {
         case .purgeSubject(let purge): min(purge.before, tail.nextSequence) > floor
         case .remove(let sequence): sequence >= floor
         case .erase(let sequence): sequence >= floor && isLive(sequence)
-        case .eraseCopied, .importBlock: false
+        case .eraseCopied, .erasureStep, .importBlock: false
         }
     }
 

@@ -112,7 +112,7 @@ public struct TopicState {
         case .purge(let before): target = min(before, next)
         case .keep(let count):
             target = tail.start(ofNewest: count) { removals.takenCount(from: $0, to: $1) }
-        case .purgeSubject, .remove, .erase, .eraseCopied, .importBlock: return .zero
+        case .purgeSubject, .remove, .erase, .eraseCopied, .erasureStep, .importBlock: return .zero
         }
         purgeTarget = max(purgeTarget, target)
         return target

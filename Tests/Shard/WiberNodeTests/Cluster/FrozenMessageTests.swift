@@ -55,6 +55,7 @@ struct FrozenMessageTests {
             .erase(Sequence(5)),
             .purgeSubject(SubjectPurge(pattern: Array("a.*".utf8), before: Sequence(6), keep: 7)),
             .importBlock([8]), .eraseCopied(before: Sequence(9)),
+            .erasureStep(ErasureStep(.find, Sequence(10), argument: [11])),
         ]
         func decode(_ reader: inout ByteReader) throws -> TopicCommand {
             try TopicCommand.decode(Array(reader.bytes))

@@ -80,7 +80,7 @@ struct MQTTFleetTests {
         sender.publish("b", "rare")
         func send(_ numbers: Range<Int>) {
             for number in numbers {
-                sender.publish("a", "\(number) " + String(repeating: "x", count: 900))
+                sender.publish("a", "\(number) " + String(repeating: "x", count: 869))
             }
         }
         send(0..<25)
@@ -126,7 +126,7 @@ struct MQTTFleetTests {
         harness.run(for: .milliseconds(500))
         if leavesFirst { absent.drop() }
         harness.run(for: .milliseconds(500))
-        for _ in 0..<30 { sender.publish("a", String(repeating: "x", count: 900)) }
+        for _ in 0..<30 { sender.publish("a", String(repeating: "x", count: 869)) }
         absent.drop()
         harness.run(for: .seconds(1))
         #expect(harness.mqttBacklog() == (1, 10) && dropped(harness, at: 0) == 20)

@@ -1,5 +1,6 @@
 import TestDisk
 import Testing
+import WiberAuth
 import WiberBase
 import WiberConsumer
 import WiberReplica
@@ -77,19 +78,11 @@ struct CopyErasureTests {
         expectErased(harness)
     }
 
-    @Test func `an erasure names the dead letters and the original that it does not reach`() {
-        let harness = NodeHarness.stream()
-        #expect(!harness.streams("CREATE.D", #"{"name":"D"}"#).contains("err_code"))
-        #expect(!harness.addConsumer(more: #""metadata":{"wiber.dlq":"D"}"#).contains("err_code"))
+    @Test func `an erasure names the runs of schedules, which it does not reach`() {
+        let harness = NodeHarness.stream(#""allow_msg_schedules":true"#)
         harness.store(letters: "ab")
-        let worker = Worker(harness, on: 0)
-        worker.pull("1")
-        #expect(worker.waitForMessages(1))
-        worker.send("PUB \(worker.ackSubjects.first ?? "none") 5\r\n+TERM\r\n")
-        #expect(harness.run { count("D", harness) == 1 })
-        #expect(warning(erase(1, in: "S", harness)).contains("dead letters in D"))
+        #expect(warning(erase(1, in: "S", harness)).contains("a schedule and its runs"))
         #expect(harness.streams("MSG.DELETE.S", #"{"seq":2}"#).contains(#""wiber_warning":"#))
-        #expect(warning(erase(1, in: "D", harness)).contains("message 1 of topic S"))
     }
 
     @Test func `a standby repeats the erasure of all deleted messages`() {
@@ -100,7 +93,162 @@ struct CopyErasureTests {
         #expect(standby.missing(from: ErasureList(primary)) == [Sequence(1)..<Sequence(10)])
     }
 
+    // MARK: Dead letters
+
+    @Test(arguments: ["S", "D"])
+    func `an erasure reaches a dead letter and its original from either side`(topic: String) {
+        let harness = withLetters(nodes: 3)
+        #expect(holders(harness).count == 3)
+        #expect(erase(2, in: topic, harness, at: 2) == .done)
+        expectErased(harness)
+        #expect(count("S", harness) == 1 && count("D", harness) == 1)
+    }
+
+    @Test func `an erasure spares the letter of another message with the same payload`() {
+        let harness = withLetters(first: Self.secret)
+        #expect(erase(2, in: "S", harness) == .done)
+        #expect(count("S", harness) == 1 && count("D", harness) == 1)
+    }
+
+    @Test func `an erasure finds a letter on disk whose consumer is deleted`() {
+        let harness = withLetters()
+        #expect(!harness.consumerAPI("DELETE.S.C").contains("err_code"))
+        // This erasure moves the entries of both topics to segments.
+        #expect(erase(1, in: "S", harness) == .done)
+        harness.run(for: .seconds(5))
+        harness.kill(0)
+        harness.start(0)
+        #expect(harness.becomesReady(0))
+        #expect(erase(2, in: "S", harness) == .done)
+        expectErased(harness)
+    }
+
+    @Test(arguments: ["S", "D"])
+    func `an erasure reaches an original that a work queue has deleted`(topic: String) {
+        let harness = withLetters(source: #""retention":"workqueue""#)
+        #expect(harness.run { count("S", harness) == 0 })
+        let outcome = erase(2, in: topic, harness)
+        #expect(topic == "D" ? outcome == .done : warning(outcome).contains("was redriven"))
+        expectErased(harness)
+        #expect(count("D", harness) == 1)
+    }
+
+    @Test(arguments: [("S", 2), ("S", 4), ("D", 4)] as [(String, UInt64)])
+    func `an erasure reaches all forms of a redriven message`(topic: String, sequence: UInt64) {
+        let harness = withLetters()
+        let response = harness.streams("REDRIVE.D", #"{"stream_name":"S","consumer_name":"C"}"#)
+        #expect(response.number(of: "redriven") == 2)
+        terminateTwo(harness)
+        #expect(erase(sequence, in: topic, harness) == .done)
+        expectErased(harness)
+        #expect(count("S", harness) == 2 && count("D", harness) == 1)
+    }
+
+    @Test(arguments: [0, 1], [0, 2, 10, 50, 150] as [UInt64])
+    func `an erasure of a letter that a leader's death interrupts can be repeated`(
+        victim: Int,
+        milliseconds: UInt64
+    ) {
+        let harness = withLetters(nodes: 3)
+        harness.handle(2, .admin(7, .erase(topic: "S", Sequence(2))))
+        harness.run(for: .milliseconds(milliseconds))
+        harness.cutPower(victim)
+        harness.run(for: .seconds(12))
+        harness.start(victim)
+        #expect(harness.run { harness.isSettled("S") && harness.isSettled("D") })
+        // A message that is gone needs no second command, because its letter goes first.
+        if count("S", harness) == 2 { #expect(erase(2, in: "S", harness, at: 2) == .done) }
+        expectErased(harness)
+    }
+
+    @Test func `an erasure fails and keeps the message if its letter may not be deleted`() {
+        let harness = withLetters(target: #","deny_delete":true"#)
+        #expect(erase(2, in: "S", harness)?.refusal?.contains("topic D has deny_delete") == true)
+        #expect(harness.streams("MSG.DELETE.S", #"{"seq":2}"#).contains("err_code"))
+        #expect(count("S", harness) == 2 && count("D", harness) == 2)
+    }
+
+    @Test func `an erasure needs the permission to delete in each topic that has a copy`() {
+        let harness = withLetters()
+        func run(_ command: AdminCommand, denying topic: String) -> AdminOutcome? {
+            let rules = ["$JS.API.STREAM.MSG.DELETE.\(topic)"].compactMap { SubjectRule($0) }
+            let permissions = Permissions(publish: SubjectRules(deny: rules))
+            return harness.administer(at: 0, .restricted(permissions, command))
+        }
+        let command = AdminCommand.erase(topic: "S", Sequence(2))
+        #expect(run(command, denying: "D")?.refusal?.contains("MSG.DELETE.D") == true)
+        let payload = Array(#"{"seq":2}"#.utf8)
+        _ = run(.jetStream(subject: "STREAM.MSG.DELETE.S", payload: payload), denying: "D")
+        #expect(count("S", harness) == 2 && count("D", harness) == 2)
+        #expect(run(command, denying: "other") == .done)
+        expectErased(harness)
+    }
+
+    // MARK: MQTT
+
+    @Test(arguments: ["S", "$MQTT_msgs", "$MQTT_rmsgs"])
+    func `an erasure reaches all stored copies of an MQTT publish`(topic: String) {
+        let harness = NodeHarness.mqtt()
+        harness.stream("S", #""subjects":["s.>"],"num_replicas":3"#)
+        Device("absent", harness).connect(to: 0).subscribe("s/#").disconnect()
+        let writer = harness.device("writer")
+        writer.publish("s/a", "other", retain: true)
+        writer.publish("s/b", Self.secret, retain: true)
+        let topics = ["S", "$MQTT_msgs", "$MQTT_rmsgs"]
+        #expect(harness.run { topics.allSatisfy { count($0, harness) == 2 } })
+        #expect(erase(2, in: topic, harness, at: 2) == .done)
+        expectErased(harness)
+        #expect(topics.allSatisfy { count($0, harness) == 1 })
+    }
+
+    @Test(arguments: [0, 1] as [UInt8])
+    func `an erasure reaches MQTT's deleted copies, and spares a later publish`(qos: UInt8) {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        harness.stream("S", #""subjects":["s.>"]"#)
+        let device = harness.device("device").subscribe("s/#")
+        device.publish("s/a", Self.secret, qos: qos, retain: true)
+        device.publish("s/a", "newer", qos: qos, retain: true)
+        #expect(harness.run { count("S", harness) == 2 })
+        #expect(erase(1, in: "S", harness) == .done)
+        expectErased(harness)
+        #expect(count("$MQTT_rmsgs", harness) == 1)
+    }
+
     // MARK: Helpers
+
+    /// Returns nodes where the secret is message 2 of `S`, which n1 leads, and letter 2 of `D`.
+    ///
+    /// In a cluster, n2 leads `D`.
+    private func withLetters(
+        nodes: Int = 1,
+        first: String = "other",
+        source: String = "",
+        target: String = ""
+    ) -> NodeHarness {
+        let harness = NodeHarness.stream(nodes: nodes, replicas: nodes, source)
+        harness.stream("D", #""num_replicas":\#(nodes)\#(target)"#)
+        #expect(harness.run { harness.isSettled("D") })
+        if nodes > 1 {
+            #expect(harness.administer(at: 0, .transfer(topic: "S", node: "n1")) == .done)
+            #expect(harness.administer(at: 0, .transfer(topic: "D", node: "n2")) == .done)
+        }
+        #expect(!harness.addConsumer(more: #""metadata":{"wiber.dlq":"D"}"#).contains("err_code"))
+        for payload in [first, Self.secret] { publish(payload, "Region: eu", to: harness) }
+        terminateTwo(harness)
+        return harness
+    }
+
+    /// Makes dead letters of the next two messages, in order, while `D` is empty.
+    private func terminateTwo(_ harness: NodeHarness) {
+        let worker = Worker(harness, on: 0)
+        worker.pull("2")
+        #expect(worker.waitForMessages(2))
+        for (earlier, subject) in worker.ackSubjects.enumerated() {
+            worker.send("PUB \(subject) 5\r\n+TERM\r\n")
+            #expect(harness.run { count("D", harness) == UInt64(earlier + 1) })
+        }
+        harness.run(for: .milliseconds(500))
+    }
 
     /// Returns a node whose secret has the ID 2, behind a message that keeps the queue's files.
     private func single(delay: String = "1s") -> NodeHarness {

@@ -389,5 +389,8 @@ extension JetStreamLimits {
 }
 
 extension TopicLimits {
-    fileprivate func bytes(isMemory: Bool) -> UInt64? { isMemory ? memoryBytes : diskBytes }
+    /// Topics with memory storage are on disk too, so they get the disk's limit if they have none.
+    fileprivate func bytes(isMemory: Bool) -> UInt64? {
+        isMemory ? memoryBytes ?? diskBytes : diskBytes
+    }
 }

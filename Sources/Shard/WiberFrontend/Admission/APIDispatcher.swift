@@ -119,6 +119,14 @@ final class APIDispatcher {
         if !isOwn, let denied = permissions?.subscribe.deny {
             permissions = denied.isEmpty ? nil : Permissions(subscribe: SubjectRules(deny: denied))
         }
+        // An erasure also deletes copies in other topics, for which the import must hold too.
+        if let link = origin.link, JetStreamSubject(message.subject)?.endpoint == .messageDelete {
+            let imported = [SubjectRule(link.value.rule.subject.text)].compactMap { $0 }
+            permissions = Permissions(
+                publish: SubjectRules(allow: imported),
+                subscribe: permissions?.subscribe ?? SubjectRules()
+            )
+        }
         let reply = isOwn ? message.reply : origin.senderReply
         return jetStream.route(message, in: origin.space.name, with: permissions) {
             reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }

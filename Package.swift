@@ -498,7 +498,7 @@ targets += folder(
             [
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
                 "WiberJSON", "WiberJetStream", "WiberManagementAPI", "WiberNodeClient",
-                "WiberSettings", "WiberTopic",
+                "WiberSettings",
             ]
         ),
         library("WiberSeries", ["WiberBase", "WiberJSON", "WiberNIO", "WiberNode"]),

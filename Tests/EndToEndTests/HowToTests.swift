@@ -38,11 +38,10 @@ extension EndToEnd {
             try follow(page, on: try Cluster.started(nodes: 3))
         }
 
-        @Test(arguments: ["jobs", "DELAYED_jobs"])
-        func `the job queue survives the death of a leader`(topic: String) throws {
+        @Test func `the job queue survives the death of its leader`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try follow("how-to/run-jobs-through-a-failover", on: cluster) {
-                try cluster.leader(of: topic).kill()
+                try cluster.leader(of: "jobs").kill()
             }
             #expect(cluster.nodes.count(where: \.isRunning) == 2)
         }

@@ -188,7 +188,7 @@ package struct StreamPlan {
 
     /// Finds the delayed messages of an origin that is Wiber.
     private mutating func checkDelays() {
-        guard config?.object("metadata")?.text(QueueMetadata.partKey.text) == nil else {
+        guard config?.object("metadata")?.text(QueueMetadata.markKey.text) == nil else {
             return obstacles.append(
                 "It is a job queue, which `wiber standby` or `wiber backup` moves."
             )

@@ -39,7 +39,7 @@ package final class Broker {
     package let purger: Purger
     package let timers: TimerWriter
     package let messages: MessageReader
-    package let jobStore: JobStore
+    package let jobs: JobKeeper
     package let admin: AdminService
     package let copies: CopyWriter
     package let validator: ImportValidator
@@ -84,15 +84,17 @@ package final class Broker {
         deletedTopics = DeletedTopicCollector(lower)
         let markers = MarkerWriter(lower, commits, admission)
         retention = Retention(lower, commits, consumerLog, backups, markers, reclaim)
-        relocator = Relocator(lower, commits, consumerLog, backups.finishedJobs, reclaim)
+        relocator = Relocator(lower, commits, consumerLog, backups.finishedJobs, retention)
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, consumerLog)
         subjectCaches = SubjectCacheSweeper(lower)
+        jobs = JobKeeper(lower, consumerLog, admission, retention, backups.finishedJobs, purger)
         timers = TimerWriter(
             lower,
             commits,
             admission,
             purger,
+            jobs.mover,
             NamedSchedules(lower, consumerLog, admission)
         )
         validator = ImportValidator(lower, consumerLog)
@@ -107,7 +109,6 @@ package final class Broker {
             backups.finishedJobs,
             purger
         )
-        jobStore = JobStore(lower, commits, consumerLog, retention, backups.finishedJobs)
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission, validator)
         answerLowerLayers(lower)
@@ -134,7 +135,10 @@ package final class Broker {
 
     /// The components with state for each topic that other targets cannot name.
     package var privateComponents: [any TopicComponent] {
-        [admission, restorer, outlines, timers, schedules, indexFlags, retention.policy]
+        [
+            admission, restorer, outlines, timers, schedules, indexFlags, retention.policy,
+            jobs.repair, jobs.expiry,
+        ]
     }
 
     // MARK: - Group events
@@ -147,6 +151,7 @@ package final class Broker {
         let isLeader = groups[slot].isLeader
         if isLeader {
             logFences.endTurn(of: slot)
+            jobs.repair.advance(slot)
             timers.advance(slot)
         }
         schedules.advance(slot)
@@ -210,12 +215,21 @@ package final class Broker {
             return isStandby
                 ? outlines.begin(block, slot, origin) : restorer.begin(block, slot, origin)
         }
-        guard let isSchedule = schedules.isTarget(of: command.plain, slot) else {
-            return cluster.commands.answer(origin, .notNow)
-        }
-        guard !isSchedule else {
-            let text = "This message is a schedule. Delete it with `wiber schedule rm`."
-            return purger.refuseAsLeader(origin, CommandRefusal(.badState, text), slot)
+        if let sequence = command.deletedSequence, groups[slot].configuration.intended.isJobQueue {
+            // The form of a message is known once it is committed.
+            guard
+                !groups.withTopic(
+                    slot,
+                    { $0.isLive(sequence) && sequence >= $0.appliedNextSequence }
+                )
+            else { return cluster.commands.answer(origin, .notNow) }
+            if let form = groups.withTopic(slot, { $0.forms.form(of: sequence) }) {
+                return purger.refuseAsLeader(
+                    origin,
+                    CommandRefusal(.badState, form.protectionText),
+                    slot
+                )
+            }
         }
         backups.finishedJobs.willPerform(command.plain, slot)
         if case .erase(let sequence) = command { return copyEraser.erase(sequence, slot, origin) }
@@ -223,7 +237,7 @@ package final class Broker {
         if case .eraseCopied(let end) = command {
             return copyEraser.eraseCopied(before: end, slot, origin)
         }
-        purger.begin(groups.withTopic(slot) { command.sparingSchedules(in: $0) }, slot, origin)
+        purger.begin(groups.withTopic(slot) { command.sparingForms(in: $0) }, slot, origin)
     }
 
     /// Returns whether the group has queued publishes, a purge or a restore block in progress.

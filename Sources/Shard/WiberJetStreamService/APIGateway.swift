@@ -18,8 +18,6 @@ package final class APIGateway {
 
     /// The commands that wait for a response, by the token in their reply subject.
     private var requests: [UInt64: (command: UInt64, deadline: Instant)] = [:]
-    /// The same for this node's own requests, whose senders limit their number and their time.
-    private var completions: [UInt64: ([UInt8]) -> Void] = [:]
 
     init(_ lower: JetStreamDependencies) {
         shard = lower.shard
@@ -38,16 +36,6 @@ package final class APIGateway {
         requests[token] = (command, shard.now + Self.timeout)
         return reply(for: token)
     }
-
-    /// Returns the reply subject for a request of this node, and a token for ``forget(_:)``.
-    func expect(_ completion: @escaping ([UInt8]) -> Void) -> (token: UInt64, reply: [UInt8]) {
-        let token = shard.token()
-        completions[token] = completion
-        return (token, reply(for: token))
-    }
-
-    /// Stops waiting for the response to a request of this node.
-    func forget(_ token: UInt64) { completions[token] = nil }
 
     private func reply(for token: UInt64) -> [UInt8] {
         Self.prefix + "\(shard.selfID).\(token)".utf8
@@ -82,7 +70,6 @@ package final class APIGateway {
 
     /// Ends the admin command that waits for this response.
     package func receive(_ response: GatewayResponse) {
-        completions.removeValue(forKey: response.token)?(response.json)
         guard let request = requests.removeValue(forKey: response.token) else { return }
         shard.finishCommand(request.command, .message(response.json))
     }

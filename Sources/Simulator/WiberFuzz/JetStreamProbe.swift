@@ -64,7 +64,8 @@ struct JetStreamProbe {
                 rest: ByteString(bytes: subject.rest),
                 payload: payload
             )
-        case .jobInfo, .jobCancel, .jobRetry: try check(JobRequest.table)
+        case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase:
+            try check(JobRequest.table)
         case .jobList: try check(JobQuery.table)
         case .keyInfo, .keyPause, .keyResume, .keyLimit: try check(KeyRequest.table)
         case .scheduleCreate: try check(ScheduleRequest.table)

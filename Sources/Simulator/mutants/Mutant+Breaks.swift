@@ -139,7 +139,8 @@ extension Mutant {
         case .retryHoldsPlace: "invariant: Job liveness"
         case .retryReleasesOrderedKey: "invariant: Key order"
         case .retriesNotCheckpointed, .jobIDIgnoresKey: "invariant: Stored jobs"
-        case .jobLookupReversed, .missingJobIsDone: "invariant: Job status"
+        case .moveInTwoEntries, .replacedFormsKept: "invariant: One form"
+        case .missingJobIsDone: "invariant: Job status"
         case .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed:
             "invariant: Canceled jobs"
         case .keyRecordsForgotten: "invariant: Paused and limited keys"

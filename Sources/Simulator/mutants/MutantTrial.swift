@@ -166,14 +166,15 @@ extension Mutant {
             .standbyAppliesAtOnce, .standbyLagTooLow:
             .nodes(.regions)
         case .switchoverSkipsLastData, .closedTopicsStayActive, .divergedMessagesDropped,
-            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin, .fenceNotLogged:
+            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin, .fenceNotLogged,
+            .replacedFormsKept:
             .nodes(.failover)
         case .eventGapHidden, .laggingStreamSkips, .requestKeepsLogin: .nodes(.http)
         case .indexGapIsEmpty, .pinnedSubjectEvicted, .uncommittedRemovalUnindexed,
             .staleBacklogCount, .excessMarkedSwept, .erasedSubjectIndexed, .checkpointSkipsRemovals:
             .nodes(.index)
         case .retryIgnoresDelay, .retryHoldsPlace, .retryReleasesOrderedKey,
-            .retriesNotCheckpointed, .jobIDIgnoresKey, .jobLookupReversed, .missingJobIsDone,
+            .retriesNotCheckpointed, .jobIDIgnoresKey, .moveInTwoEntries, .missingJobIsDone,
             .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed, .keyRecordsForgotten,
             .scheduleRunRepeated, .scheduleRunSkipped:
             .nodes(.jobs)

@@ -16,11 +16,23 @@ struct UserPresetTests {
     }
 
     @Test func `a tenant's name takes the place of the key`() throws {
-        let jobs = "$JS.API.JOB.*.t.{{name()}}"
+        let jobs = ["INFO", "GET", "LIST", "CANCEL", "RETRY", "RESCHEDULE"]
+            .map { "$JS.API.JOB.\($0).t.{{name()}}" }
         let open = try rules("tenant:t", key: 3).publish
-        #expect(open == ["t.*.{{name()}}", "t.*.{{name()}}.>", jobs])
+        #expect(open == ["t.*.{{name()}}", "t.*.{{name()}}.>"] + jobs)
         let fixed = try rules("tenant:t", subject: "t.*.send", key: 2).publish
-        #expect(fixed == ["t.{{name()}}.send", jobs])
+        #expect(fixed == ["t.{{name()}}.send"] + jobs)
+    }
+
+    @Test func `a worker may read the payload of a job, and a publisher may not`() throws {
+        let get = "$JS.API.JOB.GET.t.*"
+        #expect(try rules("worker:t", key: 2).publish.contains(get))
+        #expect(try !rules("publisher:t", key: 2).publish.contains(get))
+    }
+
+    @Test func `a worker may read a job's payload, and a publisher may not`() throws {
+        #expect(try rules("worker:t", key: 2).publish.contains("$JS.API.JOB.GET.t.*"))
+        #expect(try !rules("publisher:t", key: 2).publish.contains("$JS.API.JOB.GET.t.*"))
     }
 
     @Test(arguments: [UInt8(0), 1])

@@ -68,7 +68,7 @@ struct QueuePlanTests {
         "topic: { subjects: [a] }", "topic: { retention: { max_age: 1h } }",
         "consumer: { max_deliver: 3 }", "consumer: { dead_letters: other }",
     ])
-    func `a part cannot override the settings of its queue`(block: String) {
+    func `a block cannot override the settings of its queue`(block: String) {
         #expect(throws: ConfigurationError.self) {
             try entries("queues: [{ name: mail, \(block) }]")
         }
@@ -81,6 +81,14 @@ struct QueuePlanTests {
         let body = try #require(steps[0].requests[0].call.body)
         let topic = try TopicRequest.topic(Data(body.bytes))
         #expect(topic.stream.queue == declared[0].topic.stream.queue)
+    }
+
+    @Test func `a queue is one topic, and owns no other name`() throws {
+        let cluster = try state("topics: [{ name: DEAD_mail }]\nqueues: [{ name: mail }]")
+        let kept = Plan(try entries("queues: [{ name: mail }]"), cluster).steps
+        #expect(kept.map(\.target) == ["topic DEAD_mail"] && kept[0].refusal == nil)
+        let emptied = Plan(try entries("topics: [{ name: DEAD_mail }]"), cluster).steps
+        #expect(emptied.map(\.target) == ["queue mail"] && emptied[0].refusal == nil)
     }
 
     @Test(arguments: ["topics: [{ name: mail }]", "queues: [{ name: mail, key: 'subject:2' }]"])

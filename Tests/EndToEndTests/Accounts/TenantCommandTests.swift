@@ -73,6 +73,9 @@ extension EndToEnd {
             )
             let error = try copy.failure(of: "restore \(backup) --all-accounts", as: "sys")
             #expect(error.contains("CLOAKED/orders") && error.contains("stays closed"))
+            #expect(try copy.run("account ls", as: "sys").contains(/CLOAKED .* of 2 B/))
+            let usage = try copy.run("account info --account CLOAKED", as: "sys")
+            #expect(usage.contains("of 2 B, counting every replica"), "\(usage)")
             for (text, user) in [("GLOBAL", "root"), ("BLUE", "blue")] {
                 #expect(try copy.run("history orders", as: user).contains(text))
             }

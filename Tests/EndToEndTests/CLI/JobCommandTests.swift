@@ -30,18 +30,27 @@ extension EndToEnd {
             try wait(for: "job info mail a --key acme --json", toPrint: #""state":"dead""#)
             try wait(for: "job ls mail --state dead", toPrint: "nak")
             try expect("job info mail a --key initech --json", prints: #""state":"unknown""#)
+            try expect("job info mail a --key acme --payload", prints: "Payload\n  x\n")
             try expect("job retry mail a --key acme", prints: "Job a is due now.")
             try cluster.succeed("wiber consumer next mail workers --timeout 45s")
             try wait(for: "job info mail a --key acme --json", toPrint: #""state":"done""#)
+            try expect("job info mail a --key acme --payload", prints: "its payload is deleted")
 
-            try expect("pub mail.acme.send x --delay 1h --json", prints: #""job_id":"@d1""#)
-            try expect("job cancel mail @d1 --key acme", prints: "Canceled job @d1.")
+            let delayed = try cluster.succeed("wiber pub mail.acme.send x --delay 1h --json")
+            let id = try #require(delayed.firstMatch(of: /"job_id":"(@\d+)"/)).1
+            try expect("job cancel mail \(id) --key acme", prints: "Canceled job \(id).")
             try expect("pub mail.acme.send x --id a", prints: "no job was added")
             for (command, text) in [
                 ("job cancel mail a --key acme", "already done"),
                 ("job cancel mail b --key acme --json", #""code":"NOT_FOUND""#),
                 ("job info mail a --key '*'", "(BAD_NAME)"), ("queue info none", "(NO_TOPIC)"),
                 ("queue purge mail --key acme", "add --yes"),
+                ("job cancel mail --key acme", "add --yes"),
+                ("job add mail x", "Give the job's key"),
+                ("job reschedule mail a 1h --key acme", "it is done"),
+                ("job add mail x --key acme --subject mail.initech", "differs from the given key"),
+                ("delayed ls mail", "wiber job ls mail --state delayed"),
+                ("queue pause none", "wiber queue ls"),
                 ("queue add mail", "Its key is subject:2, not none, and cannot be changed."),
             ] {
                 try cluster.expectFailure("wiber " + command, saying: text)
@@ -49,6 +58,7 @@ extension EndToEnd {
 
             try expect("queue key pause mail initech --json", prints: #""paused":true"#)
             try expect("consumer keys mail workers", prints: "initech")
+            try expect("queue keys mail", prints: "initech")
             try wait(for: "export 2>&1", toPrint: "lacks the pauses")
             try expect("queue key limit mail initech --in-flight 5", prints: "in flight 5.")
             try expect("queue key resume mail initech --json", prints: #""paused":false"#)
@@ -56,13 +66,15 @@ extension EndToEnd {
             try expect("job ls mail --limit 1", prints: "Continue with --from")
             try wait(for: "queue key info mail initech --json", toPrint: #""waiting":2"#)
             try wait(for: "queue ls --json", toPrint: #""waiting":2"#)
+            try expect("queue ls --json", prints: #""disk_bytes":"#)
             try expect("queue purge mail --key initech --yes", prints: "Deleted 2 jobs")
 
-            try wait(for: "topic ls", toPrint: "2 internal topics are hidden.")
-            try expect("topic ls --kind dead", prints: "DEAD_mail")
-            try expect("topic ls --json", prints: "DELAYED_mail")
+            try changeManyJobs()
             try wait(for: "consumer ls --kind push", toPrint: "no consumers of this kind")
+            try manageQueue()
+        }
 
+        private func manageQueue() throws {
             try expect(
                 "queue add sms --key subject:2",
                 prints: "wiber user add acme --preset tenant:sms"
@@ -71,11 +83,47 @@ extension EndToEnd {
             try cluster.expectFailure("wiber pub sms.acme x --priority high", saying: "priorities")
             try cluster.succeed("wiber pub sms.acme x --id b --delay 1h")
             try wait(for: "job info sms b --key acme", toPrint: "delayed")
-            try cluster.expectFailure("wiber pub sms.acme x --id b", saying: "sent with a delay")
+            try expect("pub sms.acme x --id b", prints: "no job was added")
+            try expect("queue pause sms", prints: "Paused queue sms until it is resumed.")
+            try expect("queue info sms", prints: "The queue is paused")
+            try expect("queue info sms", prints: "`wiber queue resume sms`")
+            try expect("queue info sms", prints: "Size on disk")
+            try expect("queue info sms --json", prints: #""paused":true,"bytes":"#)
+            try expect("queue ls", prints: "PAUSED")
+            try expect("queue keys sms", prints: "only delayed or dead jobs are omitted")
+            try expect("queue resume sms", prints: "Resumed queue sms.")
             try cluster.succeed("wiber consumer pause sms workers")
-            try expect("queue info sms", prints: "is paused")
+            try expect("queue keys sms", prints: "The queue is paused.")
             try wait(for: "topic purge sms --yes", toPrint: "duplicates")
             try expect("queue add fax --key subject:1", prints: "all jobs have the same key")
+        }
+
+        /// Needs the empty queue `mail`, whose jobs get one attempt.
+        private func changeManyJobs() throws {
+            try expect(
+                "job add mail private --key acme --id p",
+                prints: "Stored job p in queue mail."
+            )
+            try cluster.succeed("wiber consumer next mail workers --nak --timeout 45s")
+            try wait(for: "job info mail p --key acme", toPrint: "dead")
+            try expect("consumer redrive mail workers", prints: "Retried 1 dead job in queue mail.")
+            try expect("job reschedule mail p 2h --key acme", prints: "Job p is due at ")
+            try expect("job info mail p --key acme --payload --json", prints: #""data":"private""#)
+
+            try cluster.succeed("printf 'a\\nb\\n' | wiber job add mail --key hooli --delay 1h")
+            try expect("job retry mail --key hooli", prints: "Retried 0 jobs of key hooli")
+            try expect(
+                "job retry mail --state delayed --key hooli",
+                prints: "Retried 2 delayed jobs"
+            )
+            try expect("job cancel mail --state waiting --yes --json", prints: #""changed":2"#)
+            try cluster.expectFailure(
+                "wiber job erase mail p --key acne",
+                saying: "No job was deleted, because queue mail knows no job 'p' with the key acne."
+            )
+            try expect("job info mail p --key acme", prints: "(in 2h)")
+            try expect("job erase mail p --key acme", prints: "Job p is deleted.")
+            try expect("job cancel mail --key acme --yes", prints: "Canceled 0 jobs of key acme")
         }
 
         @Test func `a restore says that a queue is incomplete, and adding it completes it`() throws
@@ -83,13 +131,34 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 1)
             try cluster.succeed("wiber queue add mail")
             try cluster.succeed("wiber backup mail --to saved")
-            for option in ["--no-consumers", "--without delayed-messages"] {
-                try cluster.succeed("wiber queue rm mail --yes")
-                let output = try cluster.succeed("wiber restore saved \(option)")
-                #expect(output.contains("Queue mail is incomplete"))
-                try cluster.succeed("wiber queue add mail")
-                try cluster.succeed("wiber schedule ls mail")
+            try cluster.succeed("wiber queue rm mail --yes")
+            let output = try cluster.succeed("wiber restore saved --no-consumers")
+            #expect(output.contains("Queue mail is incomplete"))
+            try cluster.succeed("wiber queue add mail")
+            try cluster.succeed("wiber schedule ls mail")
+
+            try cluster.succeed("wiber queue add sms --key subject:2 --dedup-window 5m")
+            try cluster.succeed("wiber job add sms x --key acme --id a")
+            try cluster.succeed("wiber backup sms --to keyed")
+            let copied = try cluster.succeed(
+                "wiber restore keyed --topic sms --as old --no-subjects --no-consumers"
+            )
+            #expect(copied.contains("schedules of queue old are paused, and keep their old"))
+            for command in ["queue keys old", "queue add old", "job add old x --key acme"] {
+                try cluster.expectFailure("wiber " + command, saying: "wiber topic activate")
             }
+            try cluster.succeed("wiber topic activate old --yes")
+            try cluster.expectFailure("wiber job add old x --key acme", saying: "has no subjects")
+            try cluster.expectFailure(
+                "wiber queue add old --dedup-window 1m",
+                saying: "other settings"
+            )
+            #expect(try cluster.succeed("wiber queue add old --attempts 3").contains("--key acme"))
+            try cluster.succeed("wiber job add old y --key acme")
+            let jobs = try cluster.succeed(
+                "wiber consumer next old workers --count 2 --timeout 45s"
+            )
+            #expect(jobs.contains("sms.acme") && jobs.contains("old.acme"), "\(jobs)")
         }
     }
 }

@@ -87,6 +87,7 @@ extension EndToEnd {
             )
             #expect(try cluster.succeed("wiber kv ls --json").contains(#""disk_bytes""#))
             #expect(try cluster.succeed("wiber kv ls").contains(" DISK "))
+            #expect(try cluster.succeed("wiber kv info b").contains("Size on disk"))
             #expect(
                 try cluster.succeed("wiber kv del b --yes >/dev/null; wiber kv ls --names") == ""
             )

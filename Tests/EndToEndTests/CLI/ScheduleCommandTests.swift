@@ -11,8 +11,8 @@ extension EndToEnd {
                 "wiber schedule add mail nightly --cron @yearly --zone Asia/Tokyo --subject mail.a"
             )
             #expect(try cluster.succeed("wiber schedule ls mail").contains("-12-31T15:00:00Z"))
-            let page = try HTTP.get("/api/topics/mail/delayed", port: cluster.nodes[0].httpPort)
-            #expect(page.text.contains(#""total":0"#))
+            let page = try HTTP.get("/api/queues/mail", port: cluster.nodes[0].httpPort)
+            #expect(page.text.contains(#""delayed":0"#))
 
             func apply(_ edit: String) -> String {
                 "wiber export | sed \(edit) | wiber apply -f - --prune"

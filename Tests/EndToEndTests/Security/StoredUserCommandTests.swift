@@ -27,15 +27,19 @@ extension EndToEnd {
             try change("add mailer --preset worker:mail >mailer")
             try change("add hall --preset device >hall")
 
-            try wait(for: "wiber pub mail.acme.send one --id a \(login("acme"))")
-            try wait(for: "wiber job info mail a --key acme \(login("acme"))", toPrint: "waiting")
+            try wait(for: "wiber job add mail one --key acme --id a \(login("acme"))")
+            try wait(
+                for: "wiber job info mail a --key acme --payload \(login("acme"))",
+                toPrint: "waiting"
+            )
             try wait(for: post("publish/mail.initech", as: "shop"), toPrint: "status 20")
             try wait(for: "wiber consumer next mail workers \(login("mailer"))")
             try wait(for: post("publish/mail.initech", as: "acme"), toPrint: "status 403")
             let refused = [
                 ("acme", "pub mail.initech x"), ("acme", "job info mail a --key initech"),
                 ("acme", "job ls mail"), ("acme", "history mail"), ("mailer", "pub mail.acme x"),
-                ("shop", "consumer next mail workers"),
+                ("shop", "consumer next mail workers"), ("acme", "job erase mail a --key acme"),
+                ("shop", "job info mail a --key acme --payload"),
             ]
             for (user, command) in refused {
                 let script = "! wiber \(command) --json \(login(user))"

@@ -29,6 +29,7 @@ struct CallTests {
         ("GET /v1/topics/t/events?subjct=a", 400), ("GET /v1/topics/t/events?from=1&from=2", 400),
         ("POST /v1/publish/a%2", 400), ("POST /v1/publish/a?access_token=x", 400),
         ("GET /v1/queues/q/jobs/a/cancel", 405), ("GET /v1/queues/q/jobs/a?key=b&key=c", 400),
+        ("GET /v1/queues/q/jobs/a/erase", 405), ("POST /v1/queues/q/jobs/a/cancel?state=dead", 400),
     ])
     func `a request that fits no route is refused`(line: String, status: Int) throws {
         let head = try request(line)

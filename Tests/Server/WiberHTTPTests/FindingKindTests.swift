@@ -115,14 +115,11 @@ struct FindingKindTests {
         }
 
         mutating func makeQueue(dead: UInt64 = 0, missed: [(name: String, time: Timestamp)] = []) {
-            orders.queuePart = .jobs
-            for part in [JobQueue.Part.delayed, .dead] {
-                var topic = HealthSnapshot.Topic(orders.name.queuePart(part), .healthy)
-                topic.queuePart = part
-                topic.messages = dead
-                state.topics.append(topic)
-            }
-            scan.jobs.queues["orders"] = QueueScan.Queue(info: QueueInfo(), missed: missed)
+            orders.kind = .queue
+            orders.isJobQueue = true
+            var info = QueueInfo()
+            info.jobs.dead = dead
+            scan.jobs.queues["orders"] = QueueScan.Queue(info: info, missed: missed)
         }
 
         mutating func causeUserProblem(_ kind: Finding.Kind) throws {
@@ -190,7 +187,9 @@ struct FindingKindTests {
                 addConsumer(#""trend":"growing","ack_rate":1.000,"held_by_rate":999"#)
             case .retriesFull:
                 addConsumer(#""is_stuck":false"#, #","wiber_retries_lack_memory":true"#)
-            case .queueIncomplete: orders.queuePart = .jobs
+            case .queueIncomplete:
+                makeQueue()
+                scan.jobs.queues["orders"] = QueueScan.Queue(lacksConsumer: true)
             case .runsMissed: makeQueue(missed: [("nightly", FindingKindTests.now)])
             case .jobsDead: makeQueue(dead: 2)
             case .zoneMajority: (state.criticalZone, state.zoneCount) = ("a", 3)
@@ -266,12 +265,25 @@ struct FindingKindTests {
         var situation = Situation()
         let past = Timestamp(Self.now.rawValue - 3_600 * Self.second)
         situation.makeQueue(dead: 2, missed: [("nightly", past), ("old", .zero)])
+        // The topic's count includes the delayed jobs.
+        situation.orders.messages = 1_000_002
         let source =
-            #""wiber_dead_letters":{"copied":2},"config":{"metadata":{"wiber.dlq":"DEAD_orders"}}"#
+            #""wiber_dead_letters":{"copied":2},"config":{"metadata":{"wiber.dlq":"orders"}}"#
         let consumer = situation.make.consumer("", source)
         situation.scan.add([consumer], of: "orders")
         #expect(situation.kinds == ["notice runs_missed", "notice jobs_dead"])
         #expect(situation.diagnosis.status == "healthy")
+        let text = situation.diagnosis.findings.last?.text()
+        #expect(text?.title == "Queue orders has 2 dead jobs")
+        #expect(text?.remedy.contains("`wiber job cancel orders --state dead`") == true)
+    }
+
+    @Test func `the advice for a full queue names the commands for queues`() throws {
+        var situation = Situation()
+        situation.makeQueue()
+        situation.orders.trouble.refusal = .init(.quotaOfMessages, at: Self.now)
+        let remedy = try #require(situation.diagnosis.findings.first).text().remedy
+        #expect(remedy.contains("`wiber job cancel`") && !remedy.contains("purge"))
     }
 
     @Test func `a queue that is being created is not incomplete`() throws {
@@ -288,7 +300,12 @@ struct FindingKindTests {
         info.jobs.retrying = 4
         info.oldest = Timestamp(Self.now.rawValue - 90 * Self.second)
         let reply = QueueInfo.table.encode(info)
-        let scan = await QueueScan.run(in: situation.state, chosen: \.hasLeader) { _, subject, _ in
+        // Other tests can keep the scan's task from starting for a minute.
+        let scan = await QueueScan.run(
+            in: situation.state,
+            chosen: \.hasLeader,
+            timeMax: .seconds(3_600)
+        ) { _, subject, _ in
             #expect(subject == "QUEUE.INFO.orders")
             return .message(reply)
         }

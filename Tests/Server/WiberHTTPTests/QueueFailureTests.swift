@@ -1,6 +1,8 @@
 import Testing
+import WiberBase
 import WiberJetStream
 import WiberManagementAPI
+import WiberNodeClient
 import WiberOperations
 
 @Suite struct QueueFailureTests {
@@ -9,6 +11,38 @@ import WiberOperations
         let full = APIError(503, APIError.unavailable.code, "The quota is full.")
         #expect(call.failure(full).error == "The quota is full.")
         #expect(call.failure(.outcomeUnknown).error.hasPrefix("No leader answered"))
+    }
+
+    @Test func `a change of many jobs follows the pages, and adds them up`() async throws {
+        var requests: [JobRequest] = []
+        let total = try await JobSelection(in: "mail", state: .dead, key: "acme")
+            .change(with: .jobRetry) { call in
+                requests.append(try JobRequest.table.decode(call.payload))
+                return Self.page(next: requests.count == 1 ? 40 : 0)
+            }
+        #expect(total.changed == 10)
+        #expect(requests.map(\.from) == [0, 40] && requests.map(\.before) == [0, 99])
+    }
+
+    @Test func `an interrupted change of many jobs says how far it got`() async {
+        var isFirst = true
+        let error = await #expect(throws: ClientError.self) {
+            try await JobSelection(in: "mail", state: nil, key: "acme").change(with: .jobCancel) {
+                _ in
+                guard isFirst else { throw APIFailure(.unknown, "No leader answered.") }
+                isFirst = false
+                return Self.page(next: 40)
+            }
+        }
+        #expect(error?.failure.error.contains("At least 5 of the jobs") == true)
+    }
+
+    private static func page(next: UInt64) -> JobChanges {
+        var page = JobChanges()
+        page.changed = 5
+        page.next = next
+        page.before = 99
+        return page
     }
 
     @Test func `a queue that cannot be placed gets advice`() {

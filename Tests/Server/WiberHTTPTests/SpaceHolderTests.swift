@@ -67,7 +67,7 @@ struct SpaceHolderTests {
         #expect(!disk.remedy.contains("purge"))
         let quota = try text(.diskQuota, part: .messages, otherMiB: 9_728)
         #expect(quota.cause.hasSuffix("refused. Messages take 400 MiB in shop/mail."))
-        #expect(quota.remedy.hasSuffix("`wiber queue purge`. You can also raise disk_quota."))
+        #expect(quota.remedy.hasSuffix("deletes one. You can also raise disk_quota."))
     }
 
     @Test func `no purge is advised for a node that has not answered`() {
@@ -88,18 +88,42 @@ struct SpaceHolderTests {
         )
         let holders =
             "Messages take 16 MiB, including 14 MiB in shop/large and 2 MiB in shop/small."
-        #expect(text.cause.hasSuffix(" ago. " + holders), "\(text.cause)")
+        let use = "use 16 MiB of its max_disk of 16 MiB, counting every replica. "
+        #expect(text.cause.hasSuffix(use + holders), "\(text.cause)")
         #expect(text.remedy.contains("purge") && !text.remedy.contains("window"))
     }
 
     @Test func `an account that is full of IDs is not advised to purge`() throws {
         let text = try refusal(among: topic("shop/mail", messageMiB: 1, idMiB: 14))
-        #expect(text.cause.hasSuffix(" ago. Message IDs take 28 MiB in shop/mail."))
+        #expect(text.cause.hasSuffix(" replica. Message IDs take 28 MiB in shop/mail."))
         #expect(text.remedy.contains("--dedup-window") && !text.remedy.contains("purge"))
     }
 
     @Test func `an account that has space again names no holder`() throws {
         let text = try refusal(among: topic("shop/mail", messageMiB: 1, idMiB: 1))
-        #expect(text.cause.hasSuffix(" ago.") && text.remedy == "Raise the account's max_disk.")
+        #expect(
+            text.cause.hasSuffix("use 2 MiB of its max_disk of 16 MiB, counting every replica.")
+        )
+        #expect(text.remedy == "Raise the account's max_disk.")
+    }
+
+    @Test(arguments: [(7 as UInt64, Finding.Severity.critical), (5, .notice)])
+    func `a full account has one finding, which ends when any topic frees space`(
+        logMiB: UInt64,
+        severity: Finding.Severity
+    ) throws {
+        var files = topic("shop/OBJ_files", messageMiB: 1, idMiB: 0)
+        files.kind = .objects
+        var state = make.snapshot([topic("shop/logs", messageMiB: logMiB, idMiB: 0), files])
+        let time = state.clusterTime
+        state.clusterTime = Timestamp(rawValue: time.rawValue + 20_000_000_000)
+        for index in 0..<2 { state.topics[index].trouble.refusal = .init(.accountFull, at: time) }
+        let findings = Diagnosis(state, make.scan(), .hidden).findings
+            .filter { $0.kind == .topicRefusing }
+        #expect(findings.map(\.severity) == [severity])
+        let entry = try #require(findings.first).entry
+        #expect(entry.cause.hasSuffix("refused publishes in 1 other topic (shop/logs)."))
+        #expect(entry.remedy.contains("In shop/logs, delete messages with `wiber topic purge`"))
+        #expect(entry.remedy.contains("In shop/OBJ_files, delete objects with `wiber object rm`"))
     }
 }

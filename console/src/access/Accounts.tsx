@@ -1,6 +1,8 @@
 import { addressIn } from "../api/account";
 import { endpoint, get } from "../api/client";
-import { AccountDetail, AccountDetailExport, AccountDetailImport, AccountSummary } from "../api/generated";
+import {
+  AccountDetail, AccountDetailExport, AccountDetailImport, AccountStorage, AccountSummary,
+} from "../api/generated";
 import { usePoll } from "../api/poll";
 import { Column, DataTable } from "../components/DataTable";
 import { capitalize, formatBytes, formatCount, plural } from "../components/format";
@@ -32,6 +34,16 @@ function condition({ configured, system, jetstream }: AccountSummary): Condition
   return { tone: "neutral", label: system ? "System" : jetstream ? "JetStream" : "No JetStream" };
 }
 
+const formatUse = (use: AccountStorage) => `${formatBytes(use.used_bytes)} of ${formatBytes(use.limit_bytes)}`;
+
+function storageFact(use: AccountStorage): Fact {
+  const scope = use.replicas === undefined ? "all replicas" : `topics with ${plural(use.replicas, "replica")}`;
+  return [`${use.setting === "max_memory" ? "Memory" : "Disk"} storage, ${scope}`, formatUse(use)];
+}
+
+const fullest = ({ storage = [] }: AccountSummary): AccountStorage | undefined =>
+  [...storage].sort((one, other) => other.percent - one.percent)[0];
+
 const accountColumns: Column<AccountSummary>[] = [
   {
     title: "Account",
@@ -50,6 +62,16 @@ const accountColumns: Column<AccountSummary>[] = [
     cell: (row) => formatCount(row.messages),
   },
   { title: "Size", isNumeric: true, sortKey: (row) => row.bytes, cell: (row) => formatBytes(row.bytes) },
+  {
+    title: "Limit used",
+    isNumeric: true,
+    isSecondary: true,
+    sortKey: (row) => fullest(row)?.percent,
+    cell: (row) => {
+      const use = fullest(row);
+      return use ? formatUse(use) : "No limit";
+    },
+  },
 ];
 
 function textColumn<Row>(title: string, text: (row: Row) => string, className = ""): Column<Row> {
@@ -109,6 +131,7 @@ function Details({ account }: { account: AccountDetail }) {
         ["Topics", share(account.topics, limits.max_topics)],
         ["Messages", formatCount(account.messages)],
         ["Size", formatBytes(account.bytes)],
+        ...(account.storage ?? []).map(storageFact),
       ]} />
       <LimitsPanel title="Limits" limits={limits} />
       {account.tiers.map((tier) => (

@@ -54,7 +54,11 @@ export type Path =
   | ["processes", string | number, string | number]
   | ["processes"]
   | ["publish"]
+  | ["queues", string | number, "cancel"]
   | ["queues", string | number, "jobs", string | number, "cancel"]
+  | ["queues", string | number, "jobs", string | number, "erase"]
+  | ["queues", string | number, "jobs", string | number, "message"]
+  | ["queues", string | number, "jobs", string | number, "reschedule"]
   | ["queues", string | number, "jobs", string | number, "retry"]
   | ["queues", string | number, "jobs", string | number]
   | ["queues", string | number, "jobs"]
@@ -62,7 +66,11 @@ export type Path =
   | ["queues", string | number, "keys", string | number, "pause"]
   | ["queues", string | number, "keys", string | number, "resume"]
   | ["queues", string | number, "keys", string | number]
+  | ["queues", string | number, "keys"]
+  | ["queues", string | number, "pause"]
   | ["queues", string | number, "purge"]
+  | ["queues", string | number, "resume"]
+  | ["queues", string | number, "retry"]
   | ["queues", string | number, "schedules", string | number, "pause"]
   | ["queues", string | number, "schedules", string | number, "resume"]
   | ["queues", string | number, "schedules", string | number]
@@ -136,6 +144,7 @@ export interface AccountDetail {
   topics: number;
   messages: number;
   bytes: number;
+  storage?: AccountStorage[];
   connections: number;
   unreachable: string[];
   limits: Record<string, number>;
@@ -165,6 +174,14 @@ export interface AccountDetailTier {
   limits: Record<string, number>;
 }
 
+export interface AccountStorage {
+  setting: string;
+  replicas?: number;
+  used_bytes: number;
+  limit_bytes: number;
+  percent: number;
+}
+
 export interface AccountSummary {
   name: string;
   configured: boolean;
@@ -173,6 +190,7 @@ export interface AccountSummary {
   topics: number;
   messages: number;
   bytes: number;
+  storage?: AccountStorage[];
 }
 
 export interface BackupRecord {
@@ -720,6 +738,11 @@ export interface GuideListEntry {
   ideas: string[];
 }
 
+export interface JobChangeCounts {
+  changed: number;
+  canceling: number;
+}
+
 export interface JobCountsDocument {
   delayed: number;
   waiting: number;
@@ -739,9 +762,17 @@ export interface JobDocument {
   attempts?: number;
   error_dropped?: boolean;
   removed?: boolean;
+  warning?: string;
 }
 
 export type JobDocumentState = "delayed" | "waiting" | "running" | "retrying" | "canceling" | "dead" | "done" | "canceled" | "unknown";
+
+export interface JobFilter {
+  state?: JobFilterState;
+  key?: string;
+}
+
+export type JobFilterState = "delayed" | "waiting" | "running" | "retrying" | "dead";
 
 export interface JobListDocument {
   jobs: JobDocument[];
@@ -756,6 +787,11 @@ export interface JobPurgeResult {
   removed: number;
   canceling: number;
   schedules: string[];
+}
+
+export interface JobReceipt {
+  id: string;
+  duplicate: boolean;
 }
 
 export interface KeyHistory {
@@ -937,6 +973,16 @@ export interface MirrorPromotion {
   subjects?: string[];
 }
 
+export interface NewJob {
+  key?: string;
+  id?: string;
+  delay?: string;
+  subject?: string;
+  data?: string;
+  data_base64?: string;
+  headers?: Record<string, string[]>;
+}
+
 export interface NewOrigin {
   name?: string;
   remote?: string;
@@ -1102,6 +1148,9 @@ export interface QueueEntry {
   name: string;
   state?: QueueDocument;
   error?: string;
+  paused?: boolean;
+  bytes?: number;
+  disk_bytes?: number;
 }
 
 export interface QueueKeyDocument {

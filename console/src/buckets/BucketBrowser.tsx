@@ -106,6 +106,7 @@ export function RefreshButton() {
 function figures(bucket: BucketReport): Fact[] {
   return [
     ["Size", formatBytes(bucket.bytes)],
+    ["On disk", formatBytes(bucket.disk_bytes)],
     ["Maximum size", bucket.max_bytes ? formatBytes(bucket.max_bytes) : "No limit"],
     bucket.kind === "kv" ? ["History", formatCount(bucket.history)] : ["Sealed", bucket.sealed ? "Yes" : "No"],
     ["TTL", bucket.ttl_ms ? formatMs(bucket.ttl_ms) : "None"],

@@ -82,8 +82,12 @@ function RedriveDialog({ consumer, onClose }: DialogProps) {
       title={`Redrive ${consumer.name}`} submitLabel="Redrive" canSubmit={canSubmit} onSubmit={redrive} onClose={onClose}
     >
       <p className="wide">
-        This appends the consumer’s dead letters to <code>{consumer.stream_name}</code> again, and then deletes them
-        from <code>{source}</code>. Other durable consumers skip the new messages.
+        {source === consumer.stream_name ? <>This retries the dead jobs of the queue <code>{source}</code>.</> : (
+          <>
+            This appends the consumer’s dead letters to <code>{consumer.stream_name}</code> again, and then deletes them
+            from <code>{source}</code>. Other durable consumers skip the new messages.
+          </>
+        )}
       </p>
       <Field label="Maximum number" hint="The oldest go first.">
         <TextInput placeholder="All" value={count} onChange={(text) => setCount(text.trim())} />

@@ -88,11 +88,16 @@ function DeadLetters({ consumer }: { consumer: ConsumerDocument }) {
   const { wiber_dead_letters: status, wiber_condition: condition } = consumer;
   const topic = consumer.config.metadata?.["wiber.dlq"];
   if (!status || !topic) return null;
+  // A job queue is its own dead-letter topic, and copies nothing.
+  const isQueue = topic === consumer.stream_name;
   return (
-    <Panel title="Dead letters">
+    <Panel title={isQueue ? "Dead jobs" : "Dead letters"}>
       <div className="flush-section">
         {status.problem && condition !== "dead_letters_blocked" && <Notice tone="warn">{status.problem}</Notice>}
-        <Facts layout="rows" facts={[
+        <Facts layout="rows" facts={isQueue ? [
+          ["Queue", <a href={href("queues", topic, "dead")}>{topic}</a>],
+          ["Deaths so far", formatCount(status.copied + status.waiting)],
+        ] : [
           ["Topic", <a href={href("topics", topic)}>{topic}</a>],
           ["Copied", formatCount(status.copied)],
           ["Waiting for their copy", formatCount(status.waiting)],

@@ -49,8 +49,8 @@ function TerminateDialog({ onClose, ...props }: Props & { onClose: () => void })
     >
       <p className="wide">
         <code>{name}</code> never delivers this message again, and continues with the next ones.{" "}
-        {deadLetters
-          ? <>A copy goes to <code>{deadLetters}</code>, from where you can redrive it.</>
+        {deadLetters === props.consumer.stream_name ? "It becomes a dead job, which you can retry."
+          : deadLetters ? <>A copy goes to <code>{deadLetters}</code>, from where you can redrive it.</>
           : "It has no dead-letter topic, so a work queue or an interest topic may then delete the message."}
         {!deadLetters && config.ack_policy === "all" && (
           <strong> With the ack policy “all”, this also acknowledges all earlier messages.</strong>

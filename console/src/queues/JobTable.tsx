@@ -1,13 +1,15 @@
 import { useEffect, useState } from "react";
-import { change, endpoint, get } from "../api/client";
+import { endpoint, get } from "../api/client";
 import { JobDocument, JobDocumentState, JobListDocument, QueueDocument } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { Column, TablePage } from "../components/DataTable";
 import { capitalize, formatCount, missing } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Panel } from "../components/Layout";
-import { ActionButton, DangerButton, useActions } from "../components/RowActions";
+import { useActions } from "../components/RowActions";
 import { Badge, Empty, Loaded, Tone } from "../components/Status";
+import { BulkActions, JobActions } from "./JobActions";
+import { JobDetails } from "./JobDetails";
 import { ListedState, When } from "./jobs";
 import { useCursor } from "./useCursor";
 
@@ -20,6 +22,7 @@ const rowKey = ({ id, key, stored }: JobDocument) => JSON.stringify([id, key, st
 export function JobTable({ queue, state }: { queue: QueueDocument; state: ListedState }) {
   const [idText, setIdText] = useState("");
   const [keyText, setKeyText] = useState("");
+  const [opened, setOpened] = useState<JobDocument>();
   useEffect(() => setIdText(""), [state]);
   const id = useDebounced(idText.trim());
   const key = useDebounced(keyText.trim());
@@ -36,7 +39,7 @@ export function JobTable({ queue, state }: { queue: QueueDocument; state: Listed
   }
   const polled = usePoll(needsKey ? null : url, load, { intervalMs: 2000 });
   const columns = useActions(
-    factColumns.filter(({ title }) => hasKeys || title !== "Key"),
+    [idColumn(setOpened), ...factColumns.filter(({ title }) => hasKeys || title !== "Key")],
     (job) => <JobActions queue={queue.name} job={job} />,
   );
 
@@ -44,9 +47,10 @@ export function JobTable({ queue, state }: { queue: QueueDocument; state: Listed
     <>
       {hasKeys && <TextInput type="search" aria-label="Key" placeholder="Key" value={keyText} onChange={setKeyText} />}
       <TextInput type="search" aria-label="Job ID" placeholder="Find a job by ID" value={idText} onChange={setIdText} />
+      {!id && queue.jobs[state.id] > 0 && <BulkActions queue={queue.name} state={state.id} jobKey={key} />}
     </>
   );
-  return (
+  const table = (
     <Panel title={id ? "Search" : `${state.title} jobs`} actions={search}>
       {needsKey ? <Empty title="Enter the job's key too">Each key has its own IDs.</Empty> : (
         <Loaded polled={polled} noun="the jobs">
@@ -62,6 +66,8 @@ export function JobTable({ queue, state }: { queue: QueueDocument; state: Listed
       )}
     </Panel>
   );
+  const close = () => setOpened(undefined);
+  return <>{opened && <JobDetails key={rowKey(opened)} queue={queue.name} job={opened} onClose={close} />}{table}</>;
 }
 
 const tones: Partial<Record<JobDocumentState, Tone>> = {
@@ -70,17 +76,18 @@ const tones: Partial<Record<JobDocumentState, Tone>> = {
 
 const errorOf = (job: JobDocument) => (job.error_dropped ? "Dropped to save memory" : job.last_error);
 
+const idColumn = (open: (job: JobDocument) => void): Column<JobDocument> => ({
+  title: "ID",
+  cell: (job) => (
+    <>
+      <button className="job-id clipped mono strong" title={job.id} onClick={() => open(job)}>{job.id}</button>
+      <small className="clipped" title={job.subject}>{job.subject}</small>
+      <div className="phone-only"><small className="job-error">{errorOf(job)}</small></div>
+    </>
+  ),
+});
+
 const factColumns: Column<JobDocument>[] = [
-  {
-    title: "ID",
-    cell: (job) => (
-      <>
-        <span className="clipped mono strong" title={job.id}>{job.id}</span>
-        <small className="clipped" title={job.subject}>{job.subject}</small>
-        <div className="phone-only"><small className="job-error">{errorOf(job)}</small></div>
-      </>
-    ),
-  },
   { title: "Key", isSecondary: true, cell: ({ key }) => <span className="clipped mono" title={key}>{key}</span> },
   { title: "State", cell: ({ state }) => <Badge tone={tones[state] ?? "neutral"} label={capitalize(state)} /> },
   { title: "Attempts", isNumeric: true, isSecondary: true, cell: (job) => formatCount(job.attempts) },
@@ -98,24 +105,3 @@ const factColumns: Column<JobDocument>[] = [
     cell: (job) => <span className="job-error" title={job.last_error}>{errorOf(job) ?? missing}</span>,
   },
 ];
-
-function JobActions({ queue, job: { id, key, state } }: { queue: string; job: JobDocument }) {
-  async function send(action: "retry" | "cancel") {
-    const job = await change<JobDocument>("POST", endpoint(["queues", queue, "jobs", id, action], { key }));
-    if (job.state === "unknown") throw new Error(`The queue no longer has the job ${id}.`);
-    if (action === "retry") return `The job ${id} is due now.`;
-    if (job.state === "done") throw new Error(`The job ${id} is already done.`);
-    return job.state === "canceling" ? `The job ${id} may finish, but is not retried.` : `Canceled the job ${id}.`;
-  }
-  if (["canceling", "done", "canceled"].includes(state)) return null;
-  return (
-    <>
-      {state !== "running" && state !== "waiting" && (
-        <ActionButton label={state === "delayed" ? "Run now" : "Retry"} action={() => send("retry")} />
-      )}
-      <DangerButton label="Cancel job" question={`Cancel the job ${id}?`} action={() => send("cancel")}>
-        The job is deleted, and gets no further attempt. A worker that already has it is not interrupted.
-      </DangerButton>
-    </>
-  );
-}

@@ -1,7 +1,7 @@
 import { change, endpoint, get, hasStatus } from "../api/client";
-import { QueueDocument } from "../api/generated";
+import { QueueDocument, TopicReport } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { formatCount } from "../components/format";
+import { formatBytes, formatCount } from "../components/format";
 import { ConfirmDialog, DialogButton } from "../components/FormDialog";
 import { Fact, Facts, PageHeader } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
@@ -9,6 +9,7 @@ import { href, navigate } from "../shell/route";
 import { useSession } from "../shell/session";
 import { formatAge, listedStates } from "./jobs";
 import { JobTable } from "./JobTable";
+import { QueueActions } from "./QueueActions";
 import { QueueKeys } from "./QueueKeys";
 import { Schedules } from "./Schedules";
 import "./queues.css";
@@ -33,13 +34,14 @@ export function QueuePage({ name, tab }: { name: string; tab?: string }) {
   const title = <><a className="crumb" href={href("queues")}>Queues</a> <span className="crumb">/</span> {name}</>;
   const description = (
     <>
-      Its <a href={href("topics", name)}>topic</a> has the payloads, and
+      Its <a href={href("topics", name)}>topic</a> has the replicas, and
       its <a href={href("consumers", name, "workers")}>consumer</a> has the retry policy and the limits.
     </>
   );
   return (
     <div className="page queue-page">
       <PageHeader title={title} description={description}>
+        {polled.data && <QueueActions queue={polled.data} />}
         {canChange && (
           <DialogButton label="Delete queue" className="danger">
             {(close) => (
@@ -57,6 +59,8 @@ export function QueuePage({ name, tab }: { name: string; tab?: string }) {
 
 function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
   const { name } = queue;
+  const url = endpoint(["topics", name]);
+  const topic = usePoll(url, (signal) => get<TopicReport>(url, signal), { intervalMs: 3000 }).data;
   const state = listedStates.find(({ id }) => id === tab) ?? listedStates[1];
   const tabs = [[state.id, "Jobs"], ...(queue.key_token ? [["keys", "Keys"]] : []), ["schedules", "Schedules"]];
   const [current] = tabs.find(([id]) => id === tab) ?? tabs[0];
@@ -68,7 +72,12 @@ function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
   });
   return (
     <div className="page">
-      <Facts layout="figures" facts={[...counts, ["Oldest job", formatAge(queue.oldest)]]} />
+      <Facts layout="figures" facts={[
+        ...counts,
+        ["Oldest job", formatAge(queue.oldest)],
+        ["Size", formatBytes(topic?.bytes)],
+        ["On disk", formatBytes(topic?.disk?.total_bytes)],
+      ]} />
       <nav className="nav-tabs underlined" aria-label="Queue">
         {tabs.map(([id, title]) => <a key={title} {...link(id)}>{title}</a>)}
       </nav>

@@ -2,10 +2,10 @@ import { endpoint, get } from "../api/client";
 import { QueueEntry, QueueList } from "../api/generated";
 import { nextOffset, useList } from "../api/list";
 import { Column, ListTable } from "../components/DataTable";
-import { formatCount } from "../components/format";
+import { formatBytes, formatCount } from "../components/format";
 import { DialogButton } from "../components/FormDialog";
 import { PageHeader, Panel } from "../components/Layout";
-import { Empty, Loaded, withCode } from "../components/Status";
+import { Badge, Empty, Loaded, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { formatAge, listedStates } from "./jobs";
@@ -18,9 +18,10 @@ const columns: Column<QueueEntry>[] = [
   {
     title: "Queue",
     sortKey: rowKey,
-    cell: ({ name, error }) => (
+    cell: ({ name, error, paused }) => (
       <>
         <a className="clipped strong" href={href("queues", name)} title={name}>{name}</a>
+        {paused && <Badge tone="warn" label="Paused" />}
         {error && <small className="explanation">{withCode(error)}</small>}
       </>
     ),
@@ -42,6 +43,14 @@ const columns: Column<QueueEntry>[] = [
   {
     title: "Schedules", sortKey: ({ state }) => state?.schedules, isNumeric: true, isSecondary: true,
     cell: ({ state }) => formatCount(state?.schedules),
+  },
+  {
+    title: "Size", sortKey: (queue) => queue.bytes, isNumeric: true, isSecondary: true,
+    cell: (queue) => formatBytes(queue.bytes),
+  },
+  {
+    title: "On disk", sortKey: (queue) => queue.disk_bytes, isNumeric: true, isSecondary: true,
+    cell: (queue) => formatBytes(queue.disk_bytes),
   },
 ];
 

@@ -7,6 +7,8 @@ export const listedStates = (["delayed", "waiting", "running", "retrying", "dead
 
 export type ListedState = (typeof listedStates)[number];
 
+export const delayHint = "A duration such as 90s or 7d, or a time such as 2030-11-23T08:00:00Z.";
+
 export const formatAge = (time?: string) => (time ? formatSpan(Date.now() - Date.parse(time)) : missing);
 
 /** A time as its distance from now. */

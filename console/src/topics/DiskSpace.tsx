@@ -17,7 +17,7 @@ export function DiskSpace({ disk }: { disk: TopicReportDisk }) {
       </div>
       <div className="flush-footer">
         These sizes are for one replica. Message IDs stay until the deduplication window has passed, even after a purge.
-        Reclaimable space is normally freed within a minute.
+        Reclaimable space stays until it exceeds the live data plus 512 KiB. It is then normally freed within a minute.
       </div>
     </Panel>
   );

@@ -36,7 +36,7 @@ public struct Permissions: Equatable, Sendable {
                 "INFO", "STREAM.NAMES", "STREAM.LIST", "STREAM.INFO.*", "STREAM.MSG.GET.*",
                 "DIRECT.GET.>", "CONSUMER.NAMES.*", "CONSUMER.LIST.*", "CONSUMER.INFO.*.*",
                 "CONSUMER.UNACKED.*.*", "CONSUMER.KEYS.*.*", "STANDBY.INFO",
-                "JOB.INFO.>", "JOB.LIST.>", "QUEUE.INFO.*", "CONSUMER.KEY.INFO.*.*",
+                "JOB.INFO.>", "JOB.GET.>", "JOB.LIST.>", "QUEUE.INFO.*", "CONSUMER.KEY.INFO.*.*",
                 "SCHEDULE.LIST.*",
             ].compactMap { SubjectRule("$JS.API." + $0) }
         )

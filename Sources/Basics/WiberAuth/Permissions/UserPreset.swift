@@ -131,15 +131,17 @@ public struct UserPreset: Equatable, Sendable {
             throw Refusal("A rule cannot name '\(text.text.prefix(256))'. Use another name.")
         }
         let keyToken = topic.isJobQueue ? Int(topic.stream.queue?.keyToken ?? 0) : 0
-        let status = "$JS.API.JOB.INFO.\(topic.name)" + (keyToken == 0 ? "" : ".*")
-        let lookups: [String] = topic.isJobQueue ? [status] : []
+        let scope = "\(topic.name)" + (keyToken == 0 ? "" : ".*")
+        let lookups: [String] = topic.isJobQueue ? ["$JS.API.JOB.INFO.\(scope)"] : []
         switch kind {
         case .publisher:
             guard !topic.subjects.isEmpty else {
                 throw Refusal("Topic \(topic.name) has no subject to publish to. Give it one.")
             }
             return topic.subjects.map(\.text) + lookups
-        case .worker: return try workerSubjects(in: topic) + lookups
+        case .worker:
+            let payloads = topic.isJobQueue ? ["$JS.API.JOB.GET.\(scope)"] : []
+            return try workerSubjects(in: topic) + lookups + payloads
         case .tenant:
             let own = topic.subjects.flatMap { Self.narrow($0, at: keyToken - 1) }
             guard !own.isEmpty else {
@@ -148,7 +150,9 @@ public struct UserPreset: Equatable, Sendable {
                         + " wildcard in the place of its key, or the preset publisher."
                 )
             }
-            return own + ["$JS.API.JOB.*.\(topic.name).\(Self.name)"]
+            // An erasure rewrites the jobs of all keys, so it is not among a tenant's requests.
+            let verbs = ["INFO", "GET", "LIST", "CANCEL", "RETRY", "RESCHEDULE"]
+            return own + verbs.map { "$JS.API.JOB.\($0).\(topic.name).\(Self.name)" }
         case .device:
             let own = topic.subjects.flatMap { pattern -> [String] in
                 let first = Self.tokens(of: pattern).firstIndex { $0 == "*" || $0 == ">" }

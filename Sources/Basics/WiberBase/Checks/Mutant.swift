@@ -463,8 +463,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case retryReleasesOrderedKey
     /// A checkpoint omits the jobs that wait for a retry.
     case retriesNotCheckpointed
-    /// A lookup asks the dead letters first, and so misses a job that is moving.
-    case jobLookupReversed
+    /// A move deletes a job's old form in a later entry than the one with its new form.
+    case moveInTwoEntries
+    /// A promoted queue keeps the forms that later messages have replaced.
+    case replacedFormsKept
     /// A job that is not found is reported as done.
     case missingJobIsDone
     /// A job's identity omits its key, so that tenants share their IDs.

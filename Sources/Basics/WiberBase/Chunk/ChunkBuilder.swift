@@ -6,6 +6,8 @@ public struct ChunkBuilder: Sendable {
     private var table: [UInt8] = []
     /// The digests of the rows, up to the last one that has a digest.
     private var digests: [UInt8] = []
+    /// The forms of the rows, up to the last one that has a form.
+    private var forms: [UInt8] = []
     /// The bodies, after ``gap`` bytes of space for the header and the table.
     private var bodies: [UInt8] = []
     /// The size of the last chunk's header and table, which the next one is likely to have too.
@@ -31,7 +33,7 @@ public struct ChunkBuilder: Sendable {
 
     /// The number of removals that still fit into the chunk.
     public var removalsMax: Int {
-        let used = ChunkHeader.size + table.count + count * Digest128.size + byteCount
+        let used = ChunkHeader.size + table.count + count * (Digest128.size + 1) + byteCount
         return min(ChunkHeader.removalsMax, max(0, ChunkHeader.lengthMax - used) / Removal.size)
     }
 
@@ -51,9 +53,11 @@ public struct ChunkBuilder: Sendable {
     public mutating func append(
         _ message: MessageBody,
         time: Timestamp,
-        digest: Digest128? = nil
+        digest: Digest128? = nil,
+        form: JobForm? = nil
     ) -> Int {
         if let digest { add(digest) }
+        if let form { add(form) }
         let start = beginBody()
         message.encode(into: &bodies)
         hasIDs = hasIDs || message.hasID
@@ -64,15 +68,17 @@ public struct ChunkBuilder: Sendable {
 
     /// Adds a message whose body is already encoded, as forwarding nodes send it.
     ///
-    /// - Precondition: as ``append(_:time:digest:)``, and `body` decodes.
+    /// - Precondition: as ``append(_:time:digest:form:)``, and `body` decodes.
     public mutating func append(
         encoded body: UnsafeRawBufferPointer,
         hasID: Bool,
         hasTimeToLive: Bool,
         time: Timestamp,
-        digest: Digest128? = nil
+        digest: Digest128? = nil,
+        form: JobForm? = nil
     ) {
         if let digest { add(digest) }
+        if let form { add(form) }
         let start = beginBody()
         bodies.append(contentsOf: body)
         hasIDs = hasIDs || hasID
@@ -84,6 +90,12 @@ public struct ChunkBuilder: Sendable {
     private mutating func add(_ digest: Digest128) {
         fillDigests()
         digest.encode(into: &digests)
+    }
+
+    /// Stores the form of the next row.
+    private mutating func add(_ form: JobForm) {
+        forms.append(contentsOf: repeatElement(0, count: count - forms.count))
+        forms.append(form.rawValue)
     }
 
     /// Marks the rows since the last digest as having none.
@@ -137,6 +149,12 @@ public struct ChunkBuilder: Sendable {
             fillDigests()
             table += digests
             digests.removeAll(keepingCapacity: true)
+        }
+        header.hasForms = !forms.isEmpty
+        if header.hasForms {
+            table += forms
+            table.append(contentsOf: repeatElement(0, count: count - forms.count))
+            forms.removeAll(keepingCapacity: true)
         }
         header.hasIDs = hasIDs
         header.hasTimesToLive = hasTimesToLive

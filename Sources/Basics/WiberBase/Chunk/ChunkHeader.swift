@@ -50,13 +50,16 @@ public enum ChunkKind: UInt16, Sendable {
 ///                                   64: the log is fenced, 128: all replicas keep the subject
 ///                                   index, 256: no subject exceeds its limit, 512: later chunks
 ///                                   continue a rollup, 1024: the chunk has digests, 2048: earlier
-///                                   messages may have digests in the deduplication window
+///                                   messages may have digests in the deduplication window, 4096:
+///                                   the chunk has forms
 ///     88    8     liveMessages      from firstSequence on, once this chunk is applied
 ///     96    12·n  table             length u32, time - baseTime u32, CRC-32C of the body u32; the
 ///                                   highest bit of the length marks an erased body
 ///     …     12·m  removals          see ``Removal``; the checksum covers them
 ///     …     16·n  digests           with flag 1024, a ``Digest128`` or zeros for each row; the
 ///                                   checksum covers them
+///     …     n     forms             with flag 4096, a ``JobForm`` or 0 for each row; the checksum
+///                                   covers them
 ///     …           bodies            see ``MessageBody``
 ///
 /// The leader computes the topic's statistics and puts them in the header. A follower therefore
@@ -91,6 +94,7 @@ public struct ChunkHeader: Equatable, Sendable {
     static let continuesRollupFlag: UInt16 = 512
     static let hasDigestsFlag: UInt16 = 1_024
     static let followsDigestsFlag: UInt16 = 2_048
+    static let hasFormsFlag: UInt16 = 4_096
 
     /// The checksum of the header and table, which identifies the chunk's content.
     public var checksum: UInt32 = 0
@@ -149,17 +153,23 @@ public struct ChunkHeader: Equatable, Sendable {
 
     /// Whether the chunk stores the digests by which its messages are deduplicated (decision 144).
     public var hasDigests: Bool {
-        get { digestFlags & Self.hasDigestsFlag != 0 }
-        set { setDigestFlag(Self.hasDigestsFlag, to: newValue) }
+        get { columnFlags & Self.hasDigestsFlag != 0 }
+        set { setColumnFlag(Self.hasDigestsFlag, to: newValue) }
     }
 
     /// Whether messages before this entry may have digests in the deduplication window.
     public var followsDigests: Bool {
-        get { digestFlags & Self.followsDigestsFlag != 0 }
-        set { setDigestFlag(Self.followsDigestsFlag, to: newValue) }
+        get { columnFlags & Self.followsDigestsFlag != 0 }
+        set { setColumnFlag(Self.followsDigestsFlag, to: newValue) }
     }
 
-    private var digestFlags: UInt16 = 0
+    /// Whether any row is a delayed job, a dead job or a schedule of a job queue (decision 146).
+    public var hasForms: Bool {
+        get { columnFlags & Self.hasFormsFlag != 0 }
+        set { setColumnFlag(Self.hasFormsFlag, to: newValue) }
+    }
+
+    private var columnFlags: UInt16 = 0
     /// The number of messages in the topic after this chunk is applied.
     public var liveMessages: UInt64 = 0
     /// Whether any body is erased; if so, the original ``length`` must be computed from the table.
@@ -179,7 +189,10 @@ public struct ChunkHeader: Equatable, Sendable {
     /// Where the removals start, in bytes from the chunk's start.
     public var removalsOffset: Int { Self.size + rowCount * Self.rowSize }
     /// Where the bodies start, in bytes from the chunk's start.
-    public var bodiesOffset: Int { digestsOffset + (hasDigests ? rowCount * Digest128.size : 0) }
+    public var bodiesOffset: Int { formsOffset + (hasForms ? rowCount : 0) }
+
+    /// Where the forms start, in bytes from the chunk's start.
+    var formsOffset: Int { digestsOffset + (hasDigests ? rowCount * Digest128.size : 0) }
 
     /// Where the digests start, in bytes from the chunk's start.
     var digestsOffset: Int {
@@ -239,7 +252,7 @@ public struct ChunkHeader: Equatable, Sendable {
         header.isIndexed = flags & indexedFlag != 0
         header.isSwept = flags & sweptFlag != 0
         header.continuesRollup = flags & continuesRollupFlag != 0
-        header.digestFlags = flags & (hasDigestsFlag | followsDigestsFlag)
+        header.columnFlags = flags & (hasDigestsFlag | followsDigestsFlag | hasFormsFlag)
         try header.checkRanges()
         return header
     }
@@ -307,10 +320,10 @@ public struct ChunkHeader: Equatable, Sendable {
         if isIndexed { flags |= Self.indexedFlag }
         if isSwept { flags |= Self.sweptFlag }
         if continuesRollup { flags |= Self.continuesRollupFlag }
-        return flags | digestFlags
+        return flags | columnFlags
     }
 
-    private mutating func setDigestFlag(_ flag: UInt16, to isSet: Bool) {
-        digestFlags = isSet ? digestFlags | flag : digestFlags & ~flag
+    private mutating func setColumnFlag(_ flag: UInt16, to isSet: Bool) {
+        columnFlags = isSet ? columnFlags | flag : columnFlags & ~flag
     }
 }

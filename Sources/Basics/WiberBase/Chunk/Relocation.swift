@@ -19,6 +19,7 @@ public struct Relocation {
         fileprivate let time: Timestamp
         fileprivate let lamport: UInt64
         fileprivate let digest: Digest128?
+        fileprivate var form: JobForm?
         fileprivate var body: [UInt8]
 
         /// Copies a row, with its digest only if that is not before the time `windowStart`.
@@ -27,6 +28,7 @@ public struct Relocation {
             time = row.time
             lamport = row.lamport
             digest = row.time >= windowStart ? row.digest : nil
+            form = keepsBody ? row.form : nil
             body = keepsBody ? row.body.map { [UInt8]($0) } ?? [] : []
         }
 
@@ -37,10 +39,15 @@ public struct Relocation {
         public var isEmpty: Bool { body.isEmpty && digest == nil }
 
         /// The most bytes that the row adds to a chunk.
-        public var byteCount: Int { Relocation.rowSize + Digest128.size + body.count }
+        public var byteCount: Int {
+            Relocation.rowSize + Digest128.size + (form == nil ? 0 : 1) + body.count
+        }
 
         /// Leaves only the digest, because the message has been deleted.
-        public mutating func dropBody() { body = [] }
+        public mutating func dropBody() {
+            body = []
+            form = nil
+        }
     }
 
     static let rangeSize = 16
@@ -132,6 +139,8 @@ public struct Relocation {
         }
         header.hasDigests = rows.contains { $0.digest != nil }
         for row in rows where header.hasDigests { (row.digest ?? .absent).encode(into: &checked) }
+        header.hasForms = rows.contains { $0.form != nil }
+        if header.hasForms { checked += rows.map { $0.form?.rawValue ?? 0 } }
         return Chunk.finish(header, checked: checked, bodies: bodies)
     }
 
@@ -182,6 +191,7 @@ public struct Relocation {
         }
         header.kind = .messages
         header.hasDigests = false
+        header.hasForms = false
         header.firstSequence = min(header.firstSequence, header.baseSequence)
         (header.relocatedCount, header.erasedCount, header.isErased) = (0, 0, false)
         // The bodies are not decoded here, so readers must expect these fields in any of them.

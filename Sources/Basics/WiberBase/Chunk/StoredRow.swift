@@ -14,6 +14,9 @@ public struct StoredRow {
     /// The digest by which the message is deduplicated, if it has one.
     public let digest: Digest128?
 
+    /// The form of the message, if it is one in a job queue.
+    public let form: JobForm?
+
     /// The encoded body, unless the chunk lacks it.
     public let body: UnsafeRawBufferPointer?
 
@@ -73,11 +76,35 @@ extension Chunk {
                     lamport: relocation?.lamport(ofRow: index)
                         ?? header.baseLamport &+ UInt64(index),
                     digest: digest(ofRow: index, in: raw),
+                    form: form(ofRow: index),
                     body: length > 0 ? body : nil
                 )
                 guard try visit(stored) else { return }
             }
         }
+    }
+
+    /// Calls `visit` with each row that has a form, and with the size of its body in bytes.
+    ///
+    /// It needs no bodies, so the replay of a log can use it.
+    public func forEachForm(_ visit: (Sequence, JobForm, _ length: UInt32) -> Void) {
+        guard header.hasForms else { return }
+        let relocation = Relocation(self)
+        for index in 0..<header.rowCount {
+            guard let form = form(ofRow: index) else { continue }
+            let row = ChunkHeader.size + index * ChunkHeader.rowSize
+            let field = bytes.withUnsafeBytes {
+                $0.loadUnaligned(fromByteOffset: row, as: UInt32.self).littleEndian
+            }
+            let sequence =
+                relocation?.sequence(ofRow: index)
+                ?? Sequence(header.baseSequence.rawValue &+ UInt64(index))
+            visit(sequence, form, field & ~ChunkHeader.erasedRow)
+        }
+    }
+
+    private func form(ofRow index: Int) -> JobForm? {
+        header.hasForms ? JobForm(rawValue: bytes[header.formsOffset + index]) : nil
     }
 
     private func digest(ofRow index: Int, in raw: UnsafeRawBufferPointer) -> Digest128? {

@@ -128,6 +128,9 @@ extension Header {
         [.refusedInJob])
     package static let jobID = Self("Wiber-Job-Id", .server,
         "The ID of a job in a queue.", [.refusedInJob])
+    package static let jobSubject = Self("Wiber-Job-Subject", .server,
+        "The subject of a delayed or dead job, which its queue stores under another one.",
+        [.refusedInJob])
     package static let jobSchedule = Self("Wiber-Schedule", .server,
         "The name of the queue's schedule that has added the job.", [.refusedInJob])
 
@@ -137,7 +140,8 @@ extension Header {
             + "\n[schedules of job queues](schedules.md).",
         [
             .schedules, .schedule, .scheduleTarget, .scheduleSource, .scheduleTimeToLive,
-            .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .jobID, .jobSchedule,
+            .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .jobID, .jobSubject,
+            .jobSchedule,
         ])
 
     // MARK: Dead letters

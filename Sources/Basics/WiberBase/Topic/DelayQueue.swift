@@ -11,17 +11,9 @@ public enum DelayQueue {
     public static let waitingPrefix = "waiting."
     /// The start of the subject of a message that the target has yet to copy.
     public static let duePrefix = "due."
-    /// The start of the subject of a job queue's schedule, which its name follows (decision 128).
-    public static let schedulePrefix = "schedule."
 
     /// Returns the name of a topic's queue, which may be too long to be valid.
     public static func name(for target: ByteString) -> ByteString { "\(namePrefix)\(target)" }
-
-    /// Returns the name of the schedule on a stored subject; `nil` for the subject of a job.
-    public static func scheduleName(in subject: some Collection<UInt8>) -> String? {
-        guard subject.starts(with: schedulePrefix.utf8) else { return nil }
-        return String(decoding: subject.dropFirst(schedulePrefix.utf8.count), as: UTF8.self)
-    }
 
     /// Returns the origin from which a topic copies its due messages.
     public static func origin(for target: ByteString) -> TopicConfiguration.Origin {
@@ -64,17 +56,17 @@ extension TopicConfiguration {
     /// Whether ``allOrigins`` is not empty.
     @inlinable public var copiesMessages: Bool { stream.copying.hasOrigins || stream.hasDelayQueue }
 
-    /// Whether the topic is the delay queue of a job queue, which also has its named schedules.
-    @inlinable public var holdsSchedules: Bool {
-        if let part = stream.queue?.part { return part == .delayed }
-        return isInert && storedSettings?.stream.queue?.part == .delayed
+    /// Copies the settings in which a delay queue follows its topic, except for the replicas.
+    public mutating func follow(_ owner: TopicConfiguration) {
+        placement = owner.placement
+        compression = owner.compression
+        replicaGoal = owner.replicaGoal
+        dedupWindow = owner.dedupWindow
     }
 
-    /// Whether the leader acts on the timers of messages.
-    @inlinable public var firesTimers: Bool { stream.allowsSchedules || stream.isDelayQueue }
-}
+    /// Whether the topic stores messages until they are due, as many as its disk takes.
+    @inlinable public var holdsDelayed: Bool { stream.isDelayQueue || isJobQueue }
 
-extension MessageBody {
-    /// Whether the message is a named schedule, if its topic holds schedules.
-    public var isSchedule: Bool { subject?.starts(with: DelayQueue.schedulePrefix.utf8) == true }
+    /// Whether the leader acts on the timers of messages.
+    @inlinable public var firesTimers: Bool { stream.allowsSchedules || holdsDelayed }
 }

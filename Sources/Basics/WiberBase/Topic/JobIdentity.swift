@@ -1,4 +1,4 @@
-/// The key and the ID that together name a job in all three topics of its queue (decision 125).
+/// The key and the ID that together name a job in all its forms (decision 125).
 public struct JobIdentity: Hashable, Sendable {
     /// The longest key, in bytes.
     public static let keyLengthMax = 255
@@ -23,10 +23,10 @@ public struct JobIdentity: Hashable, Sendable {
     }
 
     /// Returns the ID of a job whose publisher has given it none.
-    public static func generatedID(_ sequence: Sequence, isDelayed: Bool) -> [UInt8] {
+    public static func generatedID(_ sequence: Sequence) -> [UInt8] {
         var id: [UInt8] = []
-        id.reserveCapacity(22)
-        id.appendLiteral(isDelayed ? "@d" : "@")
+        id.reserveCapacity(21)
+        id.appendLiteral("@")
         id.appendDecimal(sequence.rawValue)
         return id
     }

@@ -1,13 +1,13 @@
-/// Finds the subject, the key and the ID of the jobs in one topic of a queue.
+/// Finds the subject, the key and the ID of the jobs in a queue's topic.
 public struct JobReader: Sendable {
     private static let dot = UInt8(ascii: ".")
 
-    /// The topic's part in its queue.
+    /// The queue's settings.
     public let queue: JobQueue
     /// The subject of a message that has none.
     public let ownSubject: [UInt8]
 
-    /// Creates the reader for a topic or its standby, or returns `nil` for an ordinary topic.
+    /// Creates the reader for a queue or its standby, or returns `nil` for an ordinary topic.
     public init?(_ topic: borrowing TopicConfiguration) {
         guard let queue = topic.stream.queue ?? topic.storedSettings?.stream.queue else {
             return nil
@@ -19,7 +19,9 @@ public struct JobReader: Sendable {
     /// Returns the identity of a stored message, or `nil` for a schedule or a remnant.
     public func identity(of body: MessageBody) -> JobIdentity? {
         guard let id = Self.id(of: body) else { return nil }
-        return withSubject(of: body) { key(in: $0).map { JobIdentity(key: $0, id: id) } }
+        var identity: JobIdentity?
+        withKey(of: body) { identity = JobIdentity(key: $0, id: id) }
+        return identity
     }
 
     /// Lends the ``JobIdentity/indexName`` of a stored message to `use`, if it is a job.
@@ -31,24 +33,51 @@ public struct JobReader: Sendable {
         _ use: (UnsafeRawBufferPointer) -> Void
     ) {
         guard let id = Self.id(of: body) else { return }
-        withIndexName(of: body, id: id, isStored: true, outcome: outcome, use)
+        withIndexName(of: body, id: id, outcome: outcome, use)
     }
 
     /// Lends the name of an ID under the key of a stored message or a publish, if it has a key.
     public func withIndexName(
         of body: MessageBody,
         id: UnsafeRawBufferPointer,
-        isStored: Bool,
         outcome: JobOutcome? = nil,
         _ use: (UnsafeRawBufferPointer) -> Void
     ) {
-        withSubject(of: body, isStored: isStored) { subject in
-            key(in: subject).map { JobIdentity.withName(key: $0, id: id, outcome, use) }
+        withKey(of: body) { JobIdentity.withName(key: $0, id: id, outcome, use) }
+    }
+
+    /// Lends the further names under which the subject index lists a stored message.
+    ///
+    /// These are the job's ``JobIdentity/indexName``, and for a ready job with a key its
+    /// ``listName(of:key:)``.
+    public func forEachAlias(of body: MessageBody, _ use: (UnsafeRawBufferPointer) -> Void) {
+        guard let id = Self.id(of: body) else { return }
+        withKey(of: body) { key in
+            JobIdentity.withName(key: key, id: id, nil, use)
+            guard !key.isEmpty, body.jobForm == nil else { return }
+            withUnsafeTemporaryAllocation(byteCount: key.count + 1, alignment: 1) { name in
+                name[0] = Self.dot
+                UnsafeMutableRawBufferPointer(rebasing: name[1...]).copyMemory(from: key)
+                use(UnsafeRawBufferPointer(rebasing: name[...key.count]))
+            }
         }
     }
 
+    /// Returns the name under which the subject index lists one key's jobs in one form, in order.
+    ///
+    /// For ready jobs, whose form is `nil`, it is a dot and the key.
+    public static func listName(of form: JobForm?, key: [UInt8]) -> [UInt8] {
+        form?.subject(key) ?? [dot] + key
+    }
+
     /// Returns the subject to which a stored job was published, or `nil` for a schedule.
-    public func subject(of body: MessageBody) -> [UInt8]? { withSubject(of: body) { Array($0) } }
+    public func subject(of body: MessageBody) -> [UInt8]? {
+        switch body.jobForm {
+        case nil: body.subject.map { Array($0) } ?? ownSubject
+        case .delayed, .dead: NATSHeaders.bytes(of: .jobSubject, in: body.headers)
+        case .schedule: nil
+        }
+    }
 
     /// Returns the key in the subject of a publish, or `nil` if it has no valid one.
     ///
@@ -72,35 +101,14 @@ public struct JobReader: Sendable {
         return id.flatMap { $0.count <= JobIdentity.idLengthMax ? $0 : nil }
     }
 
-    private func withSubject<Value>(
-        of body: MessageBody,
-        isStored: Bool = true,
-        _ use: (UnsafeRawBufferPointer) -> Value?
-    ) -> Value? {
-        guard isStored, queue.part == .delayed else {
-            return ownSubject.withUnsafeBytes { use(body.subject ?? $0) }
+    /// Lends the key of a job to `use`, unless the message is a schedule or has no valid key.
+    private func withKey(of body: MessageBody, _ use: (UnsafeRawBufferPointer) -> Void) {
+        if let subject = body.subject, let form = JobForm(subject: subject) {
+            if form != .schedule { use(UnsafeRawBufferPointer(rebasing: form.name(in: subject))) }
+            return
         }
-        guard let subject = body.subject,
-            subject.starts(with: DelayQueue.waitingPrefix.utf8)
-                || subject.starts(with: DelayQueue.duePrefix.utf8)
-        else { return nil }
-        return use(UnsafeRawBufferPointer(rebasing: subject.drop { $0 != Self.dot }.dropFirst()))
-    }
-}
-
-extension JobQueue {
-    /// Returns disjoint patterns for the jobs of a valid key in this topic, in the order of moves.
-    ///
-    /// For an empty key, they match all jobs. They never match a schedule.
-    public func filters(forKey key: some Collection<UInt8>) -> [[UInt8]] {
-        var patterns = [Array(">".utf8)]
-        if keyToken > 0, !key.isEmpty {
-            let last = Array(String(repeating: "*.", count: Int(keyToken) - 1).utf8) + Array(key)
-            patterns = [last, last + Array(".>".utf8)]
-        }
-        guard part == .delayed else { return patterns }
-        return [DelayQueue.waitingPrefix, DelayQueue.duePrefix].flatMap { prefix in
-            patterns.map { Array(prefix.utf8) + $0 }
+        ownSubject.withUnsafeBytes { own in
+            if let key = key(in: body.subject ?? own) { use(key) }
         }
     }
 }

@@ -103,10 +103,7 @@ extension TopicConfiguration {
     }
 
     /// The name of the topic that this one is a part of, and with which it must be moved.
-    public var owner: ByteString? {
-        let topic = intended
-        return topic.stream.queue?.part == .dead ? topic.queueName : topic.delayTarget
-    }
+    public var owner: ByteString? { intended.delayTarget }
 
     /// Whether Wiber has created the topic for its own use.
     public var isInternal: Bool { isHidden || name.starts(with: TopicKind.mqtt.namePrefix) }

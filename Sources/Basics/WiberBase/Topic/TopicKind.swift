@@ -15,10 +15,8 @@ public enum TopicKind: String, CaseIterable, Sendable {
     case delayQueue = "delayed"
     /// The topic that supervises an account's standby.
     case supervisor
-    /// The waiting, running and retrying jobs of a job queue.
+    /// A job queue.
     case queue
-    /// The dead jobs of a job queue.
-    case deadJobs = "dead"
 
     /// The start of the subjects of all key-value buckets.
     public static let keySubjectRoot = "$KV."
@@ -33,7 +31,6 @@ public enum TopicKind: String, CaseIterable, Sendable {
     public var namePrefix: String {
         switch self {
         case .plain, .supervisor, .queue: ""
-        case .deadJobs: JobQueue.deadPrefix.text
         case .keyValue: "KV_"
         case .objects: "OBJ_"
         case .mqtt: "$MQTT_"
@@ -74,7 +71,7 @@ public enum TopicKind: String, CaseIterable, Sendable {
             topic.allowsTimeToLive = true
             topic.stream.deniesDelete = true
         case .objects: topic.subjects = ["$O.\(name).C.>", "$O.\(name).M.>"]
-        case .plain, .mqtt, .delayQueue, .supervisor, .queue, .deadJobs: return
+        case .plain, .mqtt, .delayQueue, .supervisor, .queue: return
         }
         topic.allowsRollup = true
         topic.stream.discardsNew = true
@@ -86,7 +83,7 @@ extension TopicConfiguration {
     /// The topic's purpose.
     public var kind: TopicKind {
         if intended.delayTarget != nil { return .delayQueue }
-        if let part = intended.stream.queue?.part { return part == .dead ? .deadJobs : .queue }
+        if intended.isJobQueue { return .queue }
         return primary == nil ? TopicKind(name: name) : .supervisor
     }
 }

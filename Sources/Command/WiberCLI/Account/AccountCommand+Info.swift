@@ -38,6 +38,12 @@ extension AccountDetail {
             ("Topics", Units.count(topics)),
             ("Messages", Units.count(messages)), ("Size", Units.bytes(bytes)),
         ]
+        let used = (storage ?? []).map { use -> DetailSection.Row in
+            let scope =
+                use.replicas.map { "in topics with \(Units.count($0, "replica"))" }
+                ?? "counting every replica"
+            return ("Use of \(use.setting)", "\(use.share), \(scope) (\(use.percent)% full)")
+        }
         let exported = exports.map { share -> DetailSection.Row in
             let importers = share.accounts?.joined(separator: ", ") ?? "all accounts"
             return (share.type, "\(share.subject) to \(importers)")
@@ -47,7 +53,9 @@ extension AccountDetail {
                 "\(share.subject) from \(share.account) as \(share.localSubject)"
             return (share.type, source + (share.invalid ? " (INVALID)" : ""))
         }
-        var parts = [("Account " + Terminal.safe(name), usage), ("Limits", Self.rows(limits))]
+        var parts = [
+            ("Account " + Terminal.safe(name), usage + used), ("Limits", Self.rows(limits)),
+        ]
         parts += tiers.map {
             (
                 "Limits of topics with \(Units.count($0.replicas, "replica"))",

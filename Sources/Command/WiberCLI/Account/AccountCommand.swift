@@ -29,6 +29,9 @@ struct AccountCommand: ParsableCommand {
                 This needs a user who oversees the cluster. An account is NOT CONFIGURED if it was \
                 removed from the configuration and still has topics.
 
+                SIZE counts each message once. LIMIT USED shows the fullest limit on storage, which \
+                counts each message once for every replica.
+
                 Examples:
                   wiber account ls
                   wiber account ls --json
@@ -43,9 +46,9 @@ struct AccountCommand: ParsableCommand {
                 let api = try ManagementClient(servers: client.serverWithAccount)
                 let reply = try await api.call(API.cluster.accounts)
                 guard client.output == .text else { return Terminal.say(reply.text) }
-                let heading = ["ACCOUNT", "TOPICS", "MESSAGES", "SIZE", "STATUS"]
+                let heading = ["ACCOUNT", "TOPICS", "MESSAGES", "SIZE", "LIMIT USED", "STATUS"]
                 Table(
-                    columns: [.text, .number, .number, .number, .label],
+                    columns: [.text, .number, .number, .number, .number, .label],
                     rows: [heading] + (try reply.value.map(\.row))
                 ).print()
             }
@@ -55,10 +58,17 @@ struct AccountCommand: ParsableCommand {
 
 extension AccountSummary {
     fileprivate var row: [String] {
-        let kind = system ? "system" : jetstream ? "ok" : "no JetStream"
+        let fullest = storage?.max { $0.percent < $1.percent }
+        let fill = fullest.flatMap { $0.isAlmostFull ? "\($0.percent)% FULL" : nil }
+        let kind = system ? "system" : jetstream ? fill ?? "ok" : "no JetStream"
         return [
             name, Units.count(topics), Units.count(messages), Units.bytes(bytes),
-            configured ? kind : "NOT CONFIGURED",
+            fullest?.share ?? "-", configured ? kind : "NOT CONFIGURED",
         ]
     }
+}
+
+extension AccountStorage {
+    /// The use and the limit, such as `3 MiB of 6 MiB`.
+    var share: String { "\(Units.bytes(usedBytes)) of \(Units.bytes(limitBytes))" }
 }

@@ -121,30 +121,20 @@ struct BackupCommand: AsyncParsableCommand {
         var run = BackupOperation(client: api, target: target) { report.show($0) }
         run.users = users
         let saved = try await run.run(names, areOptional: topics.isEmpty)
-        let doubts = run.unsettled.map {
-            "The dead jobs of queue \($0) were canceled or retried without a pause, so the backup"
-                + " may lack a job that died and was retried during its capture. Repeat the backup."
-        }
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         if run.users.savedCount > 0 { summary.add("Backed up", users: run.users.savedCount) }
-        summary.add(lacking: skipped + doubts + run.users.omissions)
+        summary.add(lacking: skipped + run.users.omissions)
         if isStream {
             Terminal.printError(summary.text)
         } else {
             say(summary)
         }
-        if try isComplete(skipped: skipped + run.users.omissions, doubts: doubts) {
+        if topics.isEmpty, skipped.isEmpty, run.users.omissions.isEmpty {
             await record(ofAllAccounts: coversAll, api)
         }
-    }
-
-    /// Returns whether a written backup lacks nothing, or exits with status 2 if it may lack a job.
-    func isComplete(skipped: [String], doubts: [String]) throws -> Bool {
-        guard doubts.isEmpty else { throw ExitCode(2) }
-        return topics.isEmpty && skipped.isEmpty
     }
 
     /// Tells the cluster about a complete backup, for `backup_max_age`.

@@ -174,6 +174,10 @@ struct RestoreCommand: AsyncParsableCommand {
                 )
             }
             for queue in run.incompleteQueues { Terminal.printError(Self.incompleteNote(queue)) }
+            for queue in run.renamedQueues { Terminal.printError(Self.renamedNote(queue)) }
+            for queue in run.formerQueues.sorted() {
+                Terminal.printError(Self.formerQueueNote(queue))
+            }
             for topic in run.alreadyRestored {
                 Terminal.printError(
                     "Skipped topic \(topic), which was already restored from this backup."
@@ -221,8 +225,25 @@ struct RestoreCommand: AsyncParsableCommand {
 
     private static func incompleteNote(_ queue: TopicName) -> String {
         Terminal.safe(
-            "Queue \(queue) is incomplete, because its consumer or one of its topics was not"
-                + " restored. Once it is active, run `wiber queue add \(queue.name)` with its settings."
+            "Queue \(queue) is incomplete, because its consumer was not restored. Once it is"
+                + " active, run `wiber queue add \(queue.name)` with its retry settings."
+        )
+    }
+
+    private static func renamedNote(_ queue: TopicName) -> String {
+        Terminal.safe(
+            "Any schedules of queue \(queue) are paused, and keep their old subjects. To use one,"
+                + " give it a new subject with `wiber schedule add`, and then resume it."
+        )
+    }
+
+    private static func formerQueueNote(_ queue: TopicName) -> String {
+        let name = queue.name
+        return Terminal.safe(
+            "Warning: \(queue) was a job queue of an earlier build, and is no longer one. Its"
+                + " delayed jobs and schedules will not run. The backup has it as the ordinary"
+                + " topics \(name), \(DelayQueue.name(for: name)) and DEAD_\(name). Create a new"
+                + " queue with `wiber queue add`, and add those jobs and schedules again."
         )
     }
 

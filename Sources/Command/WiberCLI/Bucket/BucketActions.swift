@@ -45,9 +45,17 @@ struct BucketActions {
     func describe(_ name: String) async throws {
         try await with(name) { bucket in
             let status = try await bucket.status()
+            let jetStream = bucket.topic.jetStream
+            var report = status.report
+            if jetStream.client.server.isWiber {
+                report.diskBytes = client.topicReport(named: report.topic)?.disk?.totalBytes
+            }
             switch client.output {
-            case .json: Terminal.printJSON(status.report)
-            case .text: DetailSection.print(Self.sections(status, in: bucket.topic.jetStream))
+            case .json: Terminal.printJSON(report)
+            case .text:
+                DetailSection.print(
+                    Self.sections(status, diskBytes: report.diskBytes, in: jetStream)
+                )
             }
         }
     }
@@ -103,7 +111,11 @@ struct BucketActions {
         bucket.configuration.replicas ?? 1 == 1 && jetStream.client.server.cluster.count > 1
     }
 
-    private static func sections(_ bucket: Bucket.Status, in jetStream: JetStream) -> [[String]] {
+    private static func sections(
+        _ bucket: Bucket.Status,
+        diskBytes: UInt64?,
+        in jetStream: JetStream
+    ) -> [[String]] {
         let (hasKeys, settings) = (bucket.kind == .keyValue, bucket.configuration)
         let history = bucket.topic.configuration.maxMessagesPerSubject
         let configuration: [DetailSection.Row] = [
@@ -127,6 +139,7 @@ struct BucketActions {
             ("Leader", bucket.topic.leader),
             ("Messages", Units.count(bucket.messages)),
             ("Size", Units.bytes(bucket.bytes)),
+            ("Size on disk", diskBytes.map { Units.bytes($0) }),
             ("Last revision", hasKeys ? Units.count(bucket.lastRevision) : nil),
         ]
         return [

@@ -18,7 +18,8 @@ extension ConsumerCommand {
             discussion: """
                 Each dead letter is appended to the consumer's topic again, and is then deleted \
                 from the dead-letter topic. Other consumers that keep their position skip the new \
-                message. It is safe to interrupt the command, and to run it again.
+                message. It is safe to interrupt the command, and to run it again. For a job \
+                queue, it retries the dead jobs, as `wiber job retry --state dead` does.
 
                 Examples:
                   wiber consumer redrive orders billing
@@ -58,7 +59,7 @@ extension ConsumerCommand {
                 switch client.output {
                 case .json:
                     Terminal.printJSON(Totals(redriven: total.redriven, skipped: total.skipped))
-                case .text: Terminal.say(Terminal.safe(summary(total, source: redrive.source)))
+                case .text: Terminal.say(Terminal.safe(summary(of: redrive)))
                 }
             }
         }
@@ -81,7 +82,12 @@ extension ConsumerCommand {
             }
         }
 
-        private func summary(_ total: RedriveResponse, source: String) -> String {
+        private func summary(of redrive: Redrive) -> String {
+            let total = redrive.total
+            let source = redrive.source
+            guard !redrive.isQueue else {
+                return "Retried \(Units.count(total.redriven, "dead job")) in queue \(source)."
+            }
             let sent = Units.count(total.redriven, "dead letter")
             let matching = sequence != nil || subject != nil ? " matching" : ""
             guard total.redriven > 0 || total.skipped > 0 else {

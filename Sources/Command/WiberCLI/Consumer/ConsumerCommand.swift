@@ -105,7 +105,7 @@ struct ConsumerCommand: ParsableCommand {
             }
         }
 
-        private static func end(_ text: String) throws -> Timestamp {
+        static func end(_ text: String) throws -> Timestamp {
             guard let end = ConsumerRequest.pauseEnd(text) else {
                 throw ValidationError(
                     "Use a duration such as 15m, or a future time such as 2030-01-31T08:00:00Z."

@@ -6,7 +6,7 @@ import WiberNodeClient
 struct JobsDemo: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "jobs",
-        abstract: "Run a job queue with delay, order by key and dead letters through a failover.",
+        abstract: "Run a job queue with delay, order by key and retries through a failover.",
         discussion: """
             Starts three nodes on free ports, and removes them and their data at the end. The \
             demo exits with status 1 if a job is lost, early or out of order.
@@ -18,6 +18,7 @@ struct JobsDemo: AsyncParsableCommand {
 
     private static let (bill, ship, remind) = ("bill Alice", "ship to Alice", "remind Alice")
     private static let failing = "bill Bob"
+    private static let failingID = "bill-7"
 
     func run() async throws {
         try DemoCommand.say("Starting three nodes.")
@@ -35,7 +36,7 @@ struct JobsDemo: AsyncParsableCommand {
         try DemoCommand.say(
             """
             1. Create a queue whose key is the customer, and add three jobs.
-            A job gets three attempts, and then becomes a dead letter.
+            A job gets three attempts, and is then dead.
             """
         )
         try demo.wiber(
@@ -52,9 +53,9 @@ struct JobsDemo: AsyncParsableCommand {
             "--ack-wait",
             "10s"
         )
-        try demo.wiber("pub", "jobs.alice", bill)
-        try demo.wiber("pub", "jobs.alice", ship)
-        try demo.wiber("pub", "jobs.bob", failing)
+        try demo.wiber("job", "add", "jobs", bill, "--key", "alice")
+        try demo.wiber("job", "add", "jobs", ship, "--key", "alice")
+        try demo.wiber("job", "add", "jobs", failing, "--key", "bob", "--id", failingID)
         try demo.wiber("job", "ls", "jobs")
         try await demo.waitUntilHealthy()
     }
@@ -78,7 +79,17 @@ struct JobsDemo: AsyncParsableCommand {
         try DemoCommand.step(
             "3. Add a reminder that is due in two seconds, and kill the queue's leader, \(leader.name)."
         )
-        try demo.wiber("pub", "jobs.alice", remind, "--delay", "2s", expecting: "Delayed")
+        try demo.wiber(
+            "job",
+            "add",
+            "jobs",
+            remind,
+            "--key",
+            "alice",
+            "--delay",
+            "2s",
+            expecting: "Delayed"
+        )
         try demo.kill([leader])
         let survivors = demo.cluster.nodes.filter { $0.name != leader.name }
         let successor = try await demo.leader(of: "jobs", among: survivors)
@@ -88,7 +99,7 @@ struct JobsDemo: AsyncParsableCommand {
 
     private static func finish(_ workers: Consumer, _ demo: DemoSession) async throws {
         try DemoCommand.step("4. The workers go on. Bob's job fails at every attempt.")
-        let failed = try workers.topic.jetStream.topic("DEAD_jobs")
+        let failed = try workers.topic.jetStream.queue("jobs").job(failingID, key: "bob")
         var done: [TopicMessage] = []
         try await demo.cluster.wait(for: "all jobs to end") { () async throws -> Bool? in
             if let job = try await workers.next(within: .milliseconds(500)) {
@@ -96,7 +107,7 @@ struct JobsDemo: AsyncParsableCommand {
                 if job.payload.text != failing { done.append(job) }
             }
             guard done.count >= 2 else { return nil }
-            return try await failed.info().messages == 1 ? true : nil
+            return try await failed.status().state == .dead ? true : nil
         }
         guard done.map(\.payload.text) == [ship, remind], let due = done[1].due, done[1].time >= due
         else {
@@ -104,7 +115,7 @@ struct JobsDemo: AsyncParsableCommand {
         }
         try demo.wiber("job", "ls", "jobs", "--state", "dead")
         try DemoCommand.say(
-            "Alice's jobs ran in order, and the reminder ran once it was due. Bob's is a dead letter."
+            "Alice's jobs ran in order, and the reminder ran once it was due. Bob's job is dead."
         )
     }
 

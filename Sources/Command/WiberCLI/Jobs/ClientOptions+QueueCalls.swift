@@ -1,8 +1,17 @@
 import WiberJetStream
+import WiberManagementAPI
+import WiberNodeClient
 import WiberOperations
 import WiberTerminal
 
 extension ClientOptions {
+    /// Returns a topic's report, for the details that the JetStream API lacks.
+    ///
+    /// A failure yields `nil`, because a user may lack the permission for these details.
+    func topicReport(named name: String) -> TopicReport? {
+        try? TopicReport(json: TopicClient(servers: server).topicJSON(name))
+    }
+
     /// Sends a request about a queue, and prints the response as JSON or with `print`.
     ///
     /// `check` can turn a response into the command's failure.

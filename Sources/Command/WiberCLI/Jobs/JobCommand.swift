@@ -1,7 +1,9 @@
 import ArgumentParser
 import WiberBase
 import WiberClient
+import WiberJSON
 import WiberJetStream
+import WiberManagementAPI
 import WiberNodeClient
 import WiberOperations
 import WiberTerminal
@@ -10,16 +12,20 @@ import WiberTerminal
 struct JobCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "job",
-        abstract: "List, inspect, cancel and retry the jobs of a queue.",
+        abstract: "Add, list, inspect and change the jobs of a queue.",
         discussion: """
-            A job is named by its ID, which `wiber pub` prints, and by its key if the queue has keys.
+            A job is named by its ID, which `wiber job add` prints, and by its key if the queue \
+            has keys.
 
             Examples:
+              wiber job add mail "Ada" --key acme --id welcome-42
               wiber job ls mail --state dead
               wiber job info mail welcome-42 --key acme
               wiber job retry mail welcome-42 --key acme
             """,
-        subcommands: [List.self, Info.self, Cancel.self, Retry.self]
+        subcommands: [
+            Add.self, List.self, Info.self, Retry.self, Reschedule.self, Cancel.self, Erase.self,
+        ]
     )
 
     /// The arguments that name a job.
@@ -28,17 +34,27 @@ struct JobCommand: ParsableCommand {
         @Argument(help: "The job's ID.") var id: String
         @Option(help: "The job's key, if the queue has keys.") var key: String?
 
-        func call(_ endpoint: Endpoint) throws -> QueueCall<JobStatus> {
-            try .job(endpoint, id, key: key, in: queue)
+        var job: Name { Name(queue: queue, id: id, key: key) }
+    }
+
+    /// The name of one job.
+    struct Name {
+        let queue: String
+        let id: String
+        let key: String?
+
+        func call(_ endpoint: Endpoint, delay: Delay? = nil) throws -> QueueCall<JobStatus> {
+            try .job(endpoint, id, key: key, in: queue, delay: delay)
         }
 
+        var text: String { "job '\(id)'\(key.map { " with the key \($0)" } ?? "")" }
+
         func absence(_ job: JobStatus) -> String {
-            let name = "job '\(id)'\(key.map { " with the key \($0)" } ?? "")"
             if job.isRemoved {
-                return "Queue \(queue) had the \(name), which may have run. It was purged, expired"
+                return "Queue \(queue) had the \(text), which may have run. It was purged, expired"
                     + " as a dead job, or ended while a disk was full."
             }
-            return "Queue \(queue) knows no \(name). It forgets a finished job after its"
+            return "Queue \(queue) knows no \(text). It forgets a finished job after its"
                 + " deduplication window, and sooner after a purge or a full disk."
         }
 
@@ -48,11 +64,12 @@ struct JobCommand: ParsableCommand {
         }
     }
 
-    struct List: AsyncParsableCommand {
-        enum State: String, CaseIterable, ExpressibleByArgument {
-            case delayed, waiting, running, retrying, dead
-        }
+    /// The states by which jobs can be selected.
+    enum State: String, CaseIterable, ExpressibleByArgument {
+        case delayed, waiting, running, retrying, dead
+    }
 
+    struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls",
             abstract: "List the jobs in one state, oldest first.",
@@ -122,91 +139,64 @@ struct JobCommand: ParsableCommand {
             abstract: "Show a job's state, attempts and last error.",
             discussion: """
                 The state is delayed, waiting, running, retrying, canceling, dead, done or canceled. \
-                It is unknown if the queue never had the job, or no longer remembers it.
+                It is unknown if the queue never had the job, or no longer remembers it. A job \
+                that is done or canceled no longer has a payload.
 
                 Examples:
                   wiber job info mail welcome-42 --key acme
+                  wiber job info mail welcome-42 --key acme --payload
                   wiber job info reports @17 --json
                 """,
             aliases: ["status"]
         )
 
         @OptionGroup var names: Names
+        @Flag(help: "Also show the job's headers and payload.") var payload = false
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            try await client.show(names.call(.jobInfo)) { job in
-                let title = "Job \(Terminal.safe(names.id)) in queue \(names.queue)"
-                DetailSection.print([DetailSection.lines(title, JobText.rows(of: job))])
-                if job.state == .unknown { Terminal.say("\n" + names.absence(job)) }
+            try await client.guarded {
+                let (job, message) = try await client.connected(as: "job", read)
+                switch client.output {
+                case .text: print(job, message)
+                case .json: printJSON(job, message)
+                }
             }
         }
-    }
 
-    struct Cancel: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "cancel",
-            abstract: "Delete a job, so that it gets no further attempt.",
-            discussion: """
-                A running job is not interrupted, and is done if its worker acknowledges it. The \
-                command exits with status 1 if the job is unknown or already done. It is safe to \
-                repeat.
-
-                Examples:
-                  wiber job cancel mail welcome-42 --key acme
-                """
-        )
-
-        @OptionGroup var names: Names
-        @OptionGroup var confirmation: Confirmation
-        @OptionGroup var client: ClientOptions
-
-        func run() async throws {
-            let id = names.id
-            try confirmation.ask(
-                to: "cancel job \(id) in queue \(names.queue)",
-                output: client.output
-            )
-            try await client.show(names.call(.jobCancel), check: check) { job in
-                Terminal.say(
-                    job.state == .canceling
-                        ? "Job \(id) is running. It may finish, but gets no further attempt."
-                        : "Canceled job \(id)."
+        private func read(with server: WiberClient) async throws -> (JobStatus, StoredMessage?) {
+            let call = try names.job.call(.jobInfo)
+            // The job may end between the requests, and the later status then explains that.
+            let message =
+                payload
+                ? try await QueueCall.message(
+                    ofJob: names.id,
+                    key: names.key,
+                    in: names.queue,
+                    with: server
                 )
+                : nil
+            return (try await call.send(with: server), message)
+        }
+
+        private func print(_ job: JobStatus, _ message: StoredMessage?) {
+            let title = "Job \(Terminal.safe(names.id)) in queue \(names.queue)"
+            DetailSection.print([DetailSection.lines(title, JobText.rows(of: job))])
+            if let message {
+                Terminal.say("\n" + JobText.contents(of: message))
+            } else if job.state == .unknown {
+                Terminal.say("\n" + names.job.absence(job))
+            } else if payload, job.state == .done || job.state == .canceled {
+                Terminal.say("\nThe job is \(job.state.rawValue), so its payload is deleted.")
             }
         }
 
-        private func check(_ job: JobStatus) throws {
-            try names.requireKnown(job)
-            guard job.state == .done else { return }
-            throw ClientError.failed(
-                .badState,
-                "Cannot cancel job \(names.id): it is already done."
-            )
-        }
-    }
-
-    struct Retry: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "retry",
-            abstract: "Make a job due now, or send a dead job back.",
-            discussion: """
-                The order and the limits of the job's key still apply. A dead job starts a new \
-                count of attempts. A running or finished job cannot be retried. To send all dead \
-                jobs back, use `wiber consumer redrive QUEUE workers`.
-
-                Examples:
-                  wiber job retry mail welcome-42 --key acme
-                """
-        )
-
-        @OptionGroup var names: Names
-        @OptionGroup var client: ClientOptions
-
-        func run() async throws {
-            try await client.show(names.call(.jobRetry), check: names.requireKnown) { _ in
-                Terminal.say("Job \(names.id) is due now.")
-            }
+        private func printJSON(_ job: JobStatus, _ message: StoredMessage?) {
+            let status = JSONObject(JobStatus.table.encode(job))?.fields ?? []
+            let contents = message.flatMap { JSONObject($0.json) }?.fields
+                .filter { ["headers", "data", "data_base64"].contains($0.name) }
+            let all = JSONObject(fields: status + (contents ?? []))
+            Terminal.say(String(decoding: all.bytes, as: UTF8.self))
         }
     }
 }

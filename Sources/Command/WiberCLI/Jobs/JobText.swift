@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJetStream
+import WiberManagementAPI
 import WiberTerminal
 
 /// Describes jobs and their counts.
@@ -7,8 +8,10 @@ enum JobText {
     /// A time as its distance from now: `in 5m`, `12s ago`.
     static func relative(_ time: Timestamp) -> String {
         let seconds = Units.secondsUntil(time.rfc3339)
-        let span = Units.age(seconds: UInt64(abs(seconds)))
-        return seconds > 0 ? "in \(span)" : "\(span) ago"
+        guard seconds > 0 else { return "\(Units.age(seconds: UInt64(-seconds))) ago" }
+        // Rounding down would show a delay of two hours as one hour.
+        let unit = [86_400.0, 3_600, 60].first { seconds >= $0 } ?? 1
+        return "in \(Units.age(seconds: UInt64((seconds / unit).rounded() * unit)))"
     }
 
     static func exact(_ time: Timestamp) -> String {
@@ -43,6 +46,17 @@ enum JobText {
             (isLeased ? "Lease ends" : "Due", job.next.map(exact)),
             ("Last error", error(of: job)),
         ]
+    }
+
+    /// The headers and the payload, which is in Base64 if it is not UTF-8.
+    static func contents(of message: StoredMessage) -> String {
+        let headers = MessagePrinter.headerLines(message).map { "  " + Terminal.safe($0) }
+        let lines = message.data.flatMap { $0.isEmpty ? nil : $0.utf8 }?
+            .split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+            .map { Terminal.safe(String(decoding: $0, as: UTF8.self)) }
+        let payload = (lines ?? [MessagePrinter.oneLine(message.payload)]).map { "  " + $0 }
+        let start = headers.isEmpty ? [] : ["Headers"] + headers + [""]
+        return (start + ["Payload"] + payload).joined(separator: "\n")
     }
 
     static func table(of jobs: [JobStatus]) -> Table {

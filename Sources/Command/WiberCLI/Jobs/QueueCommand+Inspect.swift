@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberBase
 import WiberClient
+import WiberJSON
 import WiberJetStream
 import WiberManagementAPI
 import WiberNodeClient
@@ -8,12 +9,37 @@ import WiberOperations
 import WiberTerminal
 
 extension QueueCommand {
+    /// The counts of a queue, with the details that the user's permissions allow.
+    private struct Overview {
+        let info: QueueInfo
+        let bytes, diskBytes: UInt64?
+        let isPaused: Bool?
+
+        init(of name: String, topic: TopicReport?, with server: WiberClient) async throws {
+            info = try await QueueCall.info(of: name).send(with: server)
+            bytes = topic?.bytes
+            diskBytes = topic?.disk?.totalBytes
+            let workers = try? await ConsumerClient(server)
+                .info(topic: name, consumer: JobQueue.consumerName.text)
+            isPaused = workers.map { $0.pausedUntil != nil }
+        }
+
+        var json: String {
+            var object = JSONObject(QueueInfo.table.encode(info)) ?? JSONObject()
+            if let isPaused { object.set("paused", isPaused) }
+            if let bytes { object.set("bytes", bytes) }
+            if let diskBytes { object.set("disk_bytes", diskBytes) }
+            return String(decoding: object.bytes, as: UTF8.self)
+        }
+    }
+
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls",
             abstract: "List the queues, and count their jobs.",
             discussion: """
-                OLDEST is the time of the oldest job that is waiting, running or retrying.
+                OLDEST is the time of the oldest job that is waiting, running or retrying. SIZE is the \
+                size of the stored jobs, and DISK is the size of one replica on disk.
 
                 Examples:
                   wiber queue ls
@@ -36,7 +62,7 @@ extension QueueCommand {
         }
 
         private func list(_ topics: [TopicReport], _ server: WiberClient) async throws {
-            var queues: [QueueInfo] = []
+            var queues: [Overview] = []
             var missing: [(name: String, failure: APIFailure)] = []
             for topic in topics {
                 if let reason = topic.inertReason {
@@ -46,7 +72,7 @@ extension QueueCommand {
                     continue
                 }
                 do {
-                    queues.append(try await QueueCall.info(of: topic.name).send(with: server))
+                    queues.append(try await Overview(of: topic.name, topic: topic, with: server))
                 } catch {
                     guard let failure = ClientError(reporting: error)?.failure else { throw error }
                     if failure.code != .noTopic { missing.append((topic.name, failure)) }
@@ -60,26 +86,29 @@ extension QueueCommand {
             throw ClientError.failed(failure.code, "The list lacks \(names). \(failure.error)")
         }
 
-        private func print(_ queues: [QueueInfo]) {
+        private func print(_ queues: [Overview]) {
             guard client.output == .text else {
-                let texts = queues.map {
-                    String(decoding: QueueInfo.table.encode($0), as: UTF8.self)
-                }
-                return Terminal.say("[\(texts.joined(separator: ","))]")
+                return Terminal.say("[\(queues.map(\.json).joined(separator: ","))]")
             }
             guard !queues.isEmpty else {
                 return Terminal.say("There are no queues. Create one with `wiber queue add NAME`.")
             }
             let heading = [
-                "QUEUE", "DELAYED", "WAITING", "RUNNING", "RETRYING", "DEAD", "SCHEDULES", "OLDEST",
+                "QUEUE", "DELAYED", "WAITING", "RUNNING", "RETRYING", "DEAD", "SCHEDULES", "SIZE",
+                "DISK", "OLDEST", "STATUS",
             ]
             let rows = queues.map { queue -> [String] in
-                let counts = JobText.rows(of: queue.jobs).compactMap(\.value)
-                let oldest = queue.oldest.map(JobText.relative) ?? "-"
-                return [queue.name] + counts + [Units.count(queue.schedules), oldest]
+                let info = queue.info
+                let counts = JobText.rows(of: info.jobs).compactMap(\.value)
+                let details: [String?] = [
+                    Units.count(info.schedules), queue.bytes.map { Units.bytes($0) },
+                    queue.diskBytes.map { Units.bytes($0) }, info.oldest.map(JobText.relative),
+                    queue.isPaused.map { $0 ? "PAUSED" : "ok" },
+                ]
+                return [info.name] + counts + details.map { $0 ?? "-" }
             }
             Table(
-                columns: [.text, .number, .number, .number, .number, .number, .number, .label],
+                columns: [.text] + Array(repeating: .number, count: 8) + [.label, .label],
                 rows: [heading] + rows
             ).print()
         }
@@ -90,7 +119,7 @@ extension QueueCommand {
             commandName: "info",
             abstract: "Count a queue's jobs in each state, and show its settings.",
             discussion: """
-                The last line says why jobs are or are not starting. The JSON has only the counts.
+                The last line says why jobs are or are not starting. The JSON omits the settings.
 
                 Examples:
                   wiber queue info mail
@@ -102,16 +131,11 @@ extension QueueCommand {
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            try await client.show(.info(of: queue)) { info in
-                let rows: [DetailSection.Row] = [
-                    ("Key", info.keyToken == 0 ? "none" : "subject:\(info.keyToken)"),
-                    ("Schedules", Units.count(info.schedules)),
-                    ("Oldest job", info.oldest.map(JobText.exact)),
-                ]
-                DetailSection.print([
-                    DetailSection.lines("Queue \(queue)", rows),
-                    DetailSection.lines("Jobs", JobText.rows(of: info.jobs)),
-                ])
+            try await client.guarded {
+                try await client.connected(as: "queue") { server in
+                    let topic = client.topicReport(named: queue)
+                    print(try await Overview(of: queue, topic: topic, with: server))
+                }
             }
             guard client.output == .text else { return }
             do {
@@ -121,6 +145,24 @@ extension QueueCommand {
                 let reason = ClientError(reporting: error)?.failure.error ?? "\(error)"
                 Terminal.printError(Terminal.safe("Cannot show the settings. \(reason)"))
             }
+        }
+
+        private func print(_ overview: Overview) {
+            guard client.output == .text else { return Terminal.say(overview.json) }
+            let info = overview.info
+            let pause = "yes. Resume it with `wiber queue resume \(queue)`."
+            let rows: [DetailSection.Row] = [
+                ("Paused", overview.isPaused == true ? pause : nil),
+                ("Key", info.keyToken == 0 ? "none" : "subject:\(info.keyToken)"),
+                ("Schedules", Units.count(info.schedules)),
+                ("Oldest job", info.oldest.map(JobText.exact)),
+                ("Size", overview.bytes.map { Units.bytes($0) }),
+                ("Size on disk", overview.diskBytes.map { Units.bytes($0) }),
+            ]
+            DetailSection.print([
+                DetailSection.lines("Queue \(queue)", rows),
+                DetailSection.lines("Jobs", JobText.rows(of: info.jobs)),
+            ])
         }
 
         private func printSettings(_ setup: QueueSetup) async throws {

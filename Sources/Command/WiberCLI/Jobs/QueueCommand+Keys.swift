@@ -1,5 +1,10 @@
 import ArgumentParser
+import WiberBase
+import WiberClient
+import WiberConsumer
 import WiberJetStream
+import WiberManagementAPI
+import WiberNodeClient
 import WiberOperations
 import WiberTerminal
 
@@ -45,13 +50,60 @@ extension QueueCommand {
         }
     }
 
+    struct Keys: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "keys",
+            abstract: "Show the keys with the largest backlogs, and what holds them back.",
+            discussion: """
+                The first table has the ten keys with the most waiting jobs. HELD BY names the limit \
+                that keeps a key from its next turn. A key without one waits only for its turn, or \
+                for a worker. A second table has the keys that are paused or have their own limits.
+
+                A key that has only delayed or dead jobs is not listed. `wiber queue key info` counts \
+                the jobs of any key.
+
+                Examples:
+                  wiber queue keys mail
+                  wiber queue keys mail --json
+                """
+        )
+
+        @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded { try await client.connected(as: "queue", show) }
+        }
+
+        private func show(with server: WiberClient) async throws {
+            let report: KeyReport
+            do {
+                report = try await QueueCall.keys(of: queue).send(with: server)
+            } catch ClientError.failed(.noConsumer, let text) {
+                // An inert copy runs no consumers, even if it has them.
+                let reason = client.topicReport(named: queue)?.inertReason
+                throw ClientError.failed(reason == nil ? .noConsumer : .badState, reason ?? text)
+            }
+            let workers = try await ConsumerClient(server)
+                .info(topic: queue, consumer: JobQueue.consumerName.text)
+            guard workers.info.configuration.keySource != nil else {
+                throw ClientError.failed(
+                    .badState,
+                    "Queue \(queue) has no keys. Create a queue with `wiber queue add NAME --key subject:2`."
+                )
+            }
+            KeyReportText(report, of: .queue(queue), isPaused: workers.pausedUntil != nil)
+                .print(as: client.output)
+        }
+    }
+
     struct Key: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "key",
             abstract: "Inspect, pause, resume or limit one key, such as a tenant.",
             discussion: """
-                `wiber consumer keys QUEUE workers` lists the keys that have the largest backlogs, \
-                and those that are paused or limited.
+                `wiber queue keys` lists the keys that have the largest backlogs, and those that \
+                are paused or limited.
 
                 Examples:
                   wiber queue key pause mail acme

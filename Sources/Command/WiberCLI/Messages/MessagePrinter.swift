@@ -91,7 +91,7 @@ enum MessagePrinter {
         }
     }
 
-    private static func headerLines(_ message: StoredMessage) -> [String] {
+    static func headerLines(_ message: StoredMessage) -> [String] {
         var headers = message.headers ?? [:]
         // The text protocol stores an ID without the header that NATS clients use for it.
         if let id = message.id, headers[Header.id.description] == nil {

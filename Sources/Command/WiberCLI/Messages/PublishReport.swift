@@ -42,7 +42,7 @@ struct PublishReport {
 
     mutating func delayed(id: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already delayed" : "Delayed"
-        let job = isQueue ? messageID ?? "@d\(id)" : nil
+        let job = isQueue ? messageID ?? "@\(id)" : nil
         print(
             job.map { isDuplicate ? duplicate($0) : "Delayed job \($0) in queue \(topic)." }
                 ?? "\(outcome) for topic \(topic) with ID \(id).",
@@ -62,7 +62,9 @@ struct PublishReport {
         print(
             count == 0
                 ? "Nothing was stored: standard input had no lines."
-                : "Stored \(Plural.of(count, "message")) in topic \(topic), up to sequence \(last).",
+                : isQueue
+                    ? "Stored \(Plural.of(count, "job")) in queue \(topic), up to job @\(last)."
+                    : "Stored \(Plural.of(count, "message")) in topic \(topic), up to sequence \(last).",
             Output(stored: count, lastSequence: last)
         )
     }

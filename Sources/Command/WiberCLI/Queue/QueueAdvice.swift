@@ -15,9 +15,16 @@ struct QueueAdvice {
             $0 == "*" || $0 == ">" ? "test" : $0
         }
         let key = sample.indices.contains(keyToken - 1) ? " --key \(sample[keyToken - 1])" : ""
+        // The subject is needed only if the key does not complete it.
+        let own = Self.tokens(of: pattern).enumerated().filter { $0.offset != keyToken - 1 }
+        let isComplete =
+            keyToken == 0
+            ? topic.subjects.contains { !$0.utf8.contains(where: "*>".utf8.contains) }
+            : !own.contains { $0.element == "*" || $0.element == ">" }
+        let place = isComplete ? key : " --subject \(sample.joined(separator: "."))"
         let lines = [
             "Queue \(name) is ready. Try it:",
-            "  wiber pub \(sample.joined(separator: ".")) hello --id job-1",
+            "  wiber job add \(name) hello --id job-1\(place)",
             "  wiber consumer next \(name) \(JobQueue.consumerName)",
             "  wiber job info \(name) job-1\(key)",
         ]

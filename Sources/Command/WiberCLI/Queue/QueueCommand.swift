@@ -8,29 +8,33 @@ import WiberTerminal
 struct QueueCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "queue",
-        abstract: "Create, inspect, change and delete job queues.",
+        abstract: "Create, inspect, change, pause and delete job queues.",
         discussion: """
             A queue gives each job to one worker, retries a failed job, and keeps a job that has \
             used all its attempts. Any NATS client can publish jobs, and can pull them from the \
-            consumer `workers`. `wiber consumer pause QUEUE workers` pauses a whole queue.
+            consumer `workers`.
 
             Examples:
               wiber queue add mail --key subject:2
               wiber queue edit mail --attempts 5
             """,
         subcommands: [
-            List.self, Info.self, Create.self, Edit.self, Key.self, Purge.self, Delete.self,
+            List.self, Info.self, Create.self, Edit.self, Pause.self, Resume.self, Keys.self,
+            Key.self, Purge.self, Delete.self,
         ]
     )
 
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
-            abstract: "Create a job queue with replicas, retries and dead letters.",
+            abstract: "Create a job queue with replicas and retries.",
             discussion: """
                 By default, a job gets 20 attempts in about ten hours. The key cannot be changed \
                 later. Repeating the command completes a queue whose creation was interrupted, \
                 and otherwise changes nothing.
+
+                The command also completes a queue that was restored with --no-consumers. That \
+                queue keeps its key and its limits, and gets the default subjects if it has none.
 
                 Examples:
                   wiber queue add mail
@@ -46,8 +50,10 @@ struct QueueCommand: ParsableCommand {
         func validate() throws { _ = try plan() }
 
         func run() async throws {
-            let plan = try plan()
-            try await client.withQueueSetup { try await $0.add(plan) }
+            var plan = try plan()
+            try await client.withQueueSetup {
+                plan = try await $0.add(plan, given: options.settings)
+            }
             switch client.output {
             case .text: Terminal.say(QueueAdvice(plan.topic).text)
             case .json: Terminal.printJSON(Done())

@@ -73,7 +73,7 @@ struct ConsumerDetails {
             backoff.isEmpty ? ("Ack wait", Self.duration(settings.ackWait)) : ("Backoff", backoff),
             ("Maximum deliveries", Self.limit(settings.deliveriesMax)),
             ("Maximum ack pending", Self.limit(settings.ackPendingMax)),
-            ("Dead-letter topic", settings.deadLetterTopic?.text),
+            ("Dead-letter topic", isOfQueue ? nil : settings.deadLetterTopic?.text),
         ]
     }
 
@@ -85,7 +85,7 @@ struct ConsumerDetails {
             ("Ack pending", Units.count(info.ackPending)),
             ("Waiting for a retry", info.retrying > 0 ? Units.count(info.retrying) : nil),
             ("Redelivered", Units.count(info.redelivered)),
-            ("Dead letters", deadLetters),
+            (isOfQueue ? "Deaths" : "Dead letters", deadLetters),
             ("Waiting pulls", settings.isPush ? nil : Units.count(info.waiting)),
             ("Pinned worker", info.pin.map { "\($0.id), since \(Self.time($0.since))" }),
             ("Subscribed", settings.isPush ? (info.isPushBound ? "yes" : "no") : nil),
@@ -124,10 +124,14 @@ struct ConsumerDetails {
         }
     }
 
+    /// A job queue is its own dead-letter topic, and copies nothing.
+    private var isOfQueue: Bool { settings.deadLetterTopic?.text == report.topic }
+
     private var deadLetters: String? {
         guard settings.deadLetterTopic != nil else { return nil }
         let (status, counts) = (info.deadLetters, info.deadLetters.counts)
-        let text = "\(Units.count(counts.copied)) copied, \(Units.count(status.waiting)) waiting"
+        let verb = isOfQueue ? "recorded" : "copied"
+        let text = "\(Units.count(counts.copied)) \(verb), \(Units.count(status.waiting)) waiting"
         let lost = counts.lost > 0 ? ", \(Units.count(counts.lost)) deleted before their copy" : ""
         // While the consumer is blocked, its status has the problem.
         let isNew = !status.problem.isEmpty && info.condition != .deadLettersBlocked

@@ -2,6 +2,9 @@
 ///
 /// The server keeps them in a second topic, whose name starts with `DELAYED_`. Permissions for
 /// these operations must name that topic.
+///
+/// A ``Queue`` has delayed jobs instead, so these operations fail for it with
+/// ``WiberError/Code/unsupported``.
 public struct DelayedMessages: Sendable {
     /// The codes with which a server refuses to delete a message that it does not have.
     private static let missingCodes = [10_043, 10_057]
@@ -17,11 +20,7 @@ public struct DelayedMessages: Sendable {
 
     /// Returns the number of messages that have not reached the topic yet.
     public func count() async throws -> UInt64 {
-        guard let info = try await ifCreated({ try await storage.info() }) else { return 0 }
-        guard info.configuration.metadata["wiber.queue"] != nil else { return info.messages }
-        // A job queue keeps its schedules in the same topic.
-        let schedules = UInt64(try await storage.subjects(matching: "schedule.*").count)
-        return info.messages - min(info.messages, schedules)
+        try await ifCreated { try await storage.info() }?.messages ?? 0
     }
 
     /// Returns a message; `nil` if it was delivered, cancelled or rescheduled.
@@ -96,8 +95,13 @@ public struct DelayedMessages: Sendable {
         do {
             return try await read()
         } catch let error as WiberError where error.code == .topicNotFound {
-            _ = try await topic.info()
-            return nil
+            guard try await topic.info().configuration.metadata["wiber.queue"] != nil else {
+                return nil
+            }
+            throw WiberError(
+                .unsupported,
+                "Topic \(topic.name) is a job queue, whose delayed jobs are found by their IDs."
+            )
         }
     }
 

@@ -2,7 +2,9 @@
 ///
 /// On Wiber, it means that a majority of the replicas has synced the message to disk.
 public struct PublishReceipt: Sendable, Hashable {
-    /// The topic that has stored the message; for a delayed message, its delay queue.
+    /// The topic that has stored the message.
+    ///
+    /// For a delayed message that is not a job, it is the topic's delay queue.
     public let topic: String
     /// The message's position in the topic, starting at 1; for a delayed message, its ID.
     public let sequence: UInt64
@@ -78,7 +80,7 @@ struct Publication {
             topic: topic,
             sequence: sequence,
             isDuplicate: ack.duplicate ?? false,
-            jobID: id ?? (topic.hasPrefix("DELAYED_") ? "@d\(sequence)" : "@\(sequence)"),
+            jobID: id ?? "@\(sequence)",
             counterValue: ack.val
         )
     }

@@ -32,15 +32,41 @@ extension Queue {
         @discardableResult
         public func retry() async throws -> Status { try await send("RETRY", .singleWrite) }
 
-        private func send(_ verb: String, _ effect: JetStream.Effect) async throws -> Status {
-            let jetStream = queue.topic.jetStream
-            // Another server would leave the request unanswered.
-            guard jetStream.client.server.isWiber else {
-                throw WiberError(.unsupported, "Job queues need Wiber, not another NATS server.")
-            }
-            let endpoint = "JOB.\(verb).\(queue.name)" + (key.map { ".\($0)" } ?? "")
-            let query: JSON = ["id": JSON(id)]
-            let reply = try await jetStream.respond(endpoint, query.payload(), effect)
+        /// Gives the job another due time, and returns the status after that.
+        ///
+        /// The job keeps its ID. A dead job is sent back at that time.
+        ///
+        /// - Throws: The errors of ``retry()``.
+        @discardableResult
+        public func reschedule(to delay: Delay) async throws -> Status {
+            try await send("RESCHEDULE", .singleWrite, ["delay": JSON(delay.text)])
+        }
+
+        /// Removes the job even if it is running, and erases its payload and errors from the disks.
+        ///
+        /// The nodes erase them in the background. This also works for a job that has ended, or
+        /// that the queue no longer remembers. Repeating an erasure is safe.
+        ///
+        /// - Throws: The errors of ``status()``.
+        @discardableResult
+        public func erase() async throws -> Status { try await send("ERASE", .repeatableWrite) }
+
+        /// Returns the job's subject, headers and payload; `nil` if it has ended or is unknown.
+        ///
+        /// - Throws: The errors of ``status()``.
+        public func message() async throws -> TopicMessage? {
+            try await queue.topic.message(["id": JSON(id)], from: queue.endpoint("GET", key: key))
+        }
+
+        private func send(
+            _ verb: String,
+            _ effect: JetStream.Effect,
+            _ fields: JSON = [:]
+        ) async throws -> Status {
+            var query = fields
+            query["id"] = JSON(id)
+            let reply = try await queue.topic.jetStream
+                .respond(queue.endpoint(verb, key: key), query.payload(), effect)
             guard let status = Status(reply.json) else {
                 let error = WiberError.unexpected(reply.payload.bytes)
                 throw effect == .read ? error : error.afterSending
@@ -100,6 +126,8 @@ extension Queue.Job {
         public let isErrorDropped: Bool
         /// Whether an unknown job is known to have existed, so that it may have run.
         public let isRemoved: Bool
+        /// After an erasure, the copies of the job that may remain.
+        public let warning: String?
 
         init?(_ json: JSON) {
             guard let name = json["state"].text else { return nil }
@@ -111,6 +139,7 @@ extension Queue.Job {
             lastError = json["last_error"].text
             isErrorDropped = json["error_dropped"].flag ?? false
             isRemoved = json["removed"].flag ?? false
+            warning = json["warning"].text
         }
     }
 }

@@ -22,13 +22,25 @@ public struct Queue: Sendable {
     ///
     /// - Throws: ``WiberError/Code/invalidArgument`` unless the key is one token of a subject.
     public func job(_ id: String, key: String? = nil) throws -> Job {
-        if let key {
-            try Subjects.validate(key)
-            guard !key.utf8.contains(UInt8(ascii: ".")) else {
-                throw WiberError(.invalidArgument, "Invalid key '\(key)': use one subject token.")
-            }
-        }
+        try Self.validate(key)
         return Job(queue: self, id: id, key: key)
+    }
+
+    /// Returns the endpoint of a request about the jobs of one key, or of all keys.
+    func endpoint(_ verb: String, key: String?) throws -> String {
+        // Another server would leave the request unanswered.
+        guard topic.jetStream.client.server.isWiber else {
+            throw WiberError(.unsupported, "Job queues need Wiber, not another NATS server.")
+        }
+        return "JOB.\(verb).\(name)" + (key.map { ".\($0)" } ?? "")
+    }
+
+    static func validate(_ key: String?) throws {
+        guard let key else { return }
+        try Subjects.validate(key)
+        guard !key.utf8.contains(UInt8(ascii: ".")) else {
+            throw WiberError(.invalidArgument, "Invalid key '\(key)': use one subject token.")
+        }
     }
 }
 

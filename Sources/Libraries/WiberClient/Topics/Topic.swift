@@ -123,10 +123,12 @@ public struct Topic: Sendable {
         try await jetStream.delete("STREAM.MSG.DELETE.\(name)", query, missing: .messageNotFound)
     }
 
-    func message(_ query: JSON) async throws -> TopicMessage? {
+    /// Sends a get to `endpoint`, which is `STREAM.MSG.GET` by default.
+    func message(_ query: JSON, from endpoint: String? = nil) async throws -> TopicMessage? {
+        let endpoint = endpoint ?? "STREAM.MSG.GET.\(name)"
         let json: JSON
         do {
-            json = try await jetStream.call("STREAM.MSG.GET.\(name)", query, .read)["message"]
+            json = try await jetStream.call(endpoint, query, .read)["message"]
         } catch let error as WiberError where error.code == .messageNotFound {
             return nil
         }

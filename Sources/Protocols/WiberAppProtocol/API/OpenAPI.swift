@@ -49,7 +49,10 @@ public enum OpenAPI {
                 json.field("name", parameter.name)
                 json.field("in", parameter.place)
                 json.field("description", parameter.meaning)
-                if parameter.place == "path" { json.field("required", true) }
+                if parameter.place == "path" || route == .rescheduleJob && parameter.name == "delay"
+                {
+                    json.field("required", true)
+                }
                 json.raw("schema", parameter.schema)
             }
         }
@@ -76,6 +79,14 @@ public enum OpenAPI {
         case .getJob: "Return the state, the attempts and the last error of a job."
         case .cancelJob: "Cancel a job, so that it gets no further attempt."
         case .retryJob: "Make a job due now, or send a dead job back."
+        case .getJobPayload: "Return the payload and the headers of a job that has not ended."
+        case .rescheduleJob: "Give a job that is not running another due time."
+        case .eraseJob: "Remove a job, and erase its payload and errors from the disks."
+        case .cancelJobs: "Cancel the jobs that have a state, a key or both."
+        case .retryJobs: "Make the jobs that have a state, a key or both due now."
+        case .pauseQueue: "Start no further jobs of a queue."
+        case .resumeQueue: "End the pause of a queue."
+        case .getQueueKeys: "Return the keys that have the most waiting jobs."
         case .events: "Follow a topic as Server-Sent Events."
         case .getKey: "Return the value of a key."
         case .putKey: "Set the value of a key."
@@ -101,7 +112,7 @@ public enum OpenAPI {
             ("bucket", "path", "The bucket's name.", name),
             ("key", "path", "The key, which may also contain / and =.", subject),
         ].filter { route.path.contains("{\($0.0)}") }
-        all += route.parameters.map(describe)
+        all += route.parameters.map { describe($0, of: route) }
         let options = MessageFields.options.filter {
             route == .publish || route == .putKey && $0.isForKeys
         }
@@ -116,7 +127,7 @@ public enum OpenAPI {
         ]
     }
 
-    private static func describe(_ parameter: QueryParameter) -> Parameter {
+    private static func describe(_ parameter: QueryParameter, of route: Route) -> Parameter {
         let (meaning, schema) =
             switch parameter {
             case .wait: ("The longest wait for a message, up to 2m. The default is 10s.", duration)
@@ -127,9 +138,17 @@ public enum OpenAPI {
                 )
             case .group: ("The priority group, if the consumer has any.", text)
             case .pin: ("The value of \(Header.pin) in this client's earlier messages.", count)
+            case .delay where route == .rescheduleJob:
+                ("A duration from now such as 90s or 7d, or an RFC 3339 time.", text)
             case .delay: ("The time until the next delivery.", duration)
             case .reason: ("The reason, which a job's status or a dead letter shows.", text)
             case .key: ("The job's key, if the queue has keys.", text)
+            case .state:
+                (
+                    "The state of the jobs. A retry takes only delayed, retrying and dead.",
+                    #"{"type":"string","enum":["delayed","waiting","running","retrying","dead"]}"#
+                )
+            case .duration: ("The length of the pause. By default, it has no end.", duration)
             case .subject:
                 ("The subjects to follow, with wildcards.", #"{"type":"array","items":\#(text)}"#)
             case .from:
@@ -172,9 +191,14 @@ public enum OpenAPI {
                 (204, response("No message has arrived in time.")),
             ]
         case .pull: return [(200, response("The messages, which may be none.", json("Deliveries")))]
-        case .ack, .extend, .retry, .terminate, .deleteKey:
+        case .ack, .extend, .retry, .terminate, .deleteKey, .pauseQueue, .resumeQueue:
             return [(204, response("A majority has synced the change to disk."))]
-        case .getJob, .cancelJob, .retryJob:
+        case .getJobPayload:
+            return [(200, response("The payload.", headers(Header.httpSubject), content))]
+        case .cancelJobs, .retryJobs:
+            return [(200, response("The number of jobs that were changed.", json("JobChanges")))]
+        case .getQueueKeys: return [(200, response("The largest backlogs.", json("QueueKeys")))]
+        case .getJob, .cancelJob, .retryJob, .rescheduleJob, .eraseJob:
             return [(200, response("The job afterwards. Its state may be unknown.", json("Job")))]
         case .events:
             let events = #""content":{"text/event-stream":{}}"#
@@ -219,7 +243,7 @@ public enum OpenAPI {
             ["id": text, "state": text],
             [
                 "key": text, "subject": text, "attempts": count, "stored": text, "next": text,
-                "last_error": text, "error_dropped": flag, "removed": flag,
+                "last_error": text, "error_dropped": flag, "removed": flag, "warning": text,
             ]
         )
         let problem = object(["title": text, "status": count, "code": text, "detail": text])
@@ -233,6 +257,10 @@ public enum OpenAPI {
             let list = ##"{"type":"array","items":{"$ref":"#/components/schemas/Delivery"}}"##
             json.raw("Deliveries", object(["messages": list]))
             json.raw("Job", job)
+            json.raw("JobChanges", object(["changed": count, "canceling": count]))
+            let key = object(["key": text, "waiting": count, "in_flight": count, "limit": text])
+            let keys = #"{"type":"array","items":\#(key)}"#
+            json.raw("QueueKeys", object(["keys": count, "largest": keys], ["overrides": keys]))
             json.raw("Revision", object(["revision": count]))
             json.raw("Problem", problem)
         }

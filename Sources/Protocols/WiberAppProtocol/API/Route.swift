@@ -18,10 +18,26 @@ public enum Route: String, CaseIterable, Sendable {
     case terminate
     /// Returns the status of a job.
     case getJob
+    /// Returns the payload of a job.
+    case getJobPayload
     /// Cancels a job.
     case cancelJob
     /// Makes a job due now.
     case retryJob
+    /// Gives a job another due time.
+    case rescheduleJob
+    /// Removes a job, and erases it from the disks.
+    case eraseJob
+    /// Cancels the jobs that have a state, a key or both.
+    case cancelJobs
+    /// Makes the jobs that have a state, a key or both due now.
+    case retryJobs
+    /// Pauses a queue.
+    case pauseQueue
+    /// Resumes a queue.
+    case resumeQueue
+    /// Returns the keys of a queue that have the largest backlogs.
+    case getQueueKeys
     /// Follows a topic.
     case events
     /// Reads a key.
@@ -36,9 +52,10 @@ public enum Route: String, CaseIterable, Sendable {
     /// The method.
     public var method: String {
         switch self {
-        case .publish, .next, .pull, .ack, .extend, .retry, .terminate, .cancelJob, .retryJob:
+        case .publish, .next, .pull, .ack, .extend, .retry, .terminate, .cancelJob, .retryJob,
+            .rescheduleJob, .eraseJob, .cancelJobs, .retryJobs, .pauseQueue, .resumeQueue:
             "POST"
-        case .getJob, .events, .getKey, .describe: "GET"
+        case .getJob, .getJobPayload, .getQueueKeys, .events, .getKey, .describe: "GET"
         case .putKey: "PUT"
         case .deleteKey: "DELETE"
         }
@@ -53,6 +70,14 @@ public enum Route: String, CaseIterable, Sendable {
         case .getJob: "/v1/queues/{queue}/jobs/{id}"
         case .cancelJob: "/v1/queues/{queue}/jobs/{id}/cancel"
         case .retryJob: "/v1/queues/{queue}/jobs/{id}/retry"
+        case .getJobPayload: "/v1/queues/{queue}/jobs/{id}/payload"
+        case .rescheduleJob: "/v1/queues/{queue}/jobs/{id}/reschedule"
+        case .eraseJob: "/v1/queues/{queue}/jobs/{id}/erase"
+        case .cancelJobs: "/v1/queues/{queue}/cancel"
+        case .retryJobs: "/v1/queues/{queue}/retry"
+        case .pauseQueue: "/v1/queues/{queue}/pause"
+        case .resumeQueue: "/v1/queues/{queue}/resume"
+        case .getQueueKeys: "/v1/queues/{queue}/keys"
         case .events: "/v1/topics/{topic}/events"
         case .getKey, .putKey, .deleteKey: "/v1/buckets/{bucket}/keys/{key}"
         case .describe: "/openapi.json"
@@ -66,10 +91,13 @@ public enum Route: String, CaseIterable, Sendable {
         case .pull: [.max, .wait, .group, .pin]
         case .retry: [.delay, .reason]
         case .terminate: [.reason]
-        case .getJob, .cancelJob, .retryJob: [.key]
+        case .getJob, .getJobPayload, .cancelJob, .retryJob, .eraseJob: [.key]
+        case .rescheduleJob: [.key, .delay]
+        case .cancelJobs, .retryJobs: [.state, .key]
+        case .pauseQueue: [.duration]
         case .events: [.subject, .from, .lastEventID, .accessToken]
         case .deleteKey: [.purge]
-        case .publish, .ack, .extend, .getKey, .putKey, .describe: []
+        case .publish, .ack, .extend, .getKey, .putKey, .resumeQueue, .getQueueKeys, .describe: []
         }
     }
 
@@ -87,12 +115,16 @@ public enum QueryParameter: String, CaseIterable, Sendable {
     case group
     /// The ID of a pinned client.
     case pin
-    /// The time until a retry.
+    /// The time until a retry, or the new due time of a job.
     case delay
     /// The reason for a retry or a termination.
     case reason
     /// The key of a job.
     case key
+    /// The state of the jobs to change.
+    case state
+    /// The length of a pause.
+    case duration
     /// A filter of an event stream, which may be repeated.
     case subject
     /// The start of an event stream.

@@ -11,7 +11,8 @@ public enum Endpoint: Sendable, CaseIterable {
     case consumerUnacked, consumerKeys, consumerRetry, consumerTerminate
     case streamExport, streamImport, streamPromote
     case standbyInfo, standbyChange, standbyClose, standbyUsers
-    case jobInfo, jobCancel, jobRetry, jobList, queueInfo, queuePurge
+    case jobInfo, jobGet, jobCancel, jobRetry, jobReschedule, jobErase, jobList
+    case queueInfo, queuePurge
     case keyInfo, keyPause, keyResume, keyLimit
     case scheduleCreate, scheduleList, schedulePause, scheduleResume, scheduleDelete
 
@@ -107,6 +108,9 @@ public enum Endpoint: Sendable, CaseIterable {
         case .jobInfo: Row("JOB.INFO", .streamAndMore, .leader, "job_info")
         case .jobCancel: Row("JOB.CANCEL", .streamAndMore, .leader, "job_cancel")
         case .jobRetry: Row("JOB.RETRY", .streamAndMore, .leader, "job_retry")
+        case .jobGet: Row("JOB.GET", .streamAndMore, .leader, "job_get")
+        case .jobReschedule: Row("JOB.RESCHEDULE", .streamAndMore, .leader, "job_reschedule")
+        case .jobErase: Row("JOB.ERASE", .streamAndMore, .leader, "job_erase")
         case .jobList: Row("JOB.LIST", .streamAndMore, .leader, "job_list")
         case .queueInfo: Row("QUEUE.INFO", .stream, .leader, "queue_info")
         case .queuePurge: Row("QUEUE.PURGE", .streamAndMore, .leader, "queue_purge")
@@ -126,8 +130,10 @@ public enum Endpoint: Sendable, CaseIterable {
 
     /// Whether the audit log records a request.
     ///
-    /// A request about a single job is the ordinary work of an application, as a publish is.
-    public var isAudited: Bool { isAdministrative && self != .jobCancel && self != .jobRetry }
+    /// A change of jobs is the ordinary work of an application, as a publish is. An erasure is not.
+    public var isAudited: Bool {
+        isAdministrative && self != .jobCancel && self != .jobRetry && self != .jobReschedule
+    }
 
     /// Whether the endpoint changes a stream or a consumer.
     public var isAdministrative: Bool {
@@ -139,12 +145,12 @@ public enum Endpoint: Sendable, CaseIterable {
             .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate, .streamImport,
             .streamPromote, .standbyChange, .standbyClose, .jobCancel, .jobRetry, .queuePurge,
             .keyPause, .keyResume, .keyLimit, .scheduleCreate, .schedulePause, .scheduleResume,
-            .scheduleDelete, .standbyUsers:
+            .scheduleDelete, .standbyUsers, .jobReschedule, .jobErase:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
             .snapshotAck, .restoreChunk, .consumerUnacked, .consumerKeys, .streamExport,
-            .standbyInfo, .jobInfo, .jobList, .queueInfo, .keyInfo, .scheduleList:
+            .standbyInfo, .jobInfo, .jobGet, .jobList, .queueInfo, .keyInfo, .scheduleList:
             false
         }
     }

@@ -43,7 +43,7 @@ struct ConsumerRules {
         try rules.checkStart()
         try rules.checkRest()
         try ConsumerMetadata.check(settings.metadata)
-        try DeadLetterMetadata.check(settings, topic: topic.name)
+        try DeadLetterMetadata.check(settings, topic: topic)
         settings.reorderWindow = try OrderMetadata.window(of: settings)
         try RetryMetadata.check(settings)
         try SchedulingMetadata.check(settings)

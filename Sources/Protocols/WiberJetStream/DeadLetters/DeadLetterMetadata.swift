@@ -8,10 +8,13 @@ enum DeadLetterMetadata {
     /// Checks the settings of a consumer of `topic`.
     ///
     /// The dead-letter topic need not exist yet.
-    static func check(_ settings: ConsumerConfiguration, topic: ByteString) throws(APIError) {
+    static func check(_ settings: ConsumerConfiguration, topic: TopicConfiguration) throws(APIError)
+    {
         guard let target = settings.deadLetterTopic else { return }
-        guard target != topic else {
-            throw refusal("Topic \(topic) cannot be its own dead-letter topic. Choose another one.")
+        guard target != topic.name || topic.isJobQueue else {
+            throw refusal(
+                "Topic \(target) cannot be its own dead-letter topic. Choose another one."
+            )
         }
         guard settings.ackPolicy == .explicit else {
             throw refusal("A dead-letter topic (\(key)) requires the ack policy explicit.")

@@ -24,23 +24,6 @@ public enum JobState: String, CaseIterable, Sendable {
     static let kind = FieldKind<Self>.choice(among: allCases.map { ($0.rawValue, $0) })
 }
 
-/// The payload of `JOB.INFO`, `JOB.CANCEL` and `JOB.RETRY`, whose subject has the key.
-public struct JobRequest: Equatable, Sendable {
-    /// The job's ID.
-    public var id = ""
-
-    /// The fields in JSON.
-    public static let table = FieldTable(
-        JobRequest(),
-        [
-            Field("id", \.id, .text, .always)
-        ]
-    )
-
-    /// Creates a value with the defaults.
-    public init() {}
-}
-
 /// The response to a ``JobRequest``, which describes the job after the request.
 public struct JobStatus: Equatable, Sendable {
     /// The job's ID.
@@ -53,7 +36,7 @@ public struct JobStatus: Equatable, Sendable {
     public var subject = ""
     /// The attempts that have started; `nil` if the queue no longer knows.
     public var attempts: UInt64?
-    /// The time at which the job entered the topic that has it now.
+    /// The time at which the job was published, or has last moved to another form.
     public var stored: Timestamp?
     /// The time at which a delayed or retrying job is due, or a running job's lease ends.
     public var next: Timestamp?
@@ -63,6 +46,8 @@ public struct JobStatus: Equatable, Sendable {
     public var isErrorDropped = false
     /// Whether an unknown job is known to have existed, and to have left no outcome.
     public var isRemoved = false
+    /// After an erasure, the copies that may remain; empty if there can be none.
+    public var warning = ""
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -78,6 +63,7 @@ public struct JobStatus: Equatable, Sendable {
             Field("last_error", \.lastError, .text),
             Field("error_dropped", \.isErrorDropped, .flag),
             Field("removed", \.isRemoved, .flag),
+            Field("warning", \.warning, .text),
         ]
     )
 

@@ -4,14 +4,14 @@ import WiberSettings
 
 /// The keys of a stream's metadata that make it a job queue.
 package enum QueueMetadata {
-    /// The key whose value is `jobs`, `delayed` or `dead`; a request can have only the first.
-    package static let partKey: ByteString = "wiber.queue"
+    /// The key whose value is always `jobs`.
+    package static let markKey: ByteString = "wiber.queue"
     private static let keyKey: ByteString = "wiber.queue.key"
     private static let ageKey: ByteString = "wiber.queue.dead_max_age"
 
     static func write(_ queue: JobQueue?, into metadata: inout [ByteString: ByteString]) {
         guard let queue else { return }
-        metadata[partKey] = queue.part == .jobs ? "jobs" : queue.part == .dead ? "dead" : "delayed"
+        metadata[markKey] = "jobs"
         metadata[keyKey] = ByteString(queue.keyText)
         metadata[ageKey] = ByteString(queue.deadMaxAgeText)
     }
@@ -21,8 +21,8 @@ package enum QueueMetadata {
         from metadata: inout [ByteString: ByteString],
         into queue: inout JobQueue?
     ) throws(APIError) {
-        guard let part = metadata.removeValue(forKey: partKey) else { return }
-        guard part == "jobs" else { throw .invalidStream("Invalid metadata \(partKey): use jobs.") }
+        guard let mark = metadata.removeValue(forKey: markKey) else { return }
+        guard mark == "jobs" else { throw .invalidStream("Invalid metadata \(markKey): use jobs.") }
         var new = queue ?? JobQueue()
         do {
             try new.set(

@@ -5,8 +5,8 @@ import WiberSettings
 
 /// The settings of a job queue, and the JetStream requests that create or change it (decision 123).
 ///
-/// The queue's leader creates the two other topics before the consumer. Each request can be
-/// repeated, so sending all of them again completes a queue whose creation was interrupted.
+/// Each request can be repeated, so sending both again completes a queue whose creation was
+/// interrupted.
 package struct QueuePlan: Sendable {
     /// A name or a value that is not valid.
     package typealias Invalid = ConsumerChanges.Invalid
@@ -57,10 +57,8 @@ package struct QueuePlan: Sendable {
             "ack_wait": "1m", "attempts": "20", "retry": "5s..1h", "dedup_window": "1h",
         ]
         var fixed = ConsumerChanges()
-        try fixed.setMetadata(
-            ConsumerConfiguration.deadLetterKey,
-            to: JobQueue.Part.dead.topic(of: topic.name)
-        )
+        // A queue is its own dead-letter topic.
+        try fixed.setMetadata(ConsumerConfiguration.deadLetterKey, to: topic.name)
         if queue.keyToken > 0 {
             try fixed.setMetadata(KeySource.metadataKey, to: ByteString(queue.keyText))
             defaults["ordered"] = "false"

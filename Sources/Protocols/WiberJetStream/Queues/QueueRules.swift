@@ -121,18 +121,17 @@ package struct QueueRules {
 
     /// Checks the settings of a new, changed or restored consumer.
     package func check(_ settings: ConsumerConfiguration) throws(APIError) {
-        guard let queue = topic.stream.queue, queue.part == .jobs else { return }
+        guard let queue = topic.stream.queue else { return }
         guard settings.name == JobQueue.consumerName else {
             throw refusal("has only the consumer `\(JobQueue.consumerName)`. Use that durable name")
         }
-        let dead = JobQueue.Part.dead.topic(of: topic.name)
         let key = settings.metadata[KeySource.metadataKey]?.text ?? "none"
         // A consumer with retry delays logs each delivery first, on which a cancel relies.
-        guard settings.deadLetterTopic == dead, key == queue.keyText,
+        guard settings.deadLetterTopic == topic.name, key == queue.keyText,
             settings.metadata[RetryDelays.metadataKey] != nil
         else {
             throw refusal(
-                "needs its key, retry delays and the dead-letter topic \(dead). Complete it with"
+                "needs its key and retry delays, and keeps its dead jobs itself. Complete it with"
                     + " `wiber queue add`, or change it with `wiber queue edit`"
             )
         }

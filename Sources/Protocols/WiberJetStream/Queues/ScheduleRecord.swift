@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// A named schedule as its delay queue stores it: JSON on `schedule.<name>` (decision 128).
+/// A named schedule as its queue stores it: JSON on `$JOB.schedule.<name>` (decision 128).
 public struct ScheduleRecord: Equatable, Sendable {
     /// The maximum size of the JSON, in bytes.
     public static let lengthMax = 32 << 10
@@ -22,16 +22,14 @@ public struct ScheduleRecord: Equatable, Sendable {
     /// Creates a value with the defaults.
     public init() {}
 
-    /// Reads a message of a delay queue; `nil` unless it has the subject of a schedule.
+    /// Reads a message of a job queue; `nil` unless it has the subject of a schedule.
     ///
     /// An imported message can be malformed. It counts as a paused schedule, so it can be deleted.
     public init?(_ body: MessageBody) {
-        guard let subject = body.subject, let name = DelayQueue.scheduleName(in: subject) else {
-            return nil
-        }
+        guard let subject = body.subject, body.jobForm == .schedule else { return nil }
         let isShort = body.payload.count <= Self.lengthMax
         self = (isShort ? try? Self.table.decode(Array(body.payload)) : nil) ?? ScheduleRecord()
-        schedule.name = name
+        schedule.name = String(decoding: JobForm.schedule.name(in: subject), as: UTF8.self)
     }
 
     /// Returns the schedule as it acts in a queue, where that of another queue is paused.

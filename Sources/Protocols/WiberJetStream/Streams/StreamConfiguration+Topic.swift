@@ -101,13 +101,8 @@ extension StreamConfiguration {
     ///
     /// Without `num_replicas` the topic keeps its replicas. nats-server would drop all but one.
     public func updated(_ topic: TopicConfiguration) throws(APIError) -> TopicConfiguration {
-        if !topic.isJobQueue, let queue = topic.queueName {
-            throw .invalidStream(
-                "it follows the settings of queue \(queue). Use `wiber queue edit`"
-            )
-        }
         // An edit starts from the stream's settings, and so has the mark that a declaration lacks.
-        if topic.isJobQueue, metadata[QueueMetadata.partKey] == nil {
+        if topic.isJobQueue, metadata[QueueMetadata.markKey] == nil {
             try QueueRules(topic).checkDeclaration(self)
             return topic
         }

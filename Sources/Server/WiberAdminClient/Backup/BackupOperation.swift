@@ -1,4 +1,3 @@
-import Foundation
 package import WiberBackup
 package import WiberBase
 import WiberClient
@@ -21,13 +20,7 @@ package struct BackupOperation {
 
         /// The topic that would hold this one's delayed messages.
         package var queue: Topic { Topic(DelayQueue.name(for: name).text, in: account) }
-
-        /// The topic that would hold this one's dead jobs.
-        var dead: Topic { Topic(JobQueue.Part.dead.topic(of: name).text, in: account) }
     }
-
-    /// The time for which the backup of a job queue repeats captures that may have missed a job.
-    private static let recaptureTime = Duration.seconds(20)
 
     private let client: ManagementClient
     private let target: BackupTarget
@@ -36,8 +29,6 @@ package struct BackupOperation {
     private var saved: Set<Topic> = []
     /// The optional topics that were deleted before the backup reached them.
     package private(set) var deleted: [Topic] = []
-    /// The job queues that may lack a job which both died and was retried between two captures.
-    package private(set) var unsettled: [Topic] = []
 
     /// The stored users, which follow the topics.
     package var users = UserBackup()
@@ -78,10 +69,7 @@ package struct BackupOperation {
         areOptional: Bool = false
     ) async throws -> [ContentsBlock.Entry] {
         let (all, queues) = (Set(topics), Set(topics.map(\.queue)))
-        // A job queue saves its own dead jobs, so those topics come last and are then skipped.
-        let dead = Set(topics.map(\.dead))
-        let ordered = topics.filter { !dead.contains($0) } + topics.filter(dead.contains)
-        for topic in ordered where !queues.contains(topic) && !saved.contains(topic) {
+        for topic in topics where !queues.contains(topic) && !saved.contains(topic) {
             // Saved after its topic, a queue would lack the messages that became due in between.
             var parts = [topic]
             while all.contains(parts[0].queue) { parts.insert(parts[0].queue, at: 0) }
@@ -106,53 +94,8 @@ package struct BackupOperation {
             stream.close()
             try await save(topic.queue, isOptional: false)
             try await save(topic, isOptional: isOptional)
-        } else if settings.isJobQueue {
-            stream.close()
-            try await saveJobs(of: topic, isOptional: isOptional)
         } else {
             try await write(stream)
-        }
-    }
-
-    /// Saves a job queue and its dead jobs, so that each job is in at least one of them.
-    ///
-    /// The dead jobs are captured before the queue, for those that are being retried, and after it,
-    /// for those that are dying. After any deletion, the backup has the union of the two captures.
-    private mutating func saveJobs(of queue: Topic, isOptional: Bool) async throws {
-        // An account with many such queues must not hold up the other accounts.
-        let hasWaited = unsettled.contains { $0.account == queue.account }
-        let deadline = ContinuousClock.now + (hasWaited ? .seconds(1) : Self.recaptureTime)
-        while true {
-            let before = try await open(queue.dead, isOptional: true)
-            guard let jobs = try await open(queue, isOptional: isOptional) else {
-                return deleted.append(queue)
-            }
-            guard let after = try await open(queue.dead, isOptional: true) else {
-                return try await write(jobs)
-            }
-            // A restore needs the parts of a topic before the topic.
-            guard let before, before.removedCount != after.removedCount else {
-                before?.close()
-                try await write(after, keepingOpen: [jobs])
-                return try await write(jobs)
-            }
-            var union = BackupUnion(before.head, after.head)
-            if union.hasGap {
-                var check = BackupCheck()
-                try await after.forEachBlock(keepingOpen: [before, jobs]) { block, _ in
-                    try union.add(later: check.take(block))
-                }
-            }
-            after.close()
-            // The remnant of a cancel is a gap too, and steady cancels must not prevent a backup.
-            if !union.hasGap || ContinuousClock.now >= deadline {
-                if union.hasGap { unsettled.append(queue) }
-                try await write(before, extendedBy: &union, keepingOpen: jobs)
-                return try await write(jobs)
-            }
-            before.close()
-            jobs.close()
-            try await Task.sleep(for: .milliseconds(250))
         }
     }
 
@@ -173,44 +116,19 @@ package struct BackupOperation {
         return nil
     }
 
-    private mutating func write(
-        _ stream: BackupStream,
-        keepingOpen others: [BackupStream] = []
-    ) async throws {
+    private mutating func write(_ stream: BackupStream) async throws {
         var progress = BackupProgress(topic: stream.topic.description)
-        try await stream.forEachBlock(keepingOpen: others) { try write($0, $1, &progress) }
-        try target.end()
-        saved.insert(stream.topic)
-    }
-
-    private mutating func write(
-        _ stream: BackupStream,
-        extendedBy union: inout BackupUnion,
-        keepingOpen other: BackupStream
-    ) async throws {
-        var progress = BackupProgress(topic: stream.topic.description)
-        var original = BackupCheck()
-        var output = BlockSplitter()
-        try await stream.forEachBlock(keepingOpen: [other]) { given, _ in
-            output.append(union.convert(earlier: try original.take(given), given)[...])
-            while let (block, bytes) = try output.next() { try write(block, bytes, &progress) }
+        try await stream.forEachBlock { block, bytes in
+            let item = try check.take(block)
+            if case .topic(let first) = item {
+                try target.begin(first.configuration.qualifiedName.description)
+            }
+            progress.add(item)
+            observer(progress)
+            try target.write(bytes)
         }
         try target.end()
         saved.insert(stream.topic)
-    }
-
-    private mutating func write(
-        _ block: Block,
-        _ bytes: ArraySlice<UInt8>,
-        _ progress: inout BackupProgress
-    ) throws {
-        let item = try check.take(block)
-        if case .topic(let first) = item {
-            try target.begin(first.configuration.qualifiedName.description)
-        }
-        progress.add(item)
-        observer(progress)
-        try target.write(bytes)
     }
 }
 

@@ -22,15 +22,14 @@ package struct BackupSelection: CustomStringConvertible {
         return (topic.map { "topic \($0)" } ?? all) + (account.map { " of account \($0)" } ?? "")
     }
 
-    /// Returns whether a topic of the backup is wanted, or may be a part of one that is.
+    /// Returns whether a topic of the backup is wanted, or may be the delay queue of one.
     package func includes(_ name: TopicName) -> Bool {
         guard !omitsTopics, account == nil || account == name.account else { return false }
         guard let wanted = topic.map({ TopicName(qualified: $0, default: name.account) }) else {
             return true
         }
-        return JobQueue.Part.allCases.contains {
-            TopicName($0.topic(of: wanted.name), in: wanted.account) == name
-        }
+        return name == wanted
+            || name == TopicName(DelayQueue.name(for: wanted.name), in: wanted.account)
     }
 
     /// Returns whether the stored users of an account belong to the selected part of the backup.

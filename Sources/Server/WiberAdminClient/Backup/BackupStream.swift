@@ -4,15 +4,11 @@ import WiberNodeClient
 
 /// The backup of one topic that a node has captured, and is sending.
 final class BackupStream {
-    /// A node ends a backup that is not read for a minute, and sockets buffer several megabytes.
-    private static let readAhead = (interval: Duration.seconds(5), bytes: 1 << 20)
-
     let topic: BackupOperation.Topic
     /// The first block.
     let head: TopicBlock
     private var response: NodeResponse?
     private var unread: ArraySlice<[UInt8]>
-    private var lastRead = ContinuousClock.now
 
     /// Waits for the first block, whose bytes ``next()`` still returns.
     init(_ topic: BackupOperation.Topic, _ response: NodeResponse) async throws {
@@ -35,14 +31,8 @@ final class BackupStream {
         unread = pieces[...]
     }
 
-    /// The number of messages that the topic had deleted when it was captured.
-    var removedCount: UInt64 { head.nextSequence.rawValue - 1 - head.totals.messages }
-
-    /// Visits each block to the end of the topic, while other captures wait for their turn.
-    func forEachBlock(
-        keepingOpen others: [BackupStream],
-        _ visit: (Block, ArraySlice<UInt8>) throws -> Void
-    ) async throws {
+    /// Visits each block to the end of the topic.
+    func forEachBlock(_ visit: (Block, ArraySlice<UInt8>) throws -> Void) async throws {
         var splitter = BlockSplitter()
         var hasEnded = false
         do {
@@ -52,7 +42,6 @@ final class BackupStream {
                     try visit(block, bytes)
                     hasEnded = block.kind == .end
                 }
-                for other in others { try await other.keepOpen() }
             }
         } catch let error as BackupError {
             throw Self.damage(error, in: topic)
@@ -64,18 +53,6 @@ final class BackupStream {
     private func next() async throws -> [UInt8]? {
         if let piece = unread.popFirst() { return piece }
         return try await response?.next()
-    }
-
-    /// Reads a little into memory now and then, while another topic is being written.
-    private func keepOpen() async throws {
-        guard ContinuousClock.now - lastRead > Self.readAhead.interval else { return }
-        lastRead = .now
-        var count = 0
-        while count < Self.readAhead.bytes {
-            guard let piece = try await response?.next() else { return close() }
-            unread.append(piece)
-            count += piece.count
-        }
     }
 
     /// Drops the connection, so that the node ends the backup.

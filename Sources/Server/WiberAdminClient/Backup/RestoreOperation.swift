@@ -56,8 +56,8 @@ package struct RestoreOperation {
     private(set) var restored: UInt64 = 0
     /// The objects that the topic reads in place.
     var borrowed = TopicConfiguration.BorrowedArchive()
-    /// The parts of topics that the backup has had so far, and whether the cluster accepted each.
-    private var parts: [TopicName: Bool] = [:]
+    /// The delay queues that the backup has had so far, and that the cluster has not refused.
+    private var delayQueues: Set<TopicName> = []
     /// Whether the current topic is restored without its consumers.
     private var omitsConsumers = false
     /// The settings that the current topic has in the backup.
@@ -73,8 +73,12 @@ package struct RestoreOperation {
     package private(set) var alreadyRestored: [String] = []
     /// The restored topics that wait for `wiber topic activate`.
     package private(set) var parked: [TopicName] = []
-    /// The restored job queues that lack their consumer or one of their topics.
+    /// The restored job queues that lack their consumer.
     package private(set) var incompleteQueues: [TopicName] = []
+    /// The job queues that were restored under another name, which pauses their schedules.
+    package private(set) var renamedQueues: [TopicName] = []
+    /// The queues of commit c7260db3 whose jobs were restored as messages, by their saved names.
+    package private(set) var formerQueues: Set<TopicName> = []
     /// One failure for each topic that the cluster refused, or that the archive cannot supply.
     package internal(set) var refused: [APIFailure] = []
     /// The folders of the archive that topics now read in place, each up to a sequence.
@@ -127,7 +131,7 @@ package struct RestoreOperation {
         } catch ClientError.failed(let code, let text) where changes.selection.topic == nil {
             if case .topic = item { throw ClientError.failed(code, text) }
             // One tenant's data or limits must not keep the other topics from being restored.
-            if isPart { parts[current.qualifiedName] = false }
+            delayQueues.remove(current.qualifiedName)
             target = nil
             let state = "The topic stays closed until you restore it again or delete it."
             refused.append(APIFailure(code, "\(text) \(state)"))
@@ -152,9 +156,13 @@ package struct RestoreOperation {
             try await finish(target)
             entry.name = ByteString(TopicName(target, in: account))
             done.append(entry)
-            if current.isJobQueue, try await isIncomplete(queue: target, entry) {
+            if current.isJobQueue, entry.consumers == 0 {
                 incompleteQueues.append(TopicName(target, in: account))
             }
+            if current.isJobQueue, target != current.name.text {
+                renamedQueues.append(TopicName(target, in: account))
+            }
+            if let queue = current.formerQueue { formerQueues.insert(queue) }
             if !isPart, try await status(of: target)?.inert == "parked" {
                 parked.append(TopicName(target, in: account))
             }
@@ -168,7 +176,8 @@ package struct RestoreOperation {
         if changes.selection.keepsAccounts { servers.account = settings.account }
         target = isWanted ? try await name(for: settings) : nil
         // A topic creates the consumer with which it copies from its queue.
-        omitsConsumers = changes.omitsConsumers || settings.delayTarget != nil
+        omitsConsumers =
+            changes.omitsConsumers || settings.delayTarget != nil || settings.hasFormerDelayedJobs
         current = settings
         progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         progress.add(.topic(topic))
@@ -183,14 +192,14 @@ package struct RestoreOperation {
             }
         }
         do {
-            try requireParts(of: settings)
+            try requireDelayQueue(of: settings)
             try await post(API.backups.beginRestore.row.target([name]) + query, bytes, name)
         } catch ClientError.failed(let code, let reason) {
             let text = Self.advice(code, reason)
-            try await discardParts(of: name, settings)
+            if settings.stream.hasDelayQueue { try await discardDelayQueue(of: name) }
             guard changes.selection.topic == nil else { throw ClientError.failed(code, text) }
             // Usually another topic has this name. Continue with the remaining topics.
-            if isPart { parts[current.qualifiedName] = false }
+            delayQueues.remove(current.qualifiedName)
             target = nil
             return refused.append(APIFailure(code, text))
         }
@@ -210,18 +219,20 @@ package struct RestoreOperation {
     /// Returns the name under which a topic is restored, or `nil` if it is not.
     private mutating func name(for topic: TopicConfiguration) async throws -> String? {
         let isNamed = changes.selection.names(topic.qualifiedName)
-        guard let owner = topic.owner, !isNamed else {
-            return isNamed || changes.selection.topic == nil ? changes.name ?? topic.name.text : nil
+        guard !isNamed else { return changes.name ?? topic.name.text }
+        let omitsDelayed = changes.omissions.contains(.delayedMessages)
+        guard let owner = topic.owner else {
+            let isOmitted = omitsDelayed && topic.hasFormerDelayedJobs
+            return changes.selection.topic == nil && !isOmitted ? topic.name.text : nil
         }
-        parts[topic.qualifiedName] = true
-        let part = topic.stream.queue?.part ?? .delayed
+        delayQueues.insert(topic.qualifiedName)
         let name = changes.name ?? owner.text
         // Old delayed messages must not arrive in a topic that the restore leaves as it is.
         let existing = try await status(of: name)
         guard existing == nil || existing?.lost == true || existing?.restoring == true,
-            part == .dead || !changes.omissions.contains(.delayedMessages)
+            !omitsDelayed
         else { return nil }
-        return part.topic(of: ByteString(name)).text
+        return DelayQueue.name(for: ByteString(name)).text
     }
 
     /// Refuses to resume a restore that would end active instead of inert, or the other way round.
@@ -238,47 +249,26 @@ package struct RestoreOperation {
         )
     }
 
-    private func requireParts(of topic: TopicConfiguration) throws {
-        func isAccepted(_ part: JobQueue.Part) -> Bool? {
-            parts[TopicName(part.topic(of: topic.name), in: topic.account)]
-        }
-        guard isAccepted(.dead) != false else {
-            throw ClientError.failed(
-                .badState,
-                "Queue \(topic.qualifiedName) was skipped, because its dead jobs were refused."
-            )
-        }
-        guard topic.stream.hasDelayQueue, isAccepted(.delayed) != true,
+    private func requireDelayQueue(of topic: TopicConfiguration) throws {
+        let queue = TopicName(DelayQueue.name(for: topic.name), in: topic.account)
+        guard topic.stream.hasDelayQueue, !delayQueues.contains(queue),
             !changes.omissions.contains(.delayedMessages)
         else { return }
-        let missing = topic.isJobQueue ? "delayed jobs, dead jobs or schedules" : "delayed messages"
         throw ClientError.failed(
             .badArguments,
-            "Topic \(topic.qualifiedName) had \(missing), which would be missing. An archive"
+            "Topic \(topic.qualifiedName) had delayed messages, which would be missing. An archive"
                 + " lacks them, and so does one file of a backup directory. "
                 + Omission.delayedMessages.advice
         )
     }
 
-    private func isIncomplete(queue: String, _ entry: ContentsBlock.Entry) async throws -> Bool {
-        for part in [JobQueue.Part.delayed, .dead] {
-            let name = part.topic(of: ByteString(queue)).text
-            if try await status(of: name) == nil { return true }
-        }
-        return entry.consumers == 0
-    }
-
-    /// Deletes the parts that were restored for a topic which the cluster then refused.
-    private mutating func discardParts(of name: String, _ topic: TopicConfiguration) async throws {
-        guard topic.stream.hasDelayQueue || topic.isJobQueue else { return }
-        var renamed = topic
-        renamed.name = ByteString(name)
-        for part in renamed.partNames {
-            let restored = ByteString(TopicName(part, in: account))
-            guard done.contains(where: { $0.name == restored }) else { continue }
-            try await delete(part.text)
-            done.removeAll { $0.name == restored }
-        }
+    /// Deletes the delay queue that was restored for a topic which the cluster then refused.
+    private mutating func discardDelayQueue(of name: String) async throws {
+        let queue = DelayQueue.name(for: ByteString(name))
+        let restored = ByteString(TopicName(queue, in: account))
+        guard done.contains(where: { $0.name == restored }) else { return }
+        try await delete(queue.text)
+        done.removeAll { $0.name == restored }
     }
 
     func delete(_ topic: String) async throws {
@@ -302,12 +292,11 @@ package struct RestoreOperation {
     private var retentionChange: JSONObject? {
         var body = JSONObject()
         var block = JSONObject()
-        if let queue = current.stream.queue {
+        if current.isJobQueue {
             // Only dead jobs expire.
-            guard changes.keepsAll, queue.part != .delayed else { return nil }
-            block[isPart ? "max_age" : "dead_max_age"] =
-                isPart ? JSONObject.null : "none".encodedJSON
-            body.set(isPart ? "retention" : "queue", block)
+            guard changes.keepsAll else { return nil }
+            block.set("dead_max_age", "none")
+            body.set("queue", block)
             return body
         }
         // Without its consumers, an interest topic would delete all messages.

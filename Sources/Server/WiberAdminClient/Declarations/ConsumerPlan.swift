@@ -112,6 +112,8 @@ struct ConsumerPlan {
         if let whole = state.completed(declared, in: topic, replacing: current) { return whole }
         var unlimited = TopicConfiguration(topic.qualifiedName, replicas: Int(UInt8.max))
         unlimited.subjects = []
+        // Only a queue can be its own dead-letter topic.
+        unlimited.stream.queue = topic.stream.queue
         return AccountState(state.name, topics: []).completed(
             declared,
             in: unlimited,

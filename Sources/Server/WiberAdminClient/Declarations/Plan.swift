@@ -94,8 +94,6 @@ package struct Plan {
         (captured, wanted) = (.init(state.topics.map(\.settings)), .init(entries.map(\.topic)))
         var unlisted = Dictionary(state.topics.map { ($0.settings.name, $0) }) { $1 }
         let names = Set(entries.map(\.topic.name)).union(unlisted.keys)
-            .union(entries.flatMap(\.topic.queueParts).map(\.name))
-            .union(state.topics.flatMap(\.settings.queueParts).map(\.name))
         var uses: [ByteString: String] = [:]
         for entry in entries {
             let current = unlisted.removeValue(forKey: entry.topic.name)

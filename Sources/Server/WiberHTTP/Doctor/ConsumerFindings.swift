@@ -18,7 +18,8 @@ enum ConsumerFindings {
         var all: [Finding] = []
         var unchecked: [TopicName] = []
         for topic in snapshot.topics where topic.hasLeader {
-            if topic.messages > 0, topic.queuePart == nil,
+            // A job queue is its own dead-letter topic, and has its own finding for dead jobs.
+            if topic.messages > 0, topic.kind != .queue,
                 let sources = consumers.scan?.deadLetterSources[topic.name]
             {
                 all += deadLetters(
@@ -148,11 +149,14 @@ enum ConsumerFindings {
     ) -> (Finding.Kind, Finding.Text)? {
         let explanation = info.text("wiber_explanation") ?? ""
         if info.text("wiber_condition") == "dead_letters_blocked" {
+            let letters = info.object("config")?.object("metadata")?.text("wiber.dlq")
+            let isQueue = letters == info.text("stream_name")
             let text = Finding.Text(
                 title: "\(subject) cannot store its dead letters",
                 cause: explanation,
-                remedy:
-                    "Fix the dead-letter topic, or choose another one with `wiber consumer edit`."
+                remedy: isQueue
+                    ? "Free space, for example with `wiber job cancel QUEUE --state dead`."
+                    : "Fix the dead-letter topic, or choose another one with `wiber consumer edit`."
             )
             return (.deadLettersBlocked, text)
         }

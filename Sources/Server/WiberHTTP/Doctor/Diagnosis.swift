@@ -58,7 +58,7 @@ struct Diagnosis {
         if case .pending = usage { isChecking = true } else { isChecking = isWaiting }
         var found = NodeFindings.all(in: snapshot, usage)
         found += ConfigurationFindings.all(in: snapshot, configuration)
-        found += snapshot.topics.flatMap { TopicFindings.all(of: $0, in: snapshot) }
+        found += TopicFindings.all(in: snapshot)
         found += ConsumerFindings.all(in: snapshot, consumers)
         found += QueueFindings.all(in: snapshot, consumers)
         found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)

@@ -157,7 +157,11 @@ struct Finding: Sendable {
             let all = consequences.lazy.filter { $0.kind == kind }
             let names = all.compactMap { $0.consumer ?? $0.topic?.description }.prefix(3)
             let examples = Array(names) + (count > 3 ? ["others"] : [])
-            return kind.phrase(count).map { "\($0) (\(Wording.list(examples)))" }
+            // These refusals share a limit with this one, and may have ended as well.
+            let phrase =
+                kind == .topicRefusing && self.kind == kind
+                ? "refused publishes in " + Wording.count(count, "other topic") : kind.phrase(count)
+            return phrase.map { "\($0) (\(Wording.list(examples)))" }
         }
         return parts.isEmpty ? "" : " As a result: \(parts.joined(separator: ", "))."
     }

@@ -1,41 +1,37 @@
 import WiberBase
 import WiberConsumer
+import WiberJetStream
 import WiberNode
 
-/// The findings about the parts, the schedules and the dead jobs of job queues.
+/// The findings about the consumer, the schedules and the dead jobs of job queues.
 enum QueueFindings {
     /// The time that the creation of a queue may take, in milliseconds.
     private static let creationTime: UInt64 = 30_000
 
     static func all(in snapshot: HealthSnapshot, _ consumers: Diagnosis.Consumers) -> [Finding] {
-        let parts = snapshot.topics.filter { $0.queuePart != nil }
-        let counts = Dictionary(parts.map { ($0.name, $0.messages) }) { first, _ in first }
         let now = snapshot.clusterTime
         func age(_ time: Timestamp) -> UInt64 {
             (now.rawValue - min(now, time).rawValue) / 1_000_000
         }
         var all: [Finding?] = []
-        for topic in parts where topic.queuePart == .jobs && consumers.isVisible(topic.name) {
-            let queue = consumers.scan?.jobs.queues[topic.name] ?? QueueScan.Queue()
-            var missing = topic.name.queueParts.filter { counts[$0] == nil }
-                .map { "the topic \($0.name)" }
-            if queue.lacksConsumer { missing.append("the consumer \(JobQueue.consumerName)") }
-            if age(topic.created) >= creationTime { all.append(incomplete(topic.name, missing)) }
+        for topic in snapshot.topics where topic.isJobQueue && consumers.isVisible(topic.name) {
+            guard let queue = consumers.scan?.jobs.queues[topic.name] else { continue }
+            if queue.lacksConsumer, age(topic.created) >= creationTime {
+                all.append(incomplete(topic.name))
+            }
             all.append(missed(in: topic.name, queue.missed.map { ($0.name, age($0.time)) }))
-            all.append(dead(in: topic.name, count: counts[topic.name.queuePart(.dead)] ?? 0))
+            all.append(dead(in: topic.name, count: queue.info?.jobs.dead ?? 0))
         }
         return all.compactMap(\.self)
     }
 
-    private static func incomplete(_ queue: TopicName, _ missing: [String]) -> Finding? {
-        guard !missing.isEmpty else { return nil }
-        return Finding(severity: .warning, kind: .queueIncomplete, topic: queue) {
+    private static func incomplete(_ queue: TopicName) -> Finding {
+        Finding(severity: .warning, kind: .queueIncomplete, topic: queue) {
             .init(
                 title: "Queue \(queue) is incomplete",
-                cause: "It lacks \(Wording.list(missing)). Its creation or its restore has not"
-                    + " finished.",
-                remedy: "Finish the restore, or run `wiber queue add \(queue.name)` again with the"
-                    + " same options."
+                cause: "It lacks the consumer \(JobQueue.consumerName). Its creation has not"
+                    + " finished, or a restore has left the consumer out.",
+                remedy: "Run `wiber queue add \(queue.name)` again with the same options."
             )
         }
     }
@@ -75,7 +71,8 @@ enum QueueFindings {
                 cause: "A job is dead once it has used all its attempts, or a worker gives it up.",
                 remedy:
                     "`wiber job ls \(queue.name) --state dead` shows the errors. Fix their cause,"
-                    + " and then use `wiber job retry` or `wiber job cancel`."
+                    + " and then run `wiber job retry \(queue.name) --state dead`, or delete"
+                    + " the jobs with `wiber job cancel \(queue.name) --state dead`."
             )
         }
     }

@@ -8,30 +8,28 @@ import WiberShardContext
 struct QueueScan: Sendable {
     /// The answers about one queue.
     struct Queue: Sendable {
-        /// `nil` if a leader did not answer.
+        /// `nil` if the leader did not answer.
         var info: QueueInfo?
         /// The schedules that have missed a run, and the time at which each last did.
         var missed: [(name: String, time: Timestamp)] = []
         var lacksConsumer = false
     }
 
-    /// The time after which a scan sends no more requests.
-    private static let timeMax = Duration.seconds(10)
     /// The maximum number of queues that get metrics.
     private static let labelledMax = 1_000
 
     var queues: [TopicName: Queue] = [:]
 
-    /// Asks about the queues that are `chosen`, and whose three topics have leaders.
+    /// Asks about the queues that are `chosen`, and have a leader.
+    ///
+    /// After `timeMax`, the scan sends no more requests.
     static func run(
         in snapshot: HealthSnapshot,
         chosen: (HealthSnapshot.Topic) -> Bool,
+        timeMax: Duration = .seconds(10),
         send: @escaping @Sendable (AccountName, String, [UInt8]) async throws -> AdminOutcome
     ) async -> Self {
-        let parts = snapshot.topics.filter { $0.queuePart != nil && $0.hasLeader }
-        let names = Set(parts.map(\.name))
-        let topics = parts.filter { $0.queuePart == .jobs && chosen($0) }
-            .filter { names.isSuperset(of: $0.name.queueParts) }
+        let topics = snapshot.topics.filter { $0.isJobQueue && $0.hasLeader && chosen($0) }
         let end = ContinuousClock.now + timeMax
         return await withTaskGroup(of: (TopicName, Queue).self) { group in
             var scan = Self()
@@ -98,14 +96,5 @@ struct QueueScan: Sendable {
             )
             return jobs + [age.labelled(labels)]
         }
-    }
-}
-
-extension TopicName {
-    /// The three topics of the queue with this name.
-    var queueParts: [TopicName] { JobQueue.Part.allCases.map(queuePart) }
-
-    func queuePart(_ part: JobQueue.Part) -> TopicName {
-        TopicName(part.topic(of: name), in: account)
     }
 }

@@ -71,19 +71,11 @@ struct SpaceHolders {
         self.init(all, enlargement: "add disk space.")
     }
 
-    /// The holders of the storage limit that applies to `topic`, which are all in its account.
-    init(ofAccountOf topic: HealthSnapshot.Topic, among all: [HealthSnapshot.Topic]) {
-        let pool = all.filter {
-            $0.name.account == topic.name.account && $0.storage.pool == topic.storage.pool
-        }
+    /// The holders of the storage limit that applies to `topic`, which is one of `pool`.
+    init(ofAccountOf topic: HealthSnapshot.Topic, in pool: StoragePool) {
         func holder(_ part: DiskPart, _ size: (HealthSnapshot.Storage) -> UInt64) -> Holder {
-            let topics = pool.map {
-                let copies = $0.storage.pool.tier == nil ? max(1, $0.replicas) : 1
-                return Topic(
-                    name: $0.name,
-                    kind: $0.kind,
-                    bytes: size($0.storage) &* UInt64(copies)
-                )
+            let topics = pool.topics.map {
+                Topic(name: $0.name, kind: $0.kind, bytes: size($0.storage) &* $0.countedCopies)
             }.filter { $0.bytes > 0 }
             let largest = topics.sorted {
                 $0.bytes == $1.bytes ? $0.name < $1.name : $0.bytes > $1.bytes
@@ -147,7 +139,7 @@ struct SpaceHolders {
     private static func action(for holder: Holder) -> String {
         let kind = holder.topics.first?.kind ?? .plain
         return switch holder.content {
-        case .part(.messages): deletion(in: kind)
+        case .part(.messages): deletions(in: holder.topics)
         case .part(.ids):
             "Wait until the deduplication window has passed, or shorten it with"
                 + " \(windowOption(of: kind))."
@@ -155,13 +147,31 @@ struct SpaceHolders {
             "Acknowledge the pending messages, or delete unused consumers with `wiber consumer rm`."
         case .part(.index): "Use fewer distinct subjects or keys, because each one is in an index."
         case .part(.reclaimable):
-            "Reclaimable data is freed within a minute. If it stays, check the topic for a running"
-                + " backup, a lagging replica or a missing leader."
+            "Reclaimable data is freed within a minute once it exceeds the topic's live data plus"
+                + " 512 KiB. If more stays, check the topic for a running backup,"
+                + " a lagging replica or a missing leader."
         case .writeAheadLog:
             "The write-ahead log shrinks by itself once its entries are in segments. If it stays"
                 + " large, check the node's log for write errors."
         case .otherFiles: "Delete or move the other files on that file system."
         }
+    }
+
+    /// Each kind of topic has its own command, so the advice names the topics if their kinds differ.
+    private static func deletions(in topics: [Topic]) -> String {
+        var actions: [(text: String, names: [String])] = []
+        for topic in topics {
+            let text = deletion(in: topic.kind)
+            if let index = actions.firstIndex(where: { $0.text == text }) {
+                actions[index].names.append(topic.name.description)
+            } else {
+                actions.append((text, [topic.name.description]))
+            }
+        }
+        guard actions.count > 1 else { return actions.first?.text ?? deletion(in: .plain) }
+        return actions.map { text, names in
+            "In \(Wording.list(names)), \(text.prefix(1).lowercased())\(text.dropFirst())"
+        }.joined(separator: " ")
     }
 
     private static func deletion(in kind: TopicKind) -> String {
@@ -170,8 +180,10 @@ struct SpaceHolders {
             "Delete messages with `wiber topic purge`, or lower the limits with `wiber topic edit`."
         case .keyValue: "Delete keys with `wiber kv purge`."
         case .objects: "Delete objects with `wiber object rm`."
-        case .queue: "Let the workers finish the jobs, or delete jobs with `wiber queue purge`."
-        case .deadJobs: "Retry the dead jobs, or delete them with `wiber topic purge`."
+        case .queue:
+            "Let the workers finish the jobs. Delete the dead ones with `wiber job cancel QUEUE"
+                + " --state dead`, or all of them with `wiber queue purge`. Schedules count too, and"
+                + " `wiber schedule rm` deletes one."
         case .delayQueue: "Delete delayed messages with `wiber topic purge`."
         case .mqtt: "Delete unused MQTT sessions or retained messages."
         }
@@ -179,8 +191,8 @@ struct SpaceHolders {
 
     private static func windowOption(of kind: TopicKind) -> String {
         switch kind {
-        case .queue, .deadJobs: "`wiber queue edit --dedup-window`"
-        case .delayQueue: "`--dedup-window` on the topic or queue that the messages are for"
+        case .queue: "`wiber queue edit --dedup-window`"
+        case .delayQueue: "`--dedup-window` on the topic that the messages are for"
         case .plain, .supervisor, .keyValue, .objects, .mqtt: "`wiber topic edit --dedup-window`"
         }
     }

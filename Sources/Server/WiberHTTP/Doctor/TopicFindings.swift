@@ -11,11 +11,15 @@ enum TopicFindings {
     /// The number of refusals in close succession from which bad publishes get a warning.
     private static let streakMin: UInt64 = 10
 
-    static func all(of topic: HealthSnapshot.Topic, in snapshot: HealthSnapshot) -> [Finding] {
+    static func all(in snapshot: HealthSnapshot) -> [Finding] {
+        snapshot.topics.flatMap(all) + refusals(in: snapshot)
+    }
+
+    private static func all(of topic: HealthSnapshot.Topic) -> [Finding] {
         var availability = availability(of: topic)
         availability?.causes = topic.downNodes.map { .init(kind: .nodeDown, node: $0) }
         return [
-            availability, refusing(of: topic, in: snapshot), copying(of: topic),
+            availability, copying(of: topic),
             archiving(of: topic), reading(of: topic), restoring(of: topic),
         ].compactMap(\.self)
     }
@@ -34,19 +38,42 @@ enum TopicFindings {
         }
     }
 
+    /// The refusals for one full account are folded into the worst of them.
+    private static func refusals(in snapshot: HealthSnapshot) -> [Finding] {
+        func isForAccount(_ topic: HealthSnapshot.Topic) -> Bool {
+            topic.trouble.refusal?.outcome == .accountFull
+        }
+        let now = snapshot.clusterTime
+        var all = snapshot.topics.compactMap { isForAccount($0) ? nil : refusing(of: $0, at: now) }
+        guard snapshot.topics.contains(where: isForAccount) else { return all }
+        for pool in StoragePool.all(of: snapshot.topics) {
+            let found = pool.topics.filter(isForAccount).sorted { $0.name < $1.name }
+                .compactMap { refusing(of: $0, at: now, in: pool) }
+            guard let worst = found.min(by: { $0.severity < $1.severity }) else { continue }
+            for var finding in found {
+                if finding.topic != worst.topic { finding.causes = [worst.asCause] }
+                all.append(finding)
+            }
+        }
+        return all
+    }
+
+    /// `pool` is given if the account's limit has caused the refusal.
     private static func refusing(
         of topic: HealthSnapshot.Topic,
-        in snapshot: HealthSnapshot
+        at now: Timestamp,
+        in pool: StoragePool? = nil
     ) -> Finding? {
         guard let last = topic.trouble.refusal else { return nil }
-        let now = snapshot.clusterTime
         let age = (now.rawValue - min(now, last.time).rawValue) / 1_000_000
-        let limit = limit(behind: last.outcome)
+        let limit = limit(behind: last.outcome, of: topic)
         let isSerious = limit != nil || last.streak >= streakMin
         let isTooLarge = last.outcome == .tooLarge || last.outcome == .overSizeLimit
         guard isSerious || isTooLarge, age < Wording.memory else { return nil }
         // Publishers back off, so a topic that has not changed since is probably still refusing.
-        let isNow = isSerious && age < (last.isOngoing ? 120_000 : 15_000)
+        // A deletion in any other topic can end the refusals of a full account.
+        let isOngoing = last.isOngoing && pool?.hasSpace != true
+        let isNow = isSerious && age < (isOngoing ? 120_000 : 15_000)
         return Finding(
             severity: !isNow ? .notice : limit == nil ? .warning : .critical,
             kind: .topicRefusing,
@@ -54,14 +81,12 @@ enum TopicFindings {
             weight: topic.trouble.refused
         ) {
             let count = Wording.count(topic.trouble.refused, "publish", "publishes")
-            let holders =
-                last.outcome == .accountFull
-                ? SpaceHolders(ofAccountOf: topic, among: snapshot.topics) : nil
+            let holders = pool.map { SpaceHolders(ofAccountOf: topic, in: $0) }
             return .init(
                 title: "Topic \(topic.name) \(isNow ? "refuses" : "has refused") publishes",
                 cause: "\(limit?.cause ?? reason(behind: last.outcome)) Its leader has refused"
                     + " \(count), the last one \(Wording.duration(milliseconds: age)) ago."
-                    + (holders?.cause ?? ""),
+                    + (pool?.cause ?? "") + (holders?.cause ?? ""),
                 remedy: (isNow
                     ? "" : "Check whether the publishers have retried. If it happens again: ")
                     + (holders?.remedy ?? limit?.remedy
@@ -71,8 +96,21 @@ enum TopicFindings {
     }
 
     /// Describes a refusal that is not the publisher's fault.
-    private static func limit(behind outcome: PublishOutcome) -> (cause: String, remedy: String)? {
-        let raise = "Consume or purge messages, or raise the limit with `wiber topic edit`."
+    private static func limit(
+        behind outcome: PublishOutcome,
+        of topic: HealthSnapshot.Topic
+    ) -> (cause: String, remedy: String)? {
+        let raise =
+            if topic.isJobQueue {
+                "Let the workers finish jobs, cancel waiting or delayed ones with `wiber job cancel`,"
+                    + " or raise the quota with `wiber queue edit`."
+            } else if topic.kind == .keyValue {
+                "Delete keys with `wiber kv purge`, or raise the limit with `wiber kv edit`."
+            } else if topic.kind == .objects {
+                "Delete objects with `wiber object rm`, or raise the limit with `wiber object edit`."
+            } else {
+                "Consume or purge messages, or raise the limit with `wiber topic edit`."
+            }
         return switch outcome {
         case .quotaOfMessages: ("It reached its maximum number of messages.", raise)
         case .quotaOfBytes: ("It reached its maximum size.", raise)

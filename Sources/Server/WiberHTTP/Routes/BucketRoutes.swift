@@ -2,6 +2,7 @@ import Foundation
 import Hummingbird
 import WiberBase
 import WiberClient
+import WiberJSON
 import WiberManagementAPI
 import WiberNIO
 import WiberNode
@@ -43,7 +44,7 @@ struct BucketRoutes: Sendable {
                         order: Self.order(call)
                     )
                     let reply = ObjectPage(
-                        bucket: try await store.bucket.status().report,
+                        bucket: try await report(of: store.bucket),
                         total: page.total,
                         objects: page.entries.map(Self.summary)
                     )
@@ -61,7 +62,7 @@ struct BucketRoutes: Sendable {
                     truncatedTo: Self.previewLength
                 )
                 return KeyPage(
-                    bucket: try await store.bucket.status().report,
+                    bucket: try await report(of: store.bucket),
                     total: page.total,
                     keys: page.entries.map(\.report)
                 )
@@ -98,6 +99,15 @@ struct BucketRoutes: Sendable {
                 return KeyReceipt(revision: revision)
             }
         }
+    }
+
+    private func report(of bucket: Bucket) async throws -> BucketReport {
+        var report = try await bucket.status().report
+        let topic = TopicName(report.topic, in: Caller.current.account)
+        if let json = try await host.inspect({ $0.topicJSON(topic) }) {
+            report.diskBytes = JSONObject(json)?.object("disk")?.number("total_bytes")
+        }
+        return report
     }
 
     /// The topics of the caller's buckets, because the JetStream API reports no size on disk.

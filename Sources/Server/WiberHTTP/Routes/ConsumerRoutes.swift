@@ -85,7 +85,7 @@ struct ConsumerRoutes: Sendable {
         return name
     }
 
-    private static func pauseEnd(_ body: PauseRequest) throws -> Timestamp {
+    static func pauseEnd(_ body: PauseRequest) throws -> Timestamp {
         let example = #"{"until":"15m"}, {"until":"2030-01-31T08:00:00Z"}, or {} until resumed"#
         guard let text = body.until else {
             return .endOfLongestPause

@@ -29,9 +29,7 @@ struct DelayedRoutes: Sendable {
             }
         }
         router.respond(to: API.messages.reschedule) { call in
-            guard let delay = Delay(parsing: try await call.body().delay) else {
-                throw APIFailure(.badTime, "Invalid delay. \(Delay.rule)")
-            }
+            let delay = try Delay(checking: await call.body().delay)
             let id = try Self.id(call["sequence"])
             return try await withQueue(of: call.name) {
                 DelayReceipt(id: try await $0.reschedule(id, to: delay))
@@ -107,5 +105,15 @@ struct DelayedRoutes: Sendable {
                 return .json(try await queue.withRemedies(body).json)
             }
         }
+    }
+}
+
+extension Delay {
+    /// Reads the delay in a request.
+    init(checking text: String) throws(APIFailure) {
+        guard let delay = Delay(parsing: text) else {
+            throw APIFailure(.badTime, "Invalid delay. \(Delay.rule)")
+        }
+        self = delay
     }
 }

@@ -2,6 +2,7 @@ import Hummingbird
 import Synchronization
 import WiberAuth
 import WiberBase
+import WiberClient
 import WiberJSON
 import WiberJetStream
 import WiberManagementAPI
@@ -33,10 +34,11 @@ struct QueueRoutes: Sendable {
         }
         router.on(API.queues.info) { try await send(.info(of: $0.name)) }
         router.respond(to: API.queues.create) { call in
-            let plan = try await Self.plan(call.body().fields)
+            let fields = try await call.body().fields
+            let plan = try Self.plan(fields)
             Caller.current.created.withLock { $0 = plan.topic.name.text }
             return try await clients.answer { client in
-                try await QueueSetup(client).add(plan)
+                try await QueueSetup(client).add(plan, given: QueuePlan.settings(in: fields))
                 return Done()
             }
         }
@@ -52,7 +54,16 @@ struct QueueRoutes: Sendable {
             Caller.current.created.withLock { $0 = key }
             return try await send(.purge(key: key, in: call.name))
         }
+        router.on(API.queues.pause) { call in
+            let end = try await ConsumerRoutes.pauseEnd(call.body())
+            return try await reply(to: .pause(call.name, until: end))
+        }
+        router.on(API.queues.resume) { call in
+            _ = try await call.body()
+            return try await reply(to: .pause(call.name, until: nil))
+        }
         addJobs(to: router)
+        addSelections(to: router)
         addKeys(to: router)
         addSchedules(to: router)
     }
@@ -64,7 +75,38 @@ struct QueueRoutes: Sendable {
         router.on(API.queues.job) { call in
             try await send(.job(.jobInfo, call["id"], key: call.query("key"), in: call.name))
         }
-        let changes = [(API.queues.cancel, Endpoint.jobCancel), (API.queues.retry, .jobRetry)]
+        router.respond(to: API.queues.message) { call in
+            let (id, key) = (call["id"], call.query("key"))
+            return try await clients.answer { client in
+                guard
+                    let message = try await QueueCall.message(
+                        ofJob: id,
+                        key: key,
+                        in: call.name,
+                        with: client
+                    )
+                else {
+                    throw APIFailure(
+                        .notFound,
+                        "The queue stores no job with this ID and key. A job's payload is deleted"
+                            + " when the job is done or canceled."
+                    )
+                }
+                return message
+            }
+        }
+        router.on(API.queues.reschedule) { call in
+            let delay = try Delay(checking: await call.body().delay)
+            let key = call.query("key")
+            Caller.current.created.withLock { $0 = key }
+            return try await send(
+                .job(.jobReschedule, call["id"], key: key, in: call.name, delay: delay)
+            )
+        }
+        let changes = [
+            (API.queues.cancel, Endpoint.jobCancel), (API.queues.retry, .jobRetry),
+            (API.queues.erase, .jobErase),
+        ]
         for (route, endpoint) in changes {
             router.on(route) { call in
                 _ = try await call.body()
@@ -75,7 +117,34 @@ struct QueueRoutes: Sendable {
         }
     }
 
+    private func addSelections(to router: APIRouter) {
+        let changes = [
+            (API.queues.cancelMany, Endpoint.jobCancel), (API.queues.retryMany, .jobRetry),
+        ]
+        for (route, endpoint) in changes {
+            router.on(route) { call in
+                let filter = try await call.body()
+                // An ignored key would change the jobs of all keys.
+                guard call.request.uri.query?.isEmpty != false else {
+                    let text =
+                        "Put the state and the key in the body. Example: \(JobFilter.example)"
+                    throw APIFailure(.badArguments, text)
+                }
+                guard filter.state != nil || filter.key != nil else {
+                    let text = "Give a state, a key or both. Example: \(JobFilter.example)"
+                    throw APIFailure(.badArguments, text)
+                }
+                Caller.current.created.withLock { $0 = filter.key }
+                let state = filter.state.flatMap { JobState(rawValue: $0.rawValue) }
+                let total = try await JobSelection(in: call.name, state: state, key: filter.key)
+                    .change(with: endpoint) { try await reply(to: $0) }
+                return JobChangeCounts(changed: total.changed, canceling: total.canceling)
+            }
+        }
+    }
+
     private func addKeys(to router: APIRouter) {
+        router.respond(to: API.queues.keys) { .json(try await bytes(of: .keys(of: $0.name))) }
         router.on(API.queues.keyInfo) { try await send(.key(.keyInfo, $0["key"], in: $0.name)) }
         let changes = [
             (API.queues.pauseKey, Endpoint.keyPause), (API.queues.resumeKey, .keyResume),
@@ -156,6 +225,16 @@ struct QueueRoutes: Sendable {
                 throw APIFailure(.unknown, "The list took too long, so this queue was not asked.")
             }
             entry.state = try await send(.info(of: name)) as QueueDocument
+            let topic = TopicName(name, in: Caller.current.account)
+            if let json = try await host.inspect({ $0.topicJSON(topic) }) {
+                let report = JSONObject(json)
+                entry.bytes = report?.number("bytes")
+                entry.diskBytes = report?.object("disk")?.number("total_bytes")
+            }
+            let workers = try? await api.call(
+                .info(topic: name, consumer: JobQueue.consumerName.text, explains: false)
+            )
+            entry.paused = workers.map { $0.flag("paused") ?? false }
         } catch {
             entry.error = "\(error)"
         }
@@ -163,7 +242,15 @@ struct QueueRoutes: Sendable {
     }
 
     private func send<Wire, Reply: Document>(_ call: QueueCall<Wire>) async throws -> Reply {
-        try Reply(json: await api.call(call.subject, call.payload, failure: call.failure).bytes)
+        try Reply(json: await bytes(of: call))
+    }
+
+    private func reply<Reply>(to call: QueueCall<Reply>) async throws -> Reply {
+        try call.decode(await bytes(of: call))
+    }
+
+    private func bytes<Wire>(of call: QueueCall<Wire>) async throws -> [UInt8] {
+        try await api.call(call.subject, call.payload, failure: call.failure).bytes
     }
 
     private static func plan(_ body: JSONObject) throws(APIFailure) -> QueuePlan {

@@ -33,28 +33,54 @@ struct TopicDataRoutes: Sendable {
             }
         }
         router.respond(to: API.messages.store) { call in
-            let own = host.authenticator.policy.accounts[Caller.current.account]?.limits
-                .payloadBytes
-            let limit = min(
-                own ?? .max,
-                Caller.current.user?.token?.rights.payloadBytes ?? .max,
-                try await host.inspect { $0.clientLimits.payloadBytes }
-            )
-            // JSON may escape every byte of a payload, and the headers need space too.
-            let most = min(
-                6 * max(limit, MessageSize.standard) + (1 << 20),
-                BodyBudget.limit(of: call.request)
-            )
-            guard let body = try? await call.bytes(upTo: most) else {
-                let text =
-                    "Send Content-Type: application/json and a message within max_payload"
-                    + " (\(limit) bytes)."
-                throw APIFailure(.badArguments, text)
-            }
+            let (body, limit) = try await message(in: call)
             return try await host.withTopic(call.name) { _ in
-                try await publish(OutgoingMessage(checking: body), to: call.name, limit: limit)
+                try await publish(OutgoingMessage(checking: body), to: call.name, limit: limit) {
+                    StoreReceipt(sequence: $0.sequence, duplicate: $0.isDuplicate)
+                }
             }
         }
+        router.respond(to: API.queues.add) { call in
+            let (body, limit) = try await message(in: call)
+            let job = try NewJob(checking: body)
+            // An error must show the example of a job, and not that of a message.
+            _ = try NewJob.payload(job.data, orBase64: job.dataBase64)
+            var headers: [String: [String]] = [:]
+            headers[Header.id.description] = job.id.map { [$0] }
+            headers[Delay.header] = try job.delay.map { [try Delay(checking: $0).text] }
+            return try await host.withTopic(call.name) { json in
+                let subject = try TopicReport(json: json).subjectOfJob(
+                    key: job.key,
+                    given: job.subject
+                )
+                let message = job.message(to: subject, adding: headers)
+                return try await publish(message, to: call.name, limit: limit) {
+                    JobReceipt(id: $0.jobID, duplicate: $0.isDuplicate)
+                }
+            }
+        }
+    }
+
+    /// Reads a body that has a message, and returns it with the caller's limit for a payload.
+    private func message<Body>(in call: APICall<Body>) async throws -> (body: [UInt8], limit: Int) {
+        let own = host.authenticator.policy.accounts[Caller.current.account]?.limits.payloadBytes
+        let limit = min(
+            own ?? .max,
+            Caller.current.user?.token?.rights.payloadBytes ?? .max,
+            try await host.inspect { $0.clientLimits.payloadBytes }
+        )
+        // JSON may escape every byte of a payload, and the headers need space too.
+        let most = min(
+            6 * max(limit, MessageSize.standard) + (1 << 20),
+            BodyBudget.limit(of: call.request)
+        )
+        guard let body = try? await call.bytes(upTo: most) else {
+            let text =
+                "Send Content-Type: application/json and a message within max_payload"
+                + " (\(limit) bytes)."
+            throw APIFailure(.badArguments, text)
+        }
+        return (body, limit)
     }
 
     private static func json(of page: HistoryQuery.Page) -> [UInt8] {
@@ -68,7 +94,8 @@ struct TopicDataRoutes: Sendable {
     private func publish(
         _ message: OutgoingMessage,
         to topic: String,
-        limit: Int
+        limit: Int,
+        reply: (PublishReceipt) -> some Document
     ) async throws -> Response {
         let payload = try message.payload(limit: limit)
         let headers = try message.checkedHeaders()
@@ -100,9 +127,7 @@ struct TopicDataRoutes: Sendable {
                 let stored = try await Caller.current.withClient(of: host) { client in
                     try await client.storeOnce(subject, payload, headers: headers, in: topic)
                 }
-                return .json(
-                    StoreReceipt(sequence: stored.sequence, duplicate: stored.isDuplicate).json
-                )
+                return .json(reply(stored).json)
             } catch let error as WiberError where error.mayBeStored {
                 throw APIFailure(
                     .unknown,

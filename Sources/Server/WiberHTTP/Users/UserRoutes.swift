@@ -92,14 +92,24 @@ struct UserRoutes: Sendable {
         return entry
     }
 
-    private func accounts() async throws -> [AccountSummary] {
-        try [AccountSummary](json: await host.scan { $0.accountListing() }.json)
+    /// Lists all accounts, with the use of the limits of `only`, or of all if that is `nil`.
+    private func accounts(measuring only: AccountName? = nil) async throws -> [AccountSummary] {
+        let snapshot = try await host.scan { $0.healthSnapshot(of: only, withNodeDetails: false) }
+        var storage: [String: [AccountStorage]] = [:]
+        for pool in StoragePool.all(of: snapshot.topics) {
+            if let use = pool.use { storage[pool.key.account.description, default: []].append(use) }
+        }
+        return try [AccountSummary](json: await host.scan { $0.accountListing() }.json).map {
+            var summary = $0
+            summary.storage = storage[summary.name]
+            return summary
+        }
     }
 
     private func account() async throws -> AccountDetail {
         let name = Caller.current.account
         let (connected, unreachable) = try await everywhere(in: name, UserListPage.Window())
-        var detail = AccountDetail(name.description, among: try await accounts())
+        var detail = AccountDetail(name.description, among: try await accounts(measuring: name))
         detail.connections = connected.reduce(0) { $0 &+ $1.connections }
         detail.unreachable = unreachable
         let table = host.authenticator.policy.accounts

@@ -24,7 +24,7 @@ package struct BucketReport: Document {
     package var sealed = false
     package var messages: UInt64 = 0
     package var bytes: UInt64 = 0
-    /// The size of one replica on disk; only in a list of buckets, and only if it is known.
+    /// The size of one replica on disk, if it is known; not in the response to a change.
     package var diskBytes: UInt64?
     package var lastRevision: UInt64 = 0
     package var history, maxBytes, maxValueSize: Int?

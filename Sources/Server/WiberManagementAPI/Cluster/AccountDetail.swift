@@ -1,3 +1,32 @@
+/// The use of one of an account's limits on storage.
+package struct AccountStorage: Document {
+    /// `max_disk` or `max_memory`.
+    package let setting: String
+    /// The tier's number of replicas; `nil` if the account has no tiers, so that each replica counts.
+    package let replicas: Int?
+    /// The size of the messages as the limit counts it, and the limit.
+    package let usedBytes, limitBytes: UInt64
+    /// The fill level up to 100, which is higher than the messages' if other data fills the account.
+    package let percent: Int
+
+    /// Whether the account refuses publishes, or is about to.
+    package var isAlmostFull: Bool { percent >= 90 }
+
+    package init(
+        setting: String,
+        replicas: Int?,
+        usedBytes: UInt64,
+        limitBytes: UInt64,
+        percent: Int
+    ) {
+        self.setting = setting
+        self.replicas = replicas
+        self.usedBytes = usedBytes
+        self.limitBytes = limitBytes
+        self.percent = percent
+    }
+}
+
 /// One element of `/api/accounts`.
 package struct AccountSummary: Document {
     package let name: String
@@ -5,6 +34,8 @@ package struct AccountSummary: Document {
     package let configured: Bool
     package let system, jetstream: Bool
     package let topics, messages, bytes: UInt64
+    /// The limits on storage that apply to a topic; `nil` if there are none.
+    package var storage: [AccountStorage]?
 }
 
 /// The document at `/api/account`.
@@ -47,6 +78,7 @@ package struct AccountDetail: Document {
     package let name: String
     package let configured, system, jetstream: Bool
     package let topics, messages, bytes: UInt64
+    package let storage: [AccountStorage]?
     package var connections = 0
     /// The nodes whose connections are missing.
     package var unreachable: [String] = []
@@ -66,5 +98,6 @@ package struct AccountDetail: Document {
         topics = summary?.topics ?? 0
         messages = summary?.messages ?? 0
         bytes = summary?.bytes ?? 0
+        storage = summary?.storage
     }
 }

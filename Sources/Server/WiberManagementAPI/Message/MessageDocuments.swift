@@ -109,7 +109,7 @@ package struct DelayedPage: Document {
     }
 }
 
-/// The new due time of a delayed message.
+/// The new due time of a delayed message or of a job.
 package struct DelayChange: RequestDocument {
     package static let example = #"{"delay":"90s"}"#
 

@@ -34,6 +34,38 @@ package struct QueueAPI: Sendable {
         access: .manage,
         options: .lengthy
     )
+    package let pause = Route<PauseRequest, Done>(
+        .post,
+        "/api/queues/{name}/pause",
+        "Starts no further jobs of a queue.",
+        access: .manage
+    )
+    package let resume = Route<EmptyRequest, Done>(
+        .post,
+        "/api/queues/{name}/resume",
+        "Resumes a paused queue.",
+        access: .manage
+    )
+    package let cancelMany = Route<JobFilter, JobChangeCounts>(
+        .post,
+        "/api/queues/{name}/cancel",
+        "Cancels the jobs that have a state, a key or both.",
+        access: .manage,
+        options: .lengthy
+    )
+    package let retryMany = Route<JobFilter, JobChangeCounts>(
+        .post,
+        "/api/queues/{name}/retry",
+        "Retries the jobs that have a state, a key or both.",
+        access: .manage,
+        options: .lengthy
+    )
+    package let add = Route<NewJob, JobReceipt>(
+        .post,
+        "/api/queues/{name}/jobs",
+        "Adds a job.",
+        access: .write
+    )
     package let jobs = Route<NoBody, JobListDocument>(
         .get,
         "/api/queues/{name}/jobs",
@@ -57,6 +89,13 @@ package struct QueueAPI: Sendable {
         access: .readAccount,
         query: [QueueAPI.key]
     )
+    package let message = Route<NoBody, StoredMessage>(
+        .get,
+        "/api/queues/{name}/jobs/{id}/message",
+        "Returns a job's subject, headers and payload.",
+        access: .readAccount,
+        query: [QueueAPI.key]
+    )
     package let cancel = Route<EmptyRequest, JobDocument>(
         .post,
         "/api/queues/{name}/jobs/{id}/cancel",
@@ -70,6 +109,26 @@ package struct QueueAPI: Sendable {
         "Makes a job due now, or sends a dead one back.",
         access: .write,
         query: [QueueAPI.key]
+    )
+    package let reschedule = Route<DelayChange, JobDocument>(
+        .post,
+        "/api/queues/{name}/jobs/{id}/reschedule",
+        "Gives a job another due time.",
+        access: .write,
+        query: [QueueAPI.key]
+    )
+    package let erase = Route<EmptyRequest, JobDocument>(
+        .post,
+        "/api/queues/{name}/jobs/{id}/erase",
+        "Removes a job, and erases its payload and errors from every disk.",
+        access: .manage,
+        query: [QueueAPI.key]
+    )
+    package let keys = Route<NoBody, KeyList>(
+        .get,
+        "/api/queues/{name}/keys",
+        "Lists the keys that have the most waiting jobs.",
+        access: .readAccount
     )
     package let keyInfo = Route<NoBody, QueueKeyDocument>(
         .get,

@@ -17,6 +17,12 @@ package struct QueueEntry: Document {
     package let name: String
     package var state: QueueDocument?
     package var error: String?
+    /// `nil` if the user may not ask for the queue's consumer.
+    package var paused: Bool?
+    /// The size of the stored jobs, if it is known.
+    package var bytes: UInt64?
+    /// The size of one replica on disk, if it is known.
+    package var diskBytes: UInt64?
 
     package init(name: String) { self.name = name }
 }
@@ -43,6 +49,59 @@ package struct JobDocument: Document {
     let key, subject, stored, next, lastError: String?
     let attempts: UInt64?
     let errorDropped, removed: Bool?
+    /// After an erasure, the copies that may remain.
+    let warning: String?
+}
+
+/// A job to add, with either `data` or `data_base64`.
+package struct NewJob: RequestDocument {
+    package static let example = #"{"key":"acme","id":"welcome-42","data":"Ada","delay":"1h"}"#
+
+    package let key, id, delay: String?
+    /// `nil` for the queue's own subject, with the key in its place.
+    package let subject: String?
+    package let data, dataBase64: String?
+    let headers: [String: [String]]?
+
+    /// Returns the message that adds the job, with further headers.
+    package func message(to subject: String, adding more: [String: [String]]) -> OutgoingMessage {
+        let all = (headers ?? [:]).merging(more) { $1 }
+        return OutgoingMessage(subject: subject, data: data, dataBase64: dataBase64, headers: all)
+    }
+}
+
+/// The acknowledgement of a new job.
+package struct JobReceipt: Document {
+    let id: String
+    /// Whether the queue remembers the ID, and has added no job.
+    let duplicate: Bool
+
+    package init(id: String, duplicate: Bool) {
+        self.id = id
+        self.duplicate = duplicate
+    }
+}
+
+/// The jobs to cancel or to retry, for which at least one field is needed.
+package struct JobFilter: RequestDocument {
+    package enum State: String, NamedCases { case delayed, waiting, running, retrying, dead }
+
+    package static let example = #"{"state":"dead","key":"acme"}"#
+
+    package let state: State?
+    package let key: String?
+}
+
+/// The result of canceling or retrying many jobs.
+package struct JobChangeCounts: Document {
+    let changed: UInt64
+    /// The running jobs that get no further attempt, in addition to `changed`.
+    let canceling: UInt64
+
+    package init(changed: UInt64, canceling: UInt64) {
+        self.changed = changed
+        self.canceling = canceling
+    }
 }
 
 /// One page of jobs, oldest first.

@@ -72,7 +72,7 @@ package struct TopicReport: Document {
     package let movingTo: [String]?
     /// Each is `nil` unless it applies.
     package let restoring, lost, copyingStopped, `internal`, supervised, sealed: Bool?
-    /// The topic whose delayed messages or dead jobs this one holds.
+    /// The topic whose delayed messages this one holds.
     package let partOf: String?
     /// `nil` unless the topic is an active job queue.
     package let queue: TopicQueueSettings?

@@ -76,6 +76,12 @@ extension DelayedMessages {
         do {
             return try await topic.reportingAbsence { try await body(self) }
         } catch let error as WiberError {
+            if error.code == .unsupported, topic.jetStream.client.server.isWiber {
+                throw ClientError.failed(
+                    .badState,
+                    "\(error.message) List them with `wiber job ls \(topic.name) --state delayed`."
+                )
+            }
             guard error.code == .messageNotFound else { throw ClientError(error) }
             throw ClientError.failed(
                 .noMessage,

@@ -14,15 +14,31 @@ package struct QueueSetup: Sendable {
     package init(_ client: WiberClient) { server = ConsumerClient(client) }
 
     /// Creates or completes a queue, and fails if it exists with other settings.
-    package func add(_ plan: QueuePlan) async throws {
+    ///
+    /// `given` has the settings from which `plan` was made. The result is the queue's actual plan.
+    @discardableResult
+    package func add(_ plan: QueuePlan, given: [String: String]) async throws -> QueuePlan {
         let name = plan.topic.name.text
         guard server.explains else {
             throw ClientError.failed(.unsupported, "Job queues need a Wiber server.")
         }
         do {
             try await send(plan.requests, to: name)
+            return plan
         } catch ClientError.failed(.exists, let text) {
-            guard let current = try? await settings(of: name) else {
+            let current: QueuePlan
+            do {
+                current = try await settings(of: name)
+            } catch ClientError.failed(.noConsumer, _) {
+                return try await complete(name, given: given)
+            } catch ClientError.failed(.badState, _) {
+                throw ClientError.failed(
+                    .exists,
+                    "Topic \(name) already exists, and is not an active job queue. If it is an"
+                        + " inert copy of a queue, run `wiber topic activate \(name)` first."
+                        + " Otherwise, choose another name."
+                )
+            } catch {
                 throw ClientError.failed(.exists, text)
             }
             throw ClientError.failed(
@@ -30,6 +46,36 @@ package struct QueueSetup: Sendable {
                 "Queue \(name) already exists with other settings. \(Self.advice(current, plan))"
             )
         }
+    }
+
+    /// Adds the consumer to a queue that lacks it, such as a restored one.
+    ///
+    /// The topic keeps its settings, except that it gets subjects if it has none.
+    private func complete(_ name: String, given: [String: String]) async throws -> QueuePlan {
+        let stream = try await stream(name, isCurrent: true)
+        let needsSubjects = stream.texts("subjects").isEmpty
+        var topic = try Self.plan(name, stream, consumer: JSONObject()).topic
+        var plan: QueuePlan
+        do {
+            let key = topic.stream.queue.flatMap { $0.keyToken == 0 ? nil : ["key": $0.keyText] }
+            let defaults = try QueuePlan(name, key ?? [:])
+            if needsSubjects { topic.subjects = defaults.topic.subjects }
+            plan = QueuePlan(topic: topic, consumer: defaults.consumer)
+            try plan.change(given)
+        } catch {
+            throw ClientError.failed(.exists, "Cannot complete queue \(name). \(error.text)")
+        }
+        if needsSubjects { topic.subjects = plan.topic.subjects }
+        guard plan.topic == topic else {
+            throw ClientError.failed(
+                .exists,
+                "Queue \(name) is incomplete, and has other settings. Complete it with"
+                    + " `wiber queue add \(name)`, and then change it with `wiber queue edit`."
+            )
+        }
+        let update = plan.updates.filter { needsSubjects && $0.endpoint == .streamUpdate }
+        try await send(update + plan.requests.filter(\.endpoint.isConsumerRequest), to: name)
+        return plan
     }
 
     /// Says how an existing queue differs from the wanted one, and what to do.
@@ -53,7 +99,10 @@ package struct QueueSetup: Sendable {
         let info = try await server.send(
             .info(topic: name, consumer: JobQueue.consumerName.text, explains: true)
         )
-        return info.text("wiber_explanation")
+        // The server describes the queue's consumer, of which a queue's user need not know.
+        return info.text("wiber_explanation")?
+            .replacing("`wiber consumer keys`", with: "`wiber queue keys`")
+            .replacing("The consumer ", with: "The queue ")
     }
 
     /// Returns the settings of a queue; with `isCurrent`, the meta leader must confirm them.
@@ -62,12 +111,16 @@ package struct QueueSetup: Sendable {
         let info = try await server.send(
             .info(topic: name, consumer: JobQueue.consumerName.text, explains: false)
         )
+        return try Self.plan(name, stream, consumer: info.object("config") ?? JSONObject())
+    }
+
+    private static func plan(
+        _ name: String,
+        _ stream: JSONObject,
+        consumer: JSONObject
+    ) throws -> QueuePlan {
         do {
-            return try QueuePlan(
-                name,
-                stream: stream.bytes,
-                consumer: info.object("config") ?? JSONObject()
-            )
+            return try QueuePlan(name, stream: stream.bytes, consumer: consumer)
         } catch {
             throw ClientError.unexpected(error.text)
         }
@@ -91,7 +144,7 @@ package struct QueueSetup: Sendable {
     private func stream(_ name: String, isCurrent: Bool) async throws -> JSONObject {
         let info = try await server.send(.stream(name, isCurrent: isCurrent && server.explains))
         guard let config = info.object("config"),
-            config.object("metadata")?.text(QueueMetadata.partKey.text) == "jobs"
+            config.object("metadata")?.text(QueueMetadata.markKey.text) == "jobs"
         else {
             throw ClientError.failed(
                 .badState,

@@ -35,6 +35,8 @@ package struct Redrive: Sendable {
 
     /// The dead-letter topic.
     package let source: String
+    /// Whether the consumer is that of a job queue, which is its own dead-letter topic.
+    package let isQueue: Bool
     /// The sums of all pages, with the position of the last.
     package private(set) var total = RedriveResponse()
     /// The next page; `nil` once the redrive is complete.
@@ -53,6 +55,7 @@ package struct Redrive: Sendable {
             )
         }
         self.source = source.text
+        isQueue = source == ByteString(consumer.topic)
         var query = RedriveRequest()
         (query.topic, query.consumer) = (ByteString(consumer.topic), settings.name)
         (query.filters, query.subject) = (settings.filters, ByteString(selection.subject))

@@ -1,8 +1,9 @@
-import WiberBase
+package import WiberBase
 package import WiberClient
+import WiberConsumer
 package import WiberJetStream
 package import WiberManagementAPI
-import WiberNodeClient
+package import WiberNodeClient
 
 /// A request to the JetStream API about a job queue, from a command or an HTTP route.
 ///
@@ -41,15 +42,28 @@ package struct QueueCall<Reply: Sendable>: Sendable {
     ///
     /// - Throws: ``ClientError`` for a refusal, and otherwise a `WiberError`.
     package func send(with client: WiberClient) async throws -> Reply {
+        try await perform(with: client) {
+            try decode(await $0.request(subject, Payload(payload)).bytes)
+        }
+    }
+
+    /// Reads a successful response.
+    package func decode(_ response: [UInt8]) throws(ClientError) -> Reply {
+        guard let value = try? table.decode(response) else {
+            throw .unexpected(String(decoding: response, as: UTF8.self))
+        }
+        return value
+    }
+
+    private func perform<Value>(
+        with client: WiberClient,
+        _ request: (JetStream) async throws -> Value
+    ) async throws -> Value {
         guard client.server.isWiber else {
             throw ClientError.notWiber(address: "\(client.server.address)")
         }
         do {
-            let reply = try await client.patientJetStream.request(subject, Payload(payload))
-            guard let value = try? table.decode(reply.bytes) else {
-                throw ClientError.unexpected(reply.text)
-            }
-            return value
+            return try await request(client.patientJetStream)
         } catch var error as WiberError {
             if let refusal = APIError(error).map(failure) {
                 throw refusal.code == .unknown
@@ -70,6 +84,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
             case .noTopic: "Queue '\(queue)' does not exist. List the queues with `wiber queue ls`."
             case .noConsumer:
                 "Topic \(queue) is not a complete queue. Create it with `wiber queue add`."
+                    + " If it is an inert copy, run `wiber topic activate \(queue)` first."
             case .unknown where isInterrupted && endpoint == .queuePurge:
                 "The purge of queue \(queue) has not ended yet, or was interrupted. Repeat it."
             case .unknown where isInterrupted:
@@ -82,7 +97,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         return APIFailure(isRefused ? .badState : error.errorCode, text)
     }
 
-    private static func check(token: String, _ noun: String) throws {
+    static func check(token: String, _ noun: String) throws {
         let hasSeparator = token.utf8.contains {
             $0 <= UInt8(ascii: " ") || $0 == UInt8(ascii: ".")
         }
@@ -95,15 +110,17 @@ package struct QueueCall<Reply: Sendable>: Sendable {
 }
 
 extension QueueCall<JobStatus> {
-    /// Asks for, cancels or retries one job.
+    /// Asks for or changes one job; only `JOB.RESCHEDULE` takes a delay.
     package static func job(
         _ endpoint: Endpoint,
         _ id: String,
         key: String?,
-        in queue: String
+        in queue: String,
+        delay: Delay? = nil
     ) throws -> Self {
         var request = JobRequest()
         request.id = id
+        request.delay = delay?.text ?? ""
         return try Self(
             endpoint,
             queue,
@@ -111,6 +128,46 @@ extension QueueCall<JobStatus> {
             payload: JobRequest.table.encode(request),
             JobStatus.table
         )
+    }
+
+    /// Returns the message of one job; `nil` if the job has ended or is unknown.
+    package static func message(
+        ofJob id: String,
+        key: String?,
+        in queue: String,
+        with client: WiberClient
+    ) async throws -> StoredMessage? {
+        try await job(.jobGet, id, key: key, in: queue).perform(with: client) {
+            try await $0.queue(queue).job(id, key: key).message().map(StoredMessage.init)
+        }
+    }
+}
+
+extension QueueCall<JobChanges> {
+    /// Cancels or retries one page of the jobs of one key, or of all keys.
+    static func page(
+        _ endpoint: Endpoint,
+        _ request: JobRequest,
+        key: String?,
+        in queue: String
+    ) throws -> Self {
+        try Self(endpoint, queue, key, payload: JobRequest.table.encode(request), JobChanges.table)
+    }
+}
+
+extension QueueCall<Done> {
+    /// Pauses a queue until a time, or resumes it if that is `nil`.
+    package static func pause(_ queue: String, until end: Timestamp?) throws -> Self {
+        let consumer = JobQueue.consumerName.text
+        let payload = ConsumerRequest.pause(topic: queue, consumer: consumer, until: end).payload
+        return try Self(.consumerPause, queue, consumer, payload: payload, FieldTable(Done(), []))
+    }
+}
+
+extension QueueCall<KeyReport> {
+    /// Asks for the keys that have the largest backlogs, or settings of their own.
+    package static func keys(of queue: String) throws -> Self {
+        try Self(.consumerKeys, queue, JobQueue.consumerName.text, KeyReport.table)
     }
 }
 

@@ -54,7 +54,7 @@ enum PublishCall {
                 if stored.isJob {
                     let id =
                         headers.withUnsafeBytes { NATSHeaders.bytes(of: .id, in: $0) }
-                        ?? JobIdentity.generatedID(stored.sequence, isDelayed: stored.isDelayed)
+                        ?? JobIdentity.generatedID(stored.sequence)
                     json.field("job_id", ByteString(bytes: id))
                 }
                 if let value = stored.value { json.field("value", value) }

@@ -28,8 +28,6 @@ struct BackupSession {
     let account: AccountName
     /// Whether the management API has started the backup, which needs a role.
     var isManaged = false
-    /// The job queue that the topic is a part of, if this is a managed backup.
-    var queue: ByteString?
     /// The messages that are wanted; `nil` for a whole backup.
     var part: Backups.Part?
     /// The token of the command that waits for the next block, if there is one.

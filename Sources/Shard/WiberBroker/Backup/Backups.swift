@@ -51,9 +51,6 @@ package final class Backups {
     /// The maximum number of backups whose client may be reading a large message.
     private static let largeBlocksMax = 2
 
-    /// The number of captures that the backup of one job queue keeps open.
-    private static let queueCapturesMax = 3
-
     /// The time after which a backup that is not being read is ended.
     private static let idleTimeout = Instant.Span.seconds(60)
 
@@ -139,7 +136,6 @@ package final class Backups {
             group: id,
             account: account,
             isManaged: isManaged,
-            queue: isManaged ? groups[slot].configuration.queueName : nil,
             pendingToken: token,
             lastUse: shard.now
         )
@@ -403,14 +399,9 @@ package final class Backups {
     /// With tenants, each account gets only one of the large blocks.
     ///
     /// Operators have places of their own, so that an account's clients cannot hold up its backup.
-    /// The captures of a job queue share a place, because their client reads one while the others wait.
     private func hasSpaceForLargeBlock(_ session: UInt64) -> Bool {
         let holders = sessions.values.filter {
             $0.hasLargeBlock && $0.isManaged == sessions[session]?.isManaged
-        }
-        if let own = sessions[session], own.queue != nil {
-            let shared = holders.count { $0.account == own.account && $0.queue == own.queue }
-            if shared > 0 { return shared < Self.queueCapturesMax }
         }
         return holders.count < Self.largeBlocksMax
             && !(shard.tenancy.hasTenants

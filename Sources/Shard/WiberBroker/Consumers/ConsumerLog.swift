@@ -155,6 +155,15 @@ package final class ConsumerLog: TopicComponent {
         states[slot].lastConsumerEntry <= groups[slot].applied
     }
 
+    /// Returns whether a promoted job queue may still have replaced forms, which `JobRepair` deletes.
+    package func awaitsJobRepair(_ slot: GroupSlot) -> Bool {
+        let isPromoted = groups.withSettings(slot) {
+            $0.isJobQueue && $0.restoredFrom != nil && !$0.isInert && !$0.isRestoring
+        }
+        guard isPromoted else { return false }
+        return !isCurrent(slot) || states[slot].replayed.consumers.positions[OutlineMark.key] != nil
+    }
+
     // MARK: - Following the log
 
     /// Applies a committed entry, unless a replay will reach it.
@@ -300,8 +309,10 @@ package final class ConsumerLog: TopicComponent {
 
     /// Appends the position of a mirror or a source, which counts together with the open chunk.
     ///
+    /// A position of `nil` deletes the key.
+    ///
     /// - Precondition: ``mayAppend(_:)``, and the caller finishes the open chunk next.
-    func append(_ position: CopyPosition, for key: UInt64, _ slot: GroupSlot) {
+    func append(_ position: CopyPosition?, for key: UInt64, _ slot: GroupSlot) {
         var positions = appendedPositions(slot)
         var records: [UInt8] = []
         if positions[key] == nil, positions.count == CopyPositions.countMax {
@@ -314,7 +325,11 @@ package final class ConsumerLog: TopicComponent {
         positions[key] = position
         states[slot].appendedPositions = positions
         let awaitsChunk = !groups.withTopic(slot) { $0.isBuilderEmpty }
-        records += CopyPositions.record(position, for: key, awaitsChunk: awaitsChunk)
+        records += CopyPositions.record(
+            position ?? CopyPosition(),
+            for: key,
+            awaitsChunk: awaitsChunk
+        )
         _ = propose(StatePiece(records: records), slot)
     }
 
@@ -417,7 +432,7 @@ package final class ConsumerLog: TopicComponent {
 
 extension ConsumerConfiguration {
     /// An upper estimate of the settings in a record or in the applied state, in bytes.
-    var storedBytes: Int {
+    package var storedBytes: Int {
         let texts = [description, push.subject, push.group] + filters
         let fields = metadata.reduce(0) { $0 + 64 + $1.key.utf8.count + $1.value.utf8.count }
         return texts.reduce(512 + 8 * backoff.count + fields) { $0 + 32 + $1.utf8.count }

@@ -125,6 +125,7 @@ package final class CopyWriter {
     ) -> Outcome {
         if let outcome = obstacle(slot) { return outcome }
         guard groups.withTopic(slot, { $0.ids.hasSpace }) else { return .later }
+        requireJobRepair(slot)
         let (id, last) = (groups[slot].id, groups[slot].lastEntry)
         let entry = EntryID(index: last.index.next, term: last.term)
         let all = messages.value
@@ -146,6 +147,15 @@ package final class CopyWriter {
         validator.didAppend(slot)
         messages.removeFirst(count)
         return .done
+    }
+
+    /// Marks the standby of a job queue, even if it is promoted before its first outline.
+    private func requireJobRepair(_ slot: GroupSlot) {
+        guard groups.withSettings(slot, { $0.storedSettings?.stream.queue != nil }),
+            consumerLog.appendedPositions(slot)[OutlineMark.key] == nil
+        else { return }
+        let start = groups.withTopic(slot) { $0.importNext }
+        consumerLog.append(CopyPosition(next: start), for: OutlineMark.key, slot)
     }
 
     /// Logs a gap in a mirror, so that its next sequence is at least `sequence`.

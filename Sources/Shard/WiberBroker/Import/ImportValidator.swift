@@ -113,10 +113,11 @@ package final class ImportValidator {
             throw ImportRefusal("Message \(first) is invalid: it precedes the topic's first_seq.")
         }
         var messages = given
+        let jobs = JobReader(groups[slot].configuration)
         for index in messages.indices {
             try checkNumber(messages[index].sequence.rawValue, "sequence")
             try checkNumber(messages[index].time.rawValue, "timestamp")
-            try Self.checkBody(of: &messages[index])
+            try Self.checkBody(of: &messages[index], jobs)
         }
         shard.work.charge(steps: 2 * messages.count)
         // A standby stores as much of a part as fits, and asks for each chunk.
@@ -194,11 +195,17 @@ package final class ImportValidator {
     /// Checks a body, and turns a status into an ordinary header of the same size.
     ///
     /// Mirrors of nats-server have stored statuses, so an honest backup can have one.
-    private static func checkBody(of message: inout ImportedMessage) throws(ImportRefusal) {
+    private static func checkBody(
+        of message: inout ImportedMessage,
+        _ jobs: JobReader?
+    ) throws(ImportRefusal) {
         var changed: [UInt8] = []
+        let sequence = message.sequence
         let fault: String? = message.body.withUnsafeBytes { bytes in
             guard var body = try? MessageBody.decode(bytes) else { return "it is truncated" }
-            if let fault = Self.fault(in: body) { return fault }
+            if let fault = Self.fault(in: body) ?? jobs?.fault(in: body, at: sequence) {
+                return fault
+            }
             guard let headers = body.headers, NATSHeaders.hasStatus(headers) else { return nil }
             guard let masked = NATSHeaders.maskingStatus(headers) else {
                 return "its headers are malformed"
@@ -269,9 +276,8 @@ package final class ImportValidator {
 
     /// Keeps a queue that is restored under another name from sending dead jobs to the original.
     private static func adapted(_ block: ConsumerBlock, toQueue name: ByteString) -> ConsumerBlock {
-        let dead = JobQueue.Part.dead.topic(of: name)
         let records = block.records.withUnsafeBytes {
-            try? WiberConsumer.CheckpointPiece.redirecting($0, deadLettersTo: dead)
+            try? WiberConsumer.CheckpointPiece.redirecting($0, deadLettersTo: name)
         }
         // The caller reports corrupt records.
         guard let records else { return block }
@@ -307,5 +313,26 @@ package final class ImportValidator {
             throw ImportRefusal("A consumer in the \(source) is invalid: \(error.text).")
         }
         return decoded
+    }
+}
+
+extension JobReader {
+    /// Returns why no publish and no move could have resulted in a message, or `nil` if one could.
+    fileprivate func fault(in body: MessageBody, at sequence: Sequence) -> String? {
+        guard !body.isRemnant else { return nil }
+        guard body.payload.count + (body.headers?.count ?? 0) <= MessageSize.highest + (64 << 10)
+        else { return "it is too large for a job" }
+        guard body.internalID == nil || body.jobOrigin ?? sequence < sequence else {
+            return "it does not replace an earlier message of its queue"
+        }
+        guard let stored = body.subject, JobForm.isReserved(stored) else { return nil }
+        guard let form = body.jobForm else { return "its subject is reserved" }
+        guard form != .schedule else { return nil }
+        let isOfKey = subject(of: body)?.withUnsafeBytes { own in
+            NATSPublish.isDeliverable(own) && !JobForm.isReserved(own)
+                && key(in: own).map { form.subject($0).elementsEqual(stored) } == true
+        }
+        guard isOfKey == true else { return "its header \(Header.jobSubject) does not fit its key" }
+        return form == .delayed && body.timer == nil ? "it is delayed, but has no due time" : nil
     }
 }

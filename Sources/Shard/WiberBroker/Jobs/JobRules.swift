@@ -3,11 +3,11 @@ import WiberPeerProtocol
 import WiberReplica
 import WiberSubject
 
-/// Checks a publish to a topic of a job queue, and gives a new job its ID (decision 125).
+/// Checks a publish to a job queue, and gives a new job its ID (decision 125).
 ///
 /// The leader applies these rules, so they hold for every protocol and for batches.
 struct JobRules {
-    /// The longest header block in bytes, which leaves space for the headers of a dead letter.
+    /// The longest header block in bytes, which leaves space for the headers of a dead job.
     private static let headersMax = 48 << 10
     /// The headers that the server writes, and that it and the workers trust.
     private static let trusted = Header.all(with: .refusedInJob).filter { $0.writer == .server }
@@ -17,12 +17,11 @@ struct JobRules {
 
     private var name: ByteString { group.configuration.name }
 
-    /// Returns `true` for a valid new job, and `false` for a message of the queue itself.
-    func isNewJob(_ publish: PublishRun.Publish) throws(PublishRefusal) -> Bool {
+    /// Refuses a publish that is not a valid new job.
+    func check(_ publish: PublishRun.Publish) throws(PublishRefusal) {
         let body = publish.body
-        if let id = body.internalID, isOwn(id) { return false }
-        guard body.internalID == nil, reader.queue.part != .dead else {
-            throw Self.refusal("topic \(name) belongs to a job queue. Use another topic")
+        guard body.internalID == nil else {
+            throw Self.refusal("queue \(name) takes no dead letters of other topics")
         }
         let ownSubject = reader.ownSubject
         if let problem = ownSubject.withUnsafeBytes({ problem(ofSubject: body.subject ?? $0) })
@@ -30,15 +29,28 @@ struct JobRules {
         {
             throw Self.refusal(problem)
         }
-        return true
     }
 
-    /// The refusal of an ID that ``TwinIDs`` has found, whose first job may not be committed.
-    static func refusalOfTwin(isDelayed: Bool) -> PublishRefusal {
-        refusal(
-            "its ID was already sent \(isDelayed ? "without" : "with") a delay. Repeat that publish"
-                + " with the same headers, or use a new ID for a new job"
+    /// Returns the changes to a valid publish with `Wiber-Delay`, which store it as a delayed job.
+    func delay(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Rewrite {
+        let due = try DelayRules.due(body, now: now)
+        var fields: [(name: Header, value: [UInt8])] = [(.due, Array(due.rfc3339.utf8))]
+        var rewrite = Rewrite()
+        if due > now {
+            let subject = body.subject.map { Array($0) } ?? reader.ownSubject
+            let stored = subject.withUnsafeBytes {
+                JobForm.delayed.subject(reader.key(in: $0).map { Array($0) } ?? [])
+            }
+            rewrite.subject = stored
+            rewrite.timer = JobForm.timer(at: due, subject: stored)
+            fields.append((.jobSubject, subject))
+        }
+        rewrite.headers = NATSHeaders.rewritten(
+            body.headers,
+            dropping: { $0.isHeader(.delay) },
+            adding: fields
         )
+        return rewrite
     }
 
     /// Adds the header with the ID of a new job, which will have `sequence`.
@@ -55,30 +67,20 @@ struct JobRules {
             }
             return rewrite.headers?.withUnsafeBytes(stamped) ?? stamped(body.headers)
         }
-        let isDelayed = reader.queue.part == .delayed
         let headers =
-            body.id.map(stamped)
-            ?? JobIdentity.generatedID(sequence(), isDelayed: isDelayed).withUnsafeBytes(stamped)
+            body.id.map(stamped) ?? JobIdentity.generatedID(sequence()).withUnsafeBytes(stamped)
         guard headers.count <= Self.headersMax else {
             throw Self.refusal("its headers exceed 48 KiB. Move their data to the payload")
         }
         rewrite.headers = headers
     }
 
-    /// Whether an internal ID is from this queue, and not that of another topic's dead letter.
-    private func isOwn(_ id: UnsafeRawBufferPointer) -> Bool {
-        switch reader.queue.part {
-        case .delayed: return !id.starts(with: "dead.".utf8)
-        case .jobs: return id.starts(with: "redrive.".utf8)
-        case .dead:
-            let queue = name.utf8.dropFirst(JobQueue.deadPrefix.utf8.count)
-            return id.starts(with: Array("dead.".utf8) + queue + [UInt8(ascii: ".")])
-        }
-    }
-
     private func problem(ofSubject subject: UnsafeRawBufferPointer) -> String? {
         guard Subject.isValid(subject), Subject.isLiteral(subject) else {
             return "its subject has a wildcard or an empty token"
+        }
+        guard !JobForm.isReserved(subject) else {
+            return "only the server uses subjects that start with \(JobForm.subjectRoot)"
         }
         guard reader.key(in: subject).map(UTF8Check.isValid) != true else { return nil }
         return "token \(reader.queue.keyToken) of its subject must be the job's key, with 1 to"

@@ -5,9 +5,9 @@ import WiberStorage
 import WiberSubject
 package import WiberTopic
 
-/// Finds and ends the jobs in any of the three topics of a queue (decision 125).
+/// Finds and ends the jobs of a queue, in any form (decision 125).
 package final class JobStore {
-    /// The last event of a job that a topic's deduplication window has.
+    /// The last event of a job that its queue's deduplication window has.
     package struct Trace: Equatable {
         /// The job's end, or `nil` if the last event is its publish.
         package var outcome: JobOutcome?
@@ -15,13 +15,11 @@ package final class JobStore {
         package var time: Timestamp
     }
 
-    /// All that one topic knows about a job.
+    /// All that a queue knows about a job.
     package struct Found: Equatable {
         /// The stored jobs with the identity, oldest first.
         package var sequences: [Sequence] = []
         /// The last event, which is looked up only if no job is stored.
-        ///
-        /// The newest trace of the three topics counts, because an ID can be used again.
         package var trace: Trace?
     }
 
@@ -95,7 +93,7 @@ package final class JobStore {
     /// - Returns: The number of first jobs that are handled. The others must be passed again later.
     package func remove(_ jobs: [EndedJob], _ slot: GroupSlot) -> Int {
         var rest = jobs[...]
-        while !rest.isEmpty, consumerLog.mayAppend(slot) {
+        while !rest.isEmpty, consumerLog.mayAppend(slot), !consumerLog.awaitsJobRepair(slot) {
             guard groups.withTopic(slot, { $0.isBuilderEmpty }) else {
                 commits.finishChunk(slot)
                 continue
@@ -199,7 +197,7 @@ package final class JobStore {
         }
         var found = Found()
         while let sequence = search.popFirst() {
-            // A delayed job that has fired during the search has a new sequence.
+            // A job that has moved during the search has a new sequence.
             guard !groups.withTopic(slot, { $0.isRemoved(sequence) }) else { return sweepSoon() }
             found.sequences.append(sequence)
         }
@@ -208,7 +206,7 @@ package final class JobStore {
 
     /// Reads the window as of the moment at which the search has found no job.
     private func findTrace(_ lookup: Lookup, _ token: UInt64, _ slot: GroupSlot) {
-        // An idle topic frees its IDs late, but the three topics must forget a job at the same age.
+        // An idle topic frees its IDs late.
         let now = shard.clock.estimate.rawValue
         let windowStart = Timestamp(now - min(now, groups[slot].configuration.dedupWindow))
         let start = max(windowStart, groups.withTopic(slot) { $0.ids.expiredBefore })

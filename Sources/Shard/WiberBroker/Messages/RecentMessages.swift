@@ -8,7 +8,7 @@ import WiberTopic
 
 /// Loads and keeps the stored messages that a leader needs in order to write new ones.
 ///
-/// These are the values of counters, schedules, and delayed messages.
+/// These are the values of counters, schedules, delayed messages, and jobs that move.
 final class RecentMessages {
     /// A message that has been loaded.
     struct Found {
@@ -68,6 +68,15 @@ final class RecentMessages {
         }
         if newer[key] == nil { groups.retryLater(slot) }
         return newer[key]
+    }
+
+    /// Starts to load the first of some messages, so that they share their disk reads.
+    func prefetch(_ sequences: some Collection<Sequence>, _ slot: GroupSlot) {
+        var bytes = 0
+        for sequence in sequences
+        where bytes < Self.loadBytes && groups.withTopic(slot, { $0.isLive(sequence) }) {
+            bytes += message(sequence, slot)?.body.length ?? 0
+        }
     }
 
     /// Keeps a message that this leader has just admitted.

@@ -46,14 +46,6 @@ package final class FenceTable {
         return fence.token < highest ? table.epoch : nil
     }
 
-    /// Refuses all later writes of a resource whose token is lower than this one.
-    package func raise(_ resource: UInt64, to token: Fence.Token, _ slot: GroupSlot) {
-        // Without a table, no write that is on its way names a valid epoch.
-        guard let epoch = tables[slot]?.epoch else { return }
-        let fence = Fence(resource: resource, token: token, epoch: epoch)
-        _ = fence.encoded.withUnsafeBytes { refusal(of: $0, slot) }
-    }
-
     /// Ends a topic's epoch, because another leader may see tokens that this table lacks.
     func drop(_ slot: GroupSlot) {
         guard !tables.isEmpty else { return }

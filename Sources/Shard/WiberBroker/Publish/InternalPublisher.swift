@@ -126,7 +126,7 @@ package final class InternalPublisher {
     }
 
     /// Lends a message with the payload of a stored one, other fields, and an internal `id`.
-    package func withCopy(
+    private func withCopy(
         of original: MessageBody,
         subject: [UInt8],
         headers: [UInt8],

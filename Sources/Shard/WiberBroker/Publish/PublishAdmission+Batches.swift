@@ -126,7 +126,6 @@ extension PublishAdmission {
         defer { rewriter.batch = [:] }
         for (publish, key) in zip(run.publishes, run.keys) {
             try checkSize(of: publish, context)
-            if key.isInTwin { throw JobRules.refusalOfTwin(isDelayed: context.rules.isDelayQueue) }
             let rewrite = try rewriter.rewrite(publish, after: resolved.count, context)
             try rewrite.apply(to: publish.body) { rewritten throws(PublishRefusal) in
                 var body = rewritten

@@ -33,7 +33,7 @@ final class PublishAdmission: TopicComponent {
     private let reclaim: ReclaimPolicy
     unowned var interest: (any InterestOracle)?
     private let lastIDs: LastIDLoader
-    private let twins: TwinIDs
+    private let consumerLog: ConsumerLog
     let rewriter: PublishRewriter
     let subjects: PublishSubjects
     let republisher: Republisher
@@ -80,10 +80,10 @@ final class PublishAdmission: TopicComponent {
         troubles = lower.cluster.reports.troubles
         quotas = lower.cluster.quotas
         self.commits = commits
+        self.consumerLog = consumerLog
         self.idle = idle
         self.reclaim = reclaim
         lastIDs = LastIDLoader(lower, commits)
-        twins = TwinIDs(lower)
         rewriter = PublishRewriter(lower, consumerLog)
         subjects = PublishSubjects(lower, rewriter.mapper)
         republisher = Republisher(lower)
@@ -103,6 +103,7 @@ final class PublishAdmission: TopicComponent {
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent) && !group.awaitsReopening
             && (isUrgent || !throttle.holdsPublishes(slot)) && !reclaim.holdsMessages(slot)
+            && !consumerLog.awaitsJobRepair(slot)
     }
 
     /// Admits a run, and leaves the outcomes in it.
@@ -145,10 +146,7 @@ final class PublishAdmission: TopicComponent {
                 run.outcomes.record(error)
             }
         }
-        if !keys.isEmpty || run.usesFeatures {
-            ids[slot]?.forgetAnswers()
-            if context.rules.rewrites { twins.forgetAnswers(slot) }
-        }
+        if !keys.isEmpty || run.usesFeatures { ids[slot]?.forgetAnswers() }
         topics[slot].releaseSubjects(of: .run, count: run.count)
         finish(context)
         groups.markDirty(slot)
@@ -228,9 +226,6 @@ final class PublishAdmission: TopicComponent {
         guard hasIndex || !mayWait else { return false }
         var isReady = subjects.load(run, context.rules, for: .run, slot) || !mayWait
         guard findKeys(&run, context, mayWait: mayWait) else { return false }
-        if run.hasIDs, context.rules.dedup.jobs != nil {
-            guard twins.mark(&run, slot, now: context.now) || !mayWait else { return false }
-        }
         guard mayWait, run.usesFeatures else { return isReady }
         for publish in run.publishes {
             if !publish.body.isBatch {
@@ -280,7 +275,6 @@ final class PublishAdmission: TopicComponent {
         guard context.rules.rewrites || publish.options.usesFeature else {
             return try store(publish.body, publish.options, nil, key, &context, &outcomes)
         }
-        if key.isInTwin { throw JobRules.refusalOfTwin(isDelayed: context.rules.isDelayQueue) }
         let rewrite = try rewriter.rewrite(publish, context)
         try rewrite.apply(to: publish.body) { body throws(PublishRefusal) in
             let options = rewrite.options(of: body, given: publish.options)
@@ -453,7 +447,6 @@ final class PublishAdmission: TopicComponent {
     func stopLeading(_ slot: GroupSlot) {
         republisher.stopLeading(slot)
         fences.drop(slot)
-        twins.stopLeading(slot)
     }
 
     /// Clears the state of a slot that now holds another group, or none.

@@ -63,17 +63,21 @@ final class PublishRewriter {
     ) throws(PublishRefusal) -> Rewrite {
         let (slot, group) = (context.slot, context.group)
         let rules = context.rules.dedup.jobs.map { JobRules(reader: $0, group: group) }
-        let isNewJob = try rules?.isNewJob(publish) == true
+        try rules?.check(publish)
         var rewrite = try applyFeatures(publish, now: context.now, slot)
-        guard isNewJob else { return rewrite }
+        guard let rules else { return rewrite }
+        // The header of a republished message has had its effect.
+        if publish.options.has(.delay), publish.body.hops == 0 {
+            rewrite = try rules.delay(publish.body, now: context.now)
+        }
         if publish.options.hasWiberHeader {
             try PriorityHeader.checkJob(
                 publish.body,
-                consumers: consumerLog.consumers(groups.delayTarget(of: slot) ?? slot)
+                consumers: consumerLog.consumers(slot)
             )
         }
         var next: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }
-        try rules?.addID(
+        try rules.addID(
             of: publish.body,
             at: Sequence(next.rawValue &+ UInt64(count)),
             to: &rewrite
@@ -122,7 +126,7 @@ final class PublishRewriter {
     func didStore(_ body: MessageBody, _ sequence: Sequence, at time: Timestamp, _ slot: GroupSlot)
     {
         guard groups[slot].configuration.stream.isCounter || body.timer != nil,
-            !groups[slot].configuration.stream.isDelayQueue
+            !groups[slot].configuration.holdsDelayed
         else { return }
         recent.remember(body, sequence, at: time, slot)
     }
@@ -189,7 +193,9 @@ final class PublishRewriter {
         _ slot: GroupSlot
     ) throws(PublishRefusal) -> Rewrite {
         let (body, options, topic) = (publish.body, publish.options, groups[slot].configuration)
-        if options.has(.delay) { throw DelayRules.refusal("it is part of a batch") }
+        if options.has(.delay), !topic.isJobQueue {
+            throw DelayRules.refusal("it is part of a batch")
+        }
         if options.has(.replaces) {
             throw DelayRules.refusal("\(Header.replaces) needs \(Header.delay)")
         }
@@ -247,7 +253,7 @@ final class PublishRewriter {
     }
 
     /// Returns the rules for the messages of a delay queue; `nil` if its target is missing.
-    func delayRules(_ slot: GroupSlot) -> DelayRules? {
+    private func delayRules(_ slot: GroupSlot) -> DelayRules? {
         guard let target = groups.delayTarget(of: slot) else { return nil }
         let waiting = groups.withTopic(slot) { $0.admittedUsage }
         var usage = waiting

@@ -26,8 +26,6 @@ package struct PublishRun {
     struct Key {
         var digest: Digest128?
         var older = OlderIDs.Match.known(nil)
-        /// Whether ``TwinIDs`` has found the ID in the other topic of a job queue.
-        var isInTwin = false
     }
 
     private(set) var publishes: [Publish] = []

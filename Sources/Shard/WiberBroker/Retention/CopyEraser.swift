@@ -88,8 +88,11 @@ final class CopyEraser {
         let hasLetters = !letters.isEmpty || CopyPlaces.hasLetters(of: slot, groups)
         // A dead-letter topic inherits the subjects of the topics that send it letters.
         let isNeeded = hasLetters || !mqttTopics.isEmpty || !topic.stream.inheritedSubjects.isEmpty
-        guard let trail = trail(of: sequence, slot, isNeeded: isNeeded) else {
+        guard var trail = trail(of: sequence, slot, isNeeded: isNeeded) else {
             return commands.answer(origin, .notNow)
+        }
+        if consumers.all.contains(where: { $0.progress.lastError(of: sequence) != nil }) {
+            trail.hasError = true
         }
         if topic.stream.isDelayQueue {
             var options = PurgeTask.Options(warning: trail.warning(inQueue: topic, sequence))
@@ -107,7 +110,11 @@ final class CopyEraser {
             hasLetters || trail.isDeleted && !topic.stream.inheritedSubjects.isEmpty
                 || !trail.ancestors.isEmpty || trail.publish != nil
         else {
-            return eraseSingle(sequence, trail, slot, origin, warning: CopyTrail.warning(unreached))
+            let warning = CopyTrail.warning(
+                unreached,
+                hasError: trail.hasError && !topic.isJobQueue
+            )
+            return eraseSingle(sequence, trail, slot, origin, warning: warning)
         }
         let request = CopyErasure.Request(
             group: groups[slot].id,
@@ -139,9 +146,10 @@ final class CopyEraser {
         CopyErasure(request, lower) { [unowned self] result in
             running[token] = nil
             switch result {
-            case .success(let skipped):
+            case .success(let (skipped, hasFoundError)):
                 let index = groups.slotOfGroup[request.group].map { groups[$0].applied } ?? .zero
-                let warning = CopyTrail.warning(unreached, skipping: skipped)
+                let hasError = hasFoundError || request.trail.hasError
+                let warning = CopyTrail.warning(unreached, skipping: skipped, hasError: hasError)
                 commands.answer(origin, .done, at: index, text: warning)
             case .failure(let cause): commands.refuse(origin, cause.code, cause.text)
             }
@@ -156,7 +164,11 @@ final class CopyEraser {
         _ origin: CommandOrigin,
         warning: String
     ) {
-        let options = PurgeTask.Options(warning: warning)
+        var options = PurgeTask.Options(warning: warning)
+        // The earlier forms of a job are deleted, so nothing leads to them.
+        if groups[slot].configuration.isJobQueue {
+            options.deleted = deletedMessages(from: Sequence(1), slot)
+        }
         guard trail.mayHaveEarlierForms, let queue = delayQueue(of: slot) else {
             return purger.start(.erase(sequence), slot, origin, options)
         }

@@ -23,8 +23,11 @@ final class CopyErasure {
         let grant: PublishGrant?
     }
 
-    /// Receives the topics that may keep a copy, or the reason why the erasure is incomplete.
-    typealias Completion = (Result<[ByteString], CommandRefusal>) -> Void
+    /// The topics that may keep a copy, and whether a copy has shown a worker's error.
+    typealias Rest = (skipped: [ByteString], hasError: Bool)
+
+    /// Receives the data that may remain, or the reason why the erasure is incomplete.
+    typealias Completion = (Result<Rest, CommandRefusal>) -> Void
 
     private static let passesMax = 8
 
@@ -42,6 +45,7 @@ final class CopyErasure {
     private var erasures: [(group: GroupID, step: ErasureStep)] = []
     private var passCount = 0
     private var hasFoundCopy = false
+    private var hasFoundError = false
     private var skipped: Set<ByteString> = []
 
     init(_ request: Request, _ lower: BrokerDependencies, completion: @escaping Completion) {
@@ -69,7 +73,7 @@ final class CopyErasure {
             return send(step, to: group) { [self] _ in advance() }
         }
         if passCount == 1 { return eraseNamedMessage() }
-        guard hasFoundCopy else { return completion(.success(skipped.sorted())) }
+        guard hasFoundCopy else { return completion(.success((skipped.sorted(), hasFoundError))) }
         guard passCount >= Self.passesMax else { return beginPass() }
         fail(.overloaded, in: request.group, "A redrive keeps making copies. Stop it first.")
     }
@@ -79,8 +83,10 @@ final class CopyErasure {
     /// Searches the next page of a topic; `end` is the topic's end at the first page of this pass.
     private func search(_ group: GroupID, until end: Sequence?) {
         let original = request.key.original
+        // After a restore or a failover, another topic can have the original's former group.
+        let name = groups.slotOfGroup[group].map { groups[$0].configuration.name }
         let followsOriginal =
-            group == original.group && original.time != .zero && request.key.publish == nil
+            name == original.topic && original.time != .zero && request.key.publish == nil
         let start = positions[group] ?? (followsOriginal ? original.sequence : Sequence(1))
         send(ErasureStep(.find, start, argument: request.key.encoded), to: group) { [self] text in
             guard let slot = groups.slotOfGroup[group] else { return advance() }
@@ -96,6 +102,7 @@ final class CopyErasure {
             }
             positions[group] = page.next
             hasFoundCopy = hasFoundCopy || !copies.isEmpty
+            hasFoundError = hasFoundError || page.hasError
             erasures += copies.map { (group, ErasureStep(.single, $0)) }
             if page.hasDeleted { addDeleted(from: start, slot) }
             let end = end ?? page.end

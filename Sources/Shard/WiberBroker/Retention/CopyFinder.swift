@@ -18,6 +18,8 @@ final class CopyFinder {
         let end: Sequence
         /// Whether the search has skipped a deleted message, which may have been a copy.
         var hasDeleted = false
+        /// Whether a copy shows that a worker has reported an error for the message.
+        var hasError = false
         var copies: [Sequence] = []
     }
 
@@ -94,7 +96,10 @@ final class CopyFinder {
             guard message.sequence == page.next, page.next < page.end,
                 page.copies.count < Self.pageMax.copies
             else { return false }
-            if key.matches(message, in: name, shard.digester) { page.copies.append(page.next) }
+            if key.matches(message, in: name, shard.digester) {
+                page.copies.append(page.next)
+                if CopyTrail.showsError(message.body) { page.hasError = true }
+            }
             page.next = page.next.next
             return true
         }
@@ -122,18 +127,21 @@ final class CopyFinder {
 
 extension CopyFinder.Page {
     init?(text: String) {
-        let numbers = text.split(separator: " ").compactMap { UInt64($0) }
-        guard numbers.count >= 3 else { return nil }
+        let numbers = text.utf8.split(separator: UInt8(ascii: " ")).compactMap {
+            UInt64(String(decoding: $0, as: UTF8.self))
+        }
+        guard numbers.count >= 4 else { return nil }
         self.init(
             next: Sequence(numbers[0]),
             end: Sequence(numbers[1]),
             hasDeleted: numbers[2] != 0,
-            copies: numbers.dropFirst(3).map { Sequence($0) }
+            hasError: numbers[3] != 0,
+            copies: numbers.dropFirst(4).map { Sequence($0) }
         )
     }
 
     fileprivate var text: String {
-        let head: [UInt64] = [next.rawValue, end.rawValue, hasDeleted ? 1 : 0]
+        let head: [UInt64] = [next.rawValue, end.rawValue, hasDeleted ? 1 : 0, hasError ? 1 : 0]
         return (head + copies.map(\.rawValue)).map { String($0) }.joined(separator: " ")
     }
 

@@ -78,7 +78,9 @@ struct CopyPlaces {
             groups.work.charge(steps: groups.count)
             names += groups.filter { group in
                 group.account == account
-                    && group.configuration.subjects.contains { Subject.overlaps($0.utf8, subject) }
+                    && group.configuration.localSubjects.contains {
+                        Subject.overlaps($0.utf8, subject)
+                    }
             }.map(\.configuration.name)
         }
         return names.compactMap { groups.slot(named: $0.utf8, in: account) }

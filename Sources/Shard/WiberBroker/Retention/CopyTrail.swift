@@ -13,6 +13,8 @@ struct CopyTrail {
     private(set) var isDeleted = false
     /// Whether the delay queue may have the message under other sequences, which are deleted.
     private(set) var mayHaveEarlierForms = false
+    /// Whether a worker may have reported an error for the message, which can quote its payload.
+    var hasError = false
     private(set) var ancestors: [Ancestor] = []
     /// The MQTT publish that the message is a copy of, if any.
     private(set) var publish: CopyKey.Publish?
@@ -32,6 +34,7 @@ struct CopyTrail {
         mayHaveEarlierForms =
             NATSHeaders.bytes(of: isWaiting ? .replaces : .delayID, in: body.headers) != nil
         ancestors = Ancestor.all(of: body)
+        hasError = Self.showsError(body)
         // A copy that a user has configured keeps the header, and does not lead back to its origin.
         if let id = CopyKey.Publish.id(of: body), body.hops == 0,
             topic.stream.copying.mirror == nil,
@@ -42,6 +45,14 @@ struct CopyTrail {
         guard let death = DeadLetterID.Death(body) else { return }
         let topic = ByteString(bytes: Array(death.sender.utf8.prefix { $0 != UInt8(ascii: ".") }))
         original = "the original, which is message \(death.sequence) of topic \(topic)"
+    }
+
+    /// Returns whether a message is a dead letter with an error, or was one and has lost its facts.
+    static func showsError(_ body: MessageBody) -> Bool {
+        guard body.internalID != nil else { return false }
+        return [Header.deadDetail, .redriveCount].contains {
+            NATSHeaders.bytes(of: $0, in: body.headers) != nil
+        }
     }
 
     /// Returns the key that recognizes the copies of this message, which has `sequence` in `topic`.
@@ -77,13 +88,12 @@ struct CopyTrail {
         var places: [String] = []
         let isOfQueue = topic.stream.queue != nil
         let takesLetters = !topic.stream.inheritedSubjects.isEmpty
-        if isDeleted, takesLetters || !letterTopics.isEmpty {
+        if isOfQueue {
+            places.append("the job's errors and later forms, which `wiber job erase` reaches")
+        } else if isDeleted, takesLetters || !letterTopics.isEmpty {
             places.append("the original, if the deleted message was a dead letter or was redriven")
-        } else if let original, takesLetters, isOfQueue || ancestors.isEmpty {
+        } else if let original, takesLetters, ancestors.isEmpty {
             places.append(original)
-        }
-        if isOfQueue, !letterTopics.isEmpty {
-            places.append("dead letters in \(Self.list(letterTopics)), and redriven messages")
         }
         if topic.stream.allowsSchedules || topic.isJobQueue {
             places.append("a schedule and its runs")
@@ -98,12 +108,26 @@ struct CopyTrail {
     }
 
     /// Returns the warning that names the copies that an erasure does not reach; empty if none.
-    static func warning(_ unreached: [String], skipping topics: [ByteString] = []) -> String {
+    static func warning(
+        _ unreached: [String],
+        skipping topics: [ByteString] = [],
+        hasError: Bool
+    ) -> String {
         let places = unreached + (topics.isEmpty ? [] : ["copies in \(list(topics))"])
-        guard !places.isEmpty else { return "" }
-        return
-            "The erasure does not reach these possible copies: \(places.joined(separator: "; "))."
-            + " Erase each with `wiber topic rmm TOPIC SEQUENCE --erase`."
+        var sentences: [String] = []
+        if !places.isEmpty {
+            sentences = [
+                "The erasure does not reach these possible copies: \(places.joined(separator: "; ")).",
+                "Erase each with `wiber topic rmm TOPIC SEQUENCE --erase`.",
+            ]
+        }
+        if hasError {
+            sentences.append(
+                "The text of a worker's error for this message may stay in the consumer's state on"
+                    + " disk, until retention deletes those files."
+            )
+        }
+        return sentences.joined(separator: " ")
     }
 
     /// Names the first few topics, because a reply has a limited size.

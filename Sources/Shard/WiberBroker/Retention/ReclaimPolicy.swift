@@ -24,6 +24,8 @@ final class ReclaimPolicy: TopicComponent {
 
     /// The fraction of a full segment that is worth freeing on a disk that lacks space.
     private static let fullDiskDivisor = 64
+    /// The least that is worth freeing in an account or on a disk that lacks space, in bytes.
+    private static let urgentBytesMin: UInt64 = 16 << 10
 
     private let shard: ShardContext
     private let log: LogScheduler
@@ -58,7 +60,10 @@ final class ReclaimPolicy: TopicComponent {
 
     /// Returns what the leader should free now, or `nil` if the topic can wait.
     func goal(_ slot: GroupSlot) -> Goal? {
+        let isPressed = quotas.space(slot)?.isPressed == true
         var least = settings.reclaimBytesMin
+        // The remains of many small topics add up.
+        if isPressed || disk.lacksSpace { least = min(least, Self.urgentBytesMin) }
         if lacksSpace(slot) {
             least = min(least, UInt64(log.groups.segmentSize / Self.fullDiskDivisor))
         }
@@ -66,7 +71,6 @@ final class ReclaimPolicy: TopicComponent {
         guard reclaimable >= least else { return endWatch(slot) }
 
         let live = usage.liveLogBytes(slot)
-        let isPressed = quotas.space(slot)?.isPressed == true
         let gain = least &+ (isPressed ? live / 2 : live)
         guard reclaimable >= gain else { return endWatch(slot) }
         let isUrgent = isPressed || isTight(slot)
@@ -84,9 +88,12 @@ final class ReclaimPolicy: TopicComponent {
         isTight(slot) || quotas.space(slot)?.isPressed == true
     }
 
+    /// Returns whether a topic's account takes so much space that its publishers may have to wait.
+    func isOverrun(_ slot: GroupSlot) -> Bool { quotas.space(slot)?.isOverrun == true }
+
     /// Returns whether new messages must wait, because they arrive faster than space is freed.
     func holdsMessages(_ slot: GroupSlot) -> Bool {
-        guard shard.tenancy.isEnabled, quotas.space(slot)?.isOverrun == true,
+        guard shard.tenancy.isEnabled, isOverrun(slot),
             usage.local(slot).reclaimable >= 2
                 &* (usage.liveLogBytes(slot) &+ settings.reclaimBytesMin)
         else { return false }

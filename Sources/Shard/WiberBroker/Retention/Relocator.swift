@@ -24,6 +24,7 @@ package final class Relocator: TopicComponent {
     private let consumerLog: ConsumerLog
     private let finishedJobs: FinishedJobs
     private let policy: ReclaimPolicy
+    private let closer: SegmentCloser
 
     /// The size of one read, and of one entry, which every lookup of its messages must read.
     private static let stepBytes = 64 << 10
@@ -58,7 +59,7 @@ package final class Relocator: TopicComponent {
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
         _ finishedJobs: FinishedJobs,
-        _ policy: ReclaimPolicy
+        _ retention: Retention
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -70,7 +71,8 @@ package final class Relocator: TopicComponent {
         self.commits = commits
         self.consumerLog = consumerLog
         self.finishedJobs = finishedJobs
-        self.policy = policy
+        policy = retention.policy
+        closer = retention.closer
     }
 
     /// Starts or continues a pass, if this node leads the topic.
@@ -111,6 +113,8 @@ package final class Relocator: TopicComponent {
         let options = log.groups.options
         var gain = RelocationPass.Gain.large(bytes: UInt64(options.relocationGainMin))
         if let goal = policy.goal(slot) { gain = .sufficient(bytes: goal.liveBytes &+ goal.gain) }
+        let erasureEnd = closer.startAfterErasure(slot)
+        if erasureEnd != nil { gain = .sufficient(bytes: 0) }
         let closedBytes = log.groups.closedSpan(id, from: .zero)?.bytes ?? 0
         guard closedBytes >= groups.withTopic(slot, { RelocationPass.gainNeeded($0, gain) }),
             mayAppend(slot), !group.topic.limitsWait,
@@ -124,6 +128,7 @@ package final class Relocator: TopicComponent {
         let held = finishedJobs.firstHeld(slot)
         let segments = log.groups.closedSegments(id, from: .zero, to: Sequence(.max))
             .prefix { $0.indices.upperBound < limit && $0.nextSequence <= held }
+            .prefix { $0.indices.upperBound < erasureEnd ?? limit }
             .map {
                 RelocationPass.Segment(
                     lastIndex: $0.indices.upperBound,
@@ -132,6 +137,8 @@ package final class Relocator: TopicComponent {
                     size: $0.size
                 )
             }
+        // A pass that ended earlier would have to be repeated.
+        guard erasureEnd == nil || erasureEnd == segments.last?.lastIndex.next else { return nil }
         let pass = RelocationPass(
             group.topic,
             segments: segments,

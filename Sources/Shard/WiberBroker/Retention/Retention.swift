@@ -35,11 +35,13 @@ package final class Retention: TopicComponent {
     private let local: LocalRetention
     let markers: MarkerWriter
     let policy: ReclaimPolicy
-    private let closer: SegmentCloser
+    let closer: SegmentCloser
 
     /// The time between two announcements, and the same for a topic that nears a limit on space.
     private static let announcementPause = Instant.Span.seconds(2)
     private static let urgentPause = Instant.Span.milliseconds(200)
+    /// The silence after which a replica is left behind, if publishers would have to wait for it.
+    private static let urgentAbsence = Instant.Span.seconds(1)
 
     /// The state of each group, indexed by slot.
     private var states = TypedArray<GroupSlot, State>()
@@ -293,7 +295,9 @@ package final class Retention: TopicComponent {
     private func isAbsent(_ node: NodeID, _ slot: GroupSlot) -> Bool {
         let elected = groups[slot].electedAt ?? shard.now
         let lastContact = max(peers.liveness[node] ?? elected, elected)
-        return shard.now.since(lastContact) > shard.limits.replicaAbsence
+        var patience = shard.limits.replicaAbsence
+        if policy.isOverrun(slot) { patience = min(patience, Self.urgentAbsence) }
+        return shard.now.since(lastContact) > patience
     }
 
     // MARK: - Loading the head

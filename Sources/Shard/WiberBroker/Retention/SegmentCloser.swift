@@ -1,11 +1,12 @@
 import WiberBase
 import WiberLog
 import WiberRaft
+import WiberRepair
 import WiberReplica
 import WiberStorage
 import WiberTopic
 
-/// Closes a topic's newest segment early, when the ``ReclaimPolicy`` wants its space.
+/// Closes a topic's newest segment early, when the ``ReclaimPolicy`` or an erasure wants it gone.
 ///
 /// Only closed segments are deleted or compacted. Neither a topic at rest nor a full disk gets the
 /// messages that would fill the newest one (decisions 53 and 144).
@@ -13,6 +14,7 @@ final class SegmentCloser {
     private let log: LogScheduler
     private let disk: DiskHealth
     private let groups: GroupTable
+    private let eraser: Eraser
     private let policy: ReclaimPolicy
 
     /// The state of the groups that have closed a segment early, by slot.
@@ -31,15 +33,23 @@ final class SegmentCloser {
         log = lower.storage.log
         disk = lower.storage.disk
         groups = lower.replicas.groups
+        eraser = lower.repair.eraser
         self.policy = policy
     }
 
     /// Returns the last applied entry that closed a segment early, or zero.
     func lastStart(_ slot: GroupSlot) -> LogIndex { states[slot]?.start ?? .zero }
 
+    /// Returns the entry before which an erasure needs all segments deleted, once they are closed.
+    func startAfterErasure(_ slot: GroupSlot) -> LogIndex? {
+        eraser.entryToOutlive(slot).flatMap { $0 < lastStart(slot) ? lastStart(slot) : nil }
+    }
+
     /// Returns whether the leader should close the newest segment with its next announcement.
     func isDue(_ slot: GroupSlot, stateFrom: LogIndex) -> Bool {
-        guard let goal = policy.goal(slot), !groups[slot].configuration.isRestoring else {
+        let isErasing = eraser.entryToOutlive(slot).map { $0 > lastStart(slot) } == true
+        let goal = policy.goal(slot)
+        guard isErasing || goal != nil, !groups[slot].configuration.isRestoring else {
             return false
         }
         let (group, state) = (groups[slot], states[slot] ?? State())
@@ -48,6 +58,7 @@ final class SegmentCloser {
         guard !isPending, log.groups.openSegment(group.id)?.start ?? .zero >= state.start,
             stateFrom == .zero || stateFrom >= state.start
         else { return false }
+        guard let goal, !isErasing else { return true }
 
         // A small gain may be only what the last closing has written itself.
         let deletedCount = groups.withTopic(slot) {

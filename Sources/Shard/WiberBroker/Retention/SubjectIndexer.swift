@@ -126,7 +126,7 @@ package final class SubjectIndexer: TopicComponent {
 
     /// Adds the uncommitted chunks if they are next, and returns the committed message to read.
     private func nextToRead(_ slot: GroupSlot) -> Sequence? {
-        let next = topics[slot].indexNeeds()
+        let next = indexNeeds(slot)
         guard groups.withTopic(slot, { $0.lacksUncommitted && !$0.pausesIndexing }) else {
             return next
         }
@@ -137,7 +137,12 @@ package final class SubjectIndexer: TopicComponent {
             index = index.next
         }
         commits.finishChunk(slot)
-        return topics[slot].indexNeeds()
+        return indexNeeds(slot)
+    }
+
+    private func indexNeeds(_ slot: GroupSlot) -> Sequence? {
+        let knowsAllForms = groups[slot].missingBefore == .zero
+        return topics[slot].indexNeeds(knowsAllForms: knowsAllForms)
     }
 
     /// The memory by which one read may let an index grow, in bytes.
@@ -170,7 +175,7 @@ package final class SubjectIndexer: TopicComponent {
         else { return nil }
         states[slot].indexRead = nil
         // Skip the messages that expired during the read.
-        return topics[slot].indexNeeds() == nil ? nil : (slot, read.from)
+        return indexNeeds(slot) == nil ? nil : (slot, read.from)
     }
 
     /// Adds the next chunk of a read that began at `start`.

@@ -2,13 +2,21 @@ import WiberBase
 import WiberTopic
 
 extension TopicCommand {
-    /// Turns a purge of the head into one by subject, which skips the named schedules.
-    func sparingSchedules(in topic: borrowing TopicState) -> TopicCommand {
-        guard topic.configuration.holdsSchedules else { return self }
+    /// The one message that the command deletes, if it names one.
+    var deletedSequence: Sequence? {
+        switch plain {
+        case .remove(let sequence), .erase(let sequence): sequence
+        case .purge, .keep, .purgeSubject, .eraseCopied, .erasureStep, .importBlock: nil
+        }
+    }
+
+    /// Turns a purge of a job queue's head into one by subject, which deletes only ready jobs.
+    func sparingForms(in topic: borrowing TopicState) -> TopicCommand {
+        guard topic.configuration.intended.isJobQueue else { return self }
         let end: Sequence
         switch self {
         case .purge(let before): end = before
-        case .keep(let count): end = topic.start(ofNewest: count)
+        case .keep(let count): end = topic.start(ofNewestReady: count)
         case .purgeSubject, .remove, .erase, .eraseCopied, .erasureStep, .importBlock: return self
         }
         return .purgeSubject(SubjectPurge(pattern: Array(">".utf8), before: end, keep: 0))
@@ -35,5 +43,17 @@ extension TopicCommand {
         else { return text }
         return text + " Delete a value with `wiber kv purge \(bucket.name) KEY`, or a marker with"
             + " `wiber kv compact`. You can then erase it."
+    }
+}
+
+extension JobForm {
+    /// The reason why a message of this form cannot be deleted by its sequence.
+    var protectionText: String {
+        switch self {
+        case .schedule: "This message is a schedule. Delete it with `wiber schedule rm`."
+        case .delayed, .dead:
+            "This message is a \(self == .dead ? "dead" : "delayed") job. Use `wiber job cancel`"
+                + " or `wiber job erase`."
+        }
     }
 }

@@ -1,7 +1,5 @@
 package import WiberBase
-import WiberCluster
 package import WiberJetStream
-import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberTime
@@ -18,21 +16,17 @@ package final class NamedSchedules: TopicComponent {
         case pause, resume, delete
     }
 
-    /// A request to the leader of a delay queue.
+    /// A request to the leader of a job queue.
     package enum Request {
         case list(after: String)
         /// Corrects the runs that a wrong clock has planned.
         case replan
-        /// Only deletes the replaced schedules that a promotion has left, as any request does first.
-        case prune
         /// `mayPublish` tells whether the user may publish to the schedule's present subject.
         case change(name: String, Change, mayPublish: (String) -> Bool)
     }
 
     /// Receives the schedules of a list, or the one schedule of a change.
     package typealias Completion = (Result<SchedulePage, APIError>) -> Void
-
-    private typealias Found = (name: ByteString, sequence: Sequence, length: UInt32)
 
     private final class Call {
         let request: Request
@@ -56,19 +50,11 @@ package final class NamedSchedules: TopicComponent {
     private final class Session {
         /// The scan finds the schedules before this sequence; later ones are noted when written.
         let start: Sequence
-        /// Whether the scan visits all messages of each schedule, to delete the replaced ones.
-        let prunes: Bool
-        var scan: SubjectScan
-        var lastFound: Found?
+        var scan = SubjectScan(pattern: JobForm.schedule.subject("*".utf8), for: .newest)
         var sequences: [ByteString: Sequence] = [:]
         var calls: [Call] = []
 
-        init(start: Sequence, prunes: Bool) {
-            self.start = start
-            self.prunes = prunes
-            let pattern = Array("\(DelayQueue.schedulePrefix)*".utf8)
-            scan = SubjectScan(pattern: pattern, for: prunes ? .all : .newest)
-        }
+        init(start: Sequence) { self.start = start }
     }
 
     private static let callsMax = 64
@@ -78,22 +64,20 @@ package final class NamedSchedules: TopicComponent {
 
     private let shard: ShardContext
     private let groups: GroupTable
-    private let meta: MetaStore
+    private let consumerLog: ConsumerLog
     private let topics: TopicWriter
     private let admission: PublishAdmission
     private let writer: ScheduleWriter
     private var sessions: [GroupSlot: Session] = [:]
     /// The latest time since the last replanning, in seconds, of each topic that is far ahead.
     private var replannedAt: [GroupSlot: Int] = [:]
-    /// The identity of the account in which this leader has pruned each topic.
-    private var prunedAs: [GroupSlot: UInt64] = [:]
     private var missedCount: UInt64 = 0
 
     init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ admission: PublishAdmission) {
         shard = lower.shard
         groups = lower.replicas.groups
-        meta = lower.cluster.meta
         topics = lower.topics
+        self.consumerLog = consumerLog
         self.admission = admission
         writer = ScheduleWriter(lower, consumerLog, admission)
     }
@@ -102,7 +86,7 @@ package final class NamedSchedules: TopicComponent {
 
     /// Acts on the timer of a schedule, or returns `false` if it must wait.
     func fire(_ sequence: Sequence, at now: Timestamp, _ slot: GroupSlot) -> Bool {
-        guard prune(slot), let stored = writer.load(sequence, slot) else { return false }
+        guard let stored = writer.load(sequence, slot) else { return false }
         guard let next = stored.info.nextRun else { return true }
         guard next <= now else {
             topics[slot].rearm(MessageTimer(sequence, at: next))  // The clock was set back.
@@ -124,25 +108,10 @@ package final class NamedSchedules: TopicComponent {
         return new
     }
 
-    /// Returns whether a forced promotion may have skipped the topic, and left replaced schedules.
-    private func needsPruning(_ slot: GroupSlot) -> Bool {
-        guard let role = meta.state.roles[groups[slot].account] else { return false }
-        return role.skippedCount > 0 && prunedAs[slot] != role.identity
-    }
-
-    /// Starts to delete the replaced schedules if necessary, and returns whether schedules may run.
-    private func prune(_ slot: GroupSlot) -> Bool {
-        guard needsPruning(slot) else { return true }
-        // The first request of a session is never refused, and the next sweep repeats a failed one.
-        if sessions[slot] == nil { try? submit(.prune, slot) { _ in } }
-        groups.retryLater(slot)
-        return false
-    }
-
     /// Replans the schedules after an election or a step back, if their timestamps are far ahead.
     package func sweep(_ slot: GroupSlot) {
-        guard groups[slot].isLeader, groups.withSettings(slot, { $0.holdsSchedules }),
-            !groups[slot].configuration.isInert, prune(slot)
+        guard groups[slot].isLeader, groups.withSettings(slot, { $0.isJobQueue && !$0.isInert }),
+            groups.withTopic(slot, { $0.forms.schedules.count }) > 0
         else { return }
         let now = shard.clock.estimate.wholeSeconds
         let limit = now + ScheduleInfo.clockStepMax
@@ -183,22 +152,9 @@ package final class NamedSchedules: TopicComponent {
         return true
     }
 
-    /// Returns whether a command names the message of a schedule, or `nil` until that is loaded.
-    func isTarget(of command: TopicCommand, _ slot: GroupSlot) -> Bool? {
-        guard groups[slot].configuration.holdsSchedules else { return false }
-        switch command {
-        case .remove(let sequence), .erase(let sequence):
-            guard groups[slot].topic.isLive(sequence) else { return false }
-            return admission.rewriter.recent.message(sequence, slot)?.body.withBody {
-                $0.isSchedule
-            }
-        case .purge, .keep, .purgeSubject, .eraseCopied, .erasureStep, .importBlock: return false
-        }
-    }
-
     // MARK: Requests
 
-    /// Begins a request as the leader of a delay queue, whose leadership a majority has confirmed.
+    /// Begins a request as the leader of a job queue, whose leadership a majority has confirmed.
     package func submit(
         _ request: Request,
         _ slot: GroupSlot,
@@ -207,7 +163,7 @@ package final class NamedSchedules: TopicComponent {
         // The check also limits the memory of a waiting request.
         if case .change(_, .create(let new), _) = request { _ = try writer.check(new, slot) }
         let start = groups.withTopic(slot) { $0.admittedNextSequence }
-        let session = sessions[slot] ?? Session(start: start, prunes: needsPruning(slot))
+        let session = sessions[slot] ?? Session(start: start)
         guard session.calls.count < Self.callsMax else { throw .tooManyRequests }
         session.calls.append(Call(request, deadline: shard.now + Self.timeout, completion))
         sessions[slot] = session
@@ -215,7 +171,7 @@ package final class NamedSchedules: TopicComponent {
         groups.retryLater(slot)
     }
 
-    /// Continues the requests of a delay queue, until one has to wait.
+    /// Continues the requests of a queue, until one has to wait.
     func advance(_ slot: GroupSlot) {
         guard !sessions.isEmpty, let session = sessions[slot] else { return }
         guard groups[slot].isLeader, !groups[slot].configuration.isInert else { return reset(slot) }
@@ -251,7 +207,6 @@ package final class NamedSchedules: TopicComponent {
             switch call.request {
             case .list(let after):
                 guard list(after: after, call, session, slot) else { return false }
-            case .prune: break
             case .replan:
                 guard replan(call, session, slot) else { return false }
             case .change(let name, let change, let mayPublish):
@@ -279,37 +234,25 @@ package final class NamedSchedules: TopicComponent {
         groups.askForIndex(slot)
         guard !admission.awaitsIndex(slot), session.scan.pendingRead?.hasEnded != false,
             groups.withTopic(slot, { $0.appliedNextSequence }) >= session.start,
-            !session.prunes || groups[slot].acceptsProposals
+            !consumerLog.awaitsJobRepair(slot)
         else { return false }
-        var found: [Found] = []
+        var found: [(name: ByteString, sequence: Sequence)] = []
         let steps = groups.withTopic(slot) { topic in
             session.scan.advance(in: topic, .zero..<session.start) { messages in
-                guard let name = DelayQueue.scheduleName(in: messages.subject) else { return }
-                messages.forEachRow { found.append((ByteString(name), $0, $1)) }
+                let name = ByteString(bytes: JobForm.schedule.name(in: messages.subject))
+                messages.forEachSequence { found.append((name, $0)) }
             }
         }
         shard.work.charge(steps: steps)
-        for message in found { note(message, session, slot) }
-        if session.prunes, session.scan.isDone {
-            prunedAs[slot] = meta.state.roles[groups[slot].account]?.identity
+        // Only a forged backup can exceed the limit.
+        for (name, sequence) in found where session.sequences.count < 2 * ScheduleRequest.countMax {
+            guard groups.withTopic(slot, { $0.isLive(sequence) }) else { continue }
+            session.sequences[name] = sequence
         }
         session.scan.pendingRead?.onEnd = { [groups, weak session] in
             if session != nil { groups.markDirty(slot) }
         }
         return session.scan.isDone
-    }
-
-    /// Notes the message of a schedule, and deletes the one that it has replaced.
-    private func note(_ message: Found, _ session: Session, _ slot: GroupSlot) {
-        guard groups.withTopic(slot, { $0.isLive(message.sequence) }) else { return }
-        if let old = session.lastFound, old.name == message.name, old.sequence < message.sequence {
-            remove(old.sequence, length: old.length, slot)
-            session.sequences[old.name] = nil
-        }
-        session.lastFound = message
-        // Only a forged backup can exceed the limit.
-        guard session.sequences.count < 2 * ScheduleRequest.countMax else { return }
-        session.sequences[message.name] = message.sequence
     }
 
     private func remove(_ sequence: Sequence, length: UInt32, _ slot: GroupSlot) {
@@ -409,9 +352,8 @@ package final class NamedSchedules: TopicComponent {
 
     package func stopLeading(_ slot: GroupSlot) { reset(slot) }
 
-    /// Ends the requests of a delay queue; the next leader may still commit their changes.
+    /// Ends the requests of a queue; the next leader may still commit their changes.
     package func reset(_ slot: GroupSlot) {
-        if !prunedAs.isEmpty { prunedAs[slot] = nil }
         if !replannedAt.isEmpty { replannedAt[slot] = nil }
         guard !sessions.isEmpty, let session = sessions.removeValue(forKey: slot) else { return }
         for call in session.calls { call.completion(.failure(.unavailable)) }

@@ -39,7 +39,7 @@ package struct ScheduleRules {
     func checkMessage(_ settings: ScheduleRequest) throws(APIError) {
         let subject = Array(settings.subject.utf8)
         guard subject.count <= Self.subjectLengthMax, subject.allSatisfy({ $0 > 32 }),
-            Schedule.isLiteral(subject),
+            Schedule.isLiteral(subject), !JobForm.isReserved(subject),
             queue.subjects.contains(where: { Subject.overlaps($0.utf8, subject) })
         else {
             let own = queue.subjects.prefix(8).map(\.text).joined(separator: ", ")

@@ -6,7 +6,7 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Checks and stores named schedules and their runs, as the leader of a delay queue (decision 128).
+/// Checks and stores named schedules and their runs, as the leader of a job queue (decision 128).
 struct ScheduleWriter {
     /// A schedule, and the message that has it.
     struct Stored {
@@ -34,7 +34,7 @@ struct ScheduleWriter {
         guard let body = admission.rewriter.recent.message(sequence, slot)?.body else { return nil }
         shard.work.charge(formatted: body.length)
         let record = body.withBody { ScheduleRecord($0) } ?? ScheduleRecord()
-        let info = record.schedule(in: groups[slot].configuration.delayTarget ?? "")
+        let info = record.schedule(in: groups[slot].configuration.name)
         return Stored(info: info, sequence: sequence, length: body.length)
     }
 
@@ -45,17 +45,14 @@ struct ScheduleWriter {
         try rules(slot).times(of: settings)
     }
 
-    private func rules(_ slot: GroupSlot) throws(APIError) -> ScheduleRules {
-        guard let target = groups.delayTarget(of: slot) else { throw .streamNotFound }
-        return ScheduleRules(groups[target].configuration.intended, shard)
+    private func rules(_ slot: GroupSlot) -> ScheduleRules {
+        ScheduleRules(groups[slot].configuration.intended, shard)
     }
 
     /// Returns whether the queue's quota and its account have space for a run or a new schedule.
     func hasSpace(for settings: ScheduleRequest, _ slot: GroupSlot) -> Bool {
         let length = settings.subject.utf8.count + settings.payload.utf8.count
-        guard let rules = admission.rewriter.delayRules(slot),
-            (try? rules.checkQuota(length: length)) != nil
-        else { return false }
+        guard admission.topics[slot].hasQuota(forLength: length) else { return false }
         if admission.hasSpace(length: length, within: admission.quotas.allowance(slot), slot) {
             return true
         }
@@ -66,11 +63,9 @@ struct ScheduleWriter {
     // MARK: Writing
 
     /// Returns whether a schedule can be written now.
-    ///
-    /// A restore creates the queue after its delay queue, and the runs must wait for it.
     func mayWrite(_ slot: GroupSlot) -> Bool {
         admission.mayAdmit(slot, isUrgent: true) && consumerLog.mayAppend(slot)
-            && groups[slot].topic.mayReplace && groups.delayTarget(of: slot) != nil
+            && groups[slot].topic.mayReplace && !groups[slot].configuration.isRestoring
             && !shard.clock.refusesPublishes(as: shard.selfID)
     }
 
@@ -112,14 +107,15 @@ struct ScheduleWriter {
     ) -> Stored? {
         admission.commits.finishChunk(slot)  // An empty chunk has space for both messages.
         let time = clocks.messageTime(slot)
-        if let run, append(message(of: info, run: run, slot), at: time, slot) == nil { return nil }
+        if let run, append(message(of: info, run: run), at: time, slot) == nil { return nil }
         var record = ScheduleRecord()
-        record.queue = groups[slot].configuration.delayTarget ?? ""
+        record.queue = groups[slot].configuration.name
         record.schedule = info
+        let subject = JobForm.schedule.subject(info.name.utf8)
         let message = Rewrite(
-            subject: Array((DelayQueue.schedulePrefix + info.name).utf8),
+            subject: subject,
             payload: ScheduleRecord.table.encode(record),
-            timer: info.nextRun,
+            timer: info.nextRun.map { JobForm.timer(at: $0, subject: subject) },
             replaced: old.map { PublishConditions.Replaced($0.sequence, length: $0.length) }
         )
         guard let (sequence, length) = append(message, at: time, slot) else { return nil }
@@ -129,15 +125,13 @@ struct ScheduleWriter {
         return Stored(info: info, sequence: sequence, length: length)
     }
 
-    private func message(of info: ScheduleInfo, run: Timestamp, _ slot: GroupSlot) -> Rewrite {
-        // By `Wiber-Delay-Id`, a promotion finds the runs that the queue already has.
+    private func message(of info: ScheduleInfo, run: Timestamp) -> Rewrite {
         let fields: [(Header, String)] = [
             (.jobID, "@\(info.name)-\(run.wholeSeconds)"), (.jobSchedule, info.name),
             (.due, run.rfc3339),
-            (.delayID, "\(groups.withTopic(slot) { $0.admittedNextSequence })"),
         ]
         return Rewrite(
-            subject: Array(DelayQueue.duePrefix.utf8) + info.settings.subject.utf8,
+            subject: Array(info.settings.subject.utf8),
             headers: NATSHeaders.rewritten(
                 nil,
                 dropping: { _ in false },
@@ -161,7 +155,7 @@ struct ScheduleWriter {
             guard
                 case .accepted(let sequence, _) = admission.append(body, conditions, at: time, slot)
             else { return nil }
-            if body.isSchedule {
+            if body.jobForm == .schedule {
                 admission.rewriter.recent.remember(body, sequence, at: time, slot)
             }
             return (sequence, body.encodedLength)

@@ -94,7 +94,7 @@ struct DelayRules {
     }
 
     /// Refuses another message of `length` bytes, unless it fits the target's limits.
-    func checkQuota(length: Int) throws(PublishRefusal) {
+    private func checkQuota(length: Int) throws(PublishRefusal) {
         // Retention makes space among the target's own messages, but never deletes a waiting one.
         guard usage.messages < target.quota.messages ?? .max,
             waiting.messages < target.retention.maxMessages ?? .max
@@ -109,19 +109,25 @@ struct DelayRules {
         else { throw PublishRefusal(.quotaOfBytes) }
     }
 
-    private static func due(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Timestamp
-    {
-        let text = NATSHeaders.text(of: .delay, in: body.headers) ?? ""
-        let time = text == "0" ? now : Timestamp(clampingRFC3339: text)
-        let delay =
-            time.map { $0.rawValue - min($0, now).rawValue }
-            ?? (text.utf8.count <= 64 ? DurationText.parse(text.utf8)?.nanoseconds : nil)
-        guard let delay, delay <= delayMax else {
+    /// Returns the time at which a publish with `Wiber-Delay` is due.
+    static func due(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Timestamp {
+        guard let time = due(after: NATSHeaders.text(of: .delay, in: body.headers) ?? "", now: now)
+        else {
             throw refusal(
                 "\(Header.delay) must be a duration such as 90s, 1h30m or 3d, or an RFC 3339 time,"
                     + " at most 100 years ahead"
             )
         }
+        return time
+    }
+
+    /// Returns the time that a value of `Wiber-Delay` stands for, or `nil` if it is invalid.
+    static func due(after text: String, now: Timestamp) -> Timestamp? {
+        let time = text == "0" ? now : Timestamp(clampingRFC3339: text)
+        let delay =
+            time.map { $0.rawValue - min($0, now).rawValue }
+            ?? (text.utf8.count <= 64 ? DurationText.parse(text.utf8)?.nanoseconds : nil)
+        guard let delay, delay <= delayMax else { return nil }
         return time ?? Timestamp(now.rawValue &+ delay)
     }
 

@@ -16,19 +16,29 @@ package final class TimerWriter: TopicComponent {
     private let commits: CommitQueue
     private let admission: PublishAdmission
     private let purger: Purger
+    private let mover: JobMover
     let schedules: NamedSchedules
+
+    /// The timers of a topic that are due and not fired yet.
+    private final class Due {
+        let epoch: UInt64
+        /// The timers whose turn it is.
+        var timers: ArraySlice<MessageTimer> = []
+        var jobs = DueJobs()
+
+        init(epoch: UInt64) { self.epoch = epoch }
+    }
 
     /// The number of due timers whose messages are loaded together.
     private static let readAhead = 256
-    /// The size of the loaded messages at which reading ahead stops, in bytes.
-    private static let readAheadBytes = 4 << 20
     /// The number of timers that one topic fires in a turn.
     private static let turnMax = 1_024
+    /// The number of due jobs that join their lanes at a time, and that all lanes may have.
+    private static let dueJobsMax = (step: 8_192, total: 1 << 20)
     /// A timer within this time gets a sweep of its own; the others wait for the regular ones.
     private static let nearSpan = Instant.Span.milliseconds(250)
 
-    /// The timers that are due and not fired yet, by slot.
-    private var due: [GroupSlot: (epoch: UInt64, timers: ArraySlice<MessageTimer>)] = [:]
+    private var due: [GroupSlot: Due] = [:]
     /// The times at which topics have their next timer, if that is near.
     private var wakeTimes: [GroupSlot: Instant] = [:]
     private var firedCount: UInt64 = 0
@@ -47,6 +57,7 @@ package final class TimerWriter: TopicComponent {
         _ commits: CommitQueue,
         _ admission: PublishAdmission,
         _ purger: Purger,
+        _ mover: JobMover,
         _ schedules: NamedSchedules
     ) {
         shard = lower.shard
@@ -56,6 +67,7 @@ package final class TimerWriter: TopicComponent {
         self.commits = commits
         self.admission = admission
         self.purger = purger
+        self.mover = mover
         self.schedules = schedules
     }
 
@@ -78,12 +90,6 @@ package final class TimerWriter: TopicComponent {
         }
     }
 
-    /// Makes a delayed message due now, as the leader of its delay queue.
-    package func fireNow(_ sequence: Sequence, _ slot: GroupSlot) {
-        topics[slot].rearm(MessageTimer(sequence, at: shard.clock.estimate))
-        groups.markDirty(slot)
-    }
-
     private func scheduleWake(_ slot: GroupSlot) {
         guard let next = groups.withTopic(slot, { $0.nextTimer?.time }) else { return }
         let left = Instant.Span(nanoseconds: next.rawValue - min(next, now).rawValue)
@@ -103,14 +109,15 @@ package final class TimerWriter: TopicComponent {
             return
         }
         let epoch = groups[slot].topic.deadlines.epoch.number
-        var timers =
-            due.removeValue(forKey: slot).flatMap { $0.epoch == epoch ? $0.timers : nil } ?? []
-        defer { if !timers.isEmpty { due[slot] = (epoch, timers) } }
+        guard due[slot] != nil || groups.withTopic(slot, { $0.nextTimer }) != nil else { return }
+        let state = due[slot].flatMap { $0.epoch == epoch ? $0 : nil } ?? Due(epoch: epoch)
+        due[slot] = state
+        defer { if state.timers.isEmpty, state.jobs.count == 0 { due[slot] = nil } }
         for _ in 0..<Self.turnMax {
-            if timers.isEmpty { timers = takeDue(slot)[...] }
-            guard let timer = timers.first else { return scheduleWake(slot) }
-            guard examine(timer, slot) else { return loadAhead(timers, slot) }
-            timers.removeFirst()
+            if state.timers.isEmpty { state.timers = takeDue(state, slot)[...] }
+            guard let timer = state.timers.first else { return scheduleWake(slot) }
+            guard examine(timer, slot) else { return loadAhead(state.timers, slot) }
+            state.timers.removeFirst()
             // A finished chunk can be applied at once, and can make the topic read its timers again.
             guard groups[slot].topic.deadlines.epoch.number == epoch, mayFire(slot) else { break }
             if shard.work.isExhausted { break }
@@ -124,21 +131,39 @@ package final class TimerWriter: TopicComponent {
             && !shard.clock.refusesPublishes(as: shard.selfID)
     }
 
-    private func takeDue(_ slot: GroupSlot) -> [MessageTimer] {
+    private func takeDue(_ state: Due, _ slot: GroupSlot) -> [MessageTimer] {
+        let (now, isQueue) = (now, groups[slot].configuration.isJobQueue)
+        if isQueue { fillLanes(of: state, at: now, slot) }
         var timers: [MessageTimer] = []
-        let now = now
-        while timers.count < Self.readAhead, let timer = topics[slot].popTimer(at: now) {
+        while timers.count < Self.readAhead,
+            let timer = isQueue ? state.jobs.popNext() : topics[slot].popTimer(at: now)
+        {
             timers.append(timer)
         }
         return timers
     }
 
-    private func loadAhead(_ timers: ArraySlice<MessageTimer>, _ slot: GroupSlot) {
-        var bytes = 0
-        for timer in timers
-        where bytes < Self.readAheadBytes && groups.withTopic(slot, { $0.isLive(timer.sequence) }) {
-            bytes += rewriter.recent.message(timer.sequence, slot)?.body.length ?? 0
+    /// Takes due timers faster than they can fire, so that those behind a burst get their turn soon.
+    private func fillLanes(of state: Due, at now: Timestamp, _ slot: GroupSlot) {
+        guard groups.withTopic(slot, { $0.nextTimer?.time }) ?? Timestamp(.max) <= now else {
+            return
         }
+        let space = Self.dueJobsMax.total - due.values.reduce(0) { $0 + $1.jobs.count }
+        let most = max(Self.readAhead - state.jobs.count, min(space, Self.dueJobsMax.step))
+        let before = state.jobs.count
+        while state.jobs.count - before < most {
+            // After its last timer, the topic reads all timers again, and the lanes would be lost.
+            if state.jobs.count > 0, groups.withTopic(slot, { $0.deadlines.isAtLastTimer }) {
+                break
+            }
+            guard let timer = topics[slot].popTimer(at: now) else { break }
+            state.jobs.append(timer)
+        }
+        shard.work.charge(steps: state.jobs.count - before)
+    }
+
+    private func loadAhead(_ timers: ArraySlice<MessageTimer>, _ slot: GroupSlot) {
+        rewriter.recent.prefetch(timers.lazy.map(\.sequence), slot)
     }
 
     /// Acts on a timer, or returns `false` if it must wait.
@@ -152,10 +177,8 @@ package final class TimerWriter: TopicComponent {
         }
         guard let found = rewriter.recent.message(timer.sequence, slot) else { return false }
         shard.work.charge(bytes: 2 * found.body.length)
-        if groups[slot].configuration.stream.isDelayQueue, found.body.withBody({ $0.isSchedule }) {
-            // Only an import can put a schedule into the delay queue of an ordinary topic.
-            guard groups[slot].configuration.holdsSchedules else { return true }
-            return schedules.fire(timer.sequence, at: now, slot)
+        if groups[slot].configuration.isJobQueue {
+            return fire(found.body.withBody { $0.jobForm }, timer.sequence, slot)
         }
         return found.body.withBody { body in
             var replaced = Optional(
@@ -173,6 +196,18 @@ package final class TimerWriter: TopicComponent {
         }
     }
 
+    /// Acts on a timer of a job queue, or returns `false` if it must wait.
+    private func fire(_ form: JobForm?, _ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        switch form {
+        case .schedule: return schedules.fire(sequence, at: now, slot)
+        case .delayed:
+            let outcome = mover.move(sequence, to: .ready, slot)
+            if outcome == .moved { firedCount += 1 }
+            return outcome != .later
+        case .dead, nil: return true  // Only an import can give it a timer.
+        }
+    }
+
     /// Replaces a delayed message with the one that its topic copies.
     private func release(
         _ waiting: MessageBody,
@@ -180,9 +215,10 @@ package final class TimerWriter: TopicComponent {
         replacing replaced: PublishConditions.Replaced?,
         _ slot: GroupSlot
     ) -> Bool {
-        let subject = rewriter.subject(of: waiting, slot).dropFirst(
-            DelayQueue.waitingPrefix.utf8.count
-        )
+        let stored = rewriter.subject(of: waiting, slot)
+        // Only an import can give another message a timer.
+        guard stored.starts(with: DelayQueue.waitingPrefix.utf8) else { return true }
+        let subject = stored.dropFirst(DelayQueue.waitingPrefix.utf8.count)
         let field = (Header.delayID, Array("\(id)".utf8))
         let rewrite = Rewrite(
             subject: Array(DelayQueue.duePrefix.utf8) + subject,

@@ -93,13 +93,7 @@ package final class MetaRules {
             if topic.replicas == 0 {
                 (topic.replicas, topic.replicaGoal) = (meta.defaultReplicas, .clusterDefault)
             }
-            // Twins check each other's job IDs in their local replicas (decision 125).
-            let twin = topic.intended.queueTwin.flatMap { meta.state.record(named: $0) }
-            let nodes = placement.place(
-                replicas: topic.replicas,
-                on: topic.placement,
-                keeping: twin?.replicas ?? []
-            )
+            let nodes = placement.place(replicas: topic.replicas, on: topic.placement)
             return .createTopic(topic, replicas: nodes)
         case .resize(let group, let nodes):
             // A list of zeros asks the leader to choose that many nodes.

@@ -69,7 +69,7 @@ final class StandbyCopier: Job, OriginCopier {
         target = CopyTarget(origin, isExternal: true, slot, context)
         super.init()
         owner = target.account
-        if holdsSchedules { target.status.sequence = .zero }
+        if hasMoves { target.status.sequence = .zero }
     }
 
     override func run() {
@@ -110,11 +110,11 @@ final class StandbyCopier: Job, OriginCopier {
 
     private var next: Sequence { groups.withTopic(target.slot) { $0.importNext } }
 
-    private var holdsSchedules: Bool { groups[target.slot].configuration.holdsSchedules }
+    private var hasMoves: Bool { groups.withSettings(target.slot) { JobReader($0) != nil } }
 
-    /// Reports the last committed position at which the standby had every schedule (decision 128).
+    /// Reports the last committed position at which the standby had every job (decision 146).
     ///
-    /// Each run moves a schedule to the end of the log, so a part that ends earlier can lack it.
+    /// A move puts a job or a schedule at the end of the log, so a part that ends earlier can lack it.
     private func reportCaughtUp() {
         while let end = caughtUpEnds.first,
             end <= groups.withTopic(target.slot, { $0.appliedNextSequence })
@@ -259,7 +259,7 @@ final class StandbyCopier: Job, OriginCopier {
         }
         if !hasStorable { outcome = writer.skip(to: min(part.end, limit), slot) }
         target.status.lag = part.remaining + UInt64(part.messages.value.count)
-        if !holdsSchedules { target.status.sequence = next.previous }
+        if !hasMoves { target.status.sequence = next.previous }
         phase = .storing(part)
         switch outcome {
         case .refused(let problem): pause(problem)
@@ -267,7 +267,7 @@ final class StandbyCopier: Job, OriginCopier {
         case .done where hasStorable: context.scheduler.requeue(self)
         case .done where order.waitingTime != nil: awaitOrigin(with: part)
         case .done:
-            if holdsSchedules, isCaughtUp, caughtUpEnds.last != part.end {
+            if hasMoves, isCaughtUp, caughtUpEnds.last != part.end {
                 caughtUpEnds.append(part.end)
                 reportCaughtUp()
             }

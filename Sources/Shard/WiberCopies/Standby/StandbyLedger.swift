@@ -174,7 +174,7 @@ struct StandbyLedger {
 
     /// Returns the outlines that may be applied now.
     ///
-    /// A topic always waits for those to which its messages move, because they exist nowhere else.
+    /// A delay queue always waits for its topic, because its due messages exist nowhere else.
     func due(at now: Timestamp) -> [(name: ByteString, outline: Outline)] {
         // A primary that has lost messages may have lost whole topics, which looks like a deletion.
         guard !topics.values.contains(where: \.isAhead) else { return [] }
@@ -183,19 +183,18 @@ struct StandbyLedger {
             guard let outline = topics[name]?.ready.first else { return nil }
             var reached = horizon
             if now.rawValue > outline.reached.start.rawValue &+ Self.patience {
-                let rounds = Self.destinations(of: name).compactMap { topics[$0]?.reachedRound }
-                reached = rounds.min() ?? listed.number
+                reached =
+                    Self.destination(of: name).flatMap { topics[$0]?.reachedRound } ?? listed.number
             }
             if Mutant.standbyAppliesAtOnce.isOn { reached = .max }
             return outline.reached.number <= reached ? (name, outline) : nil
         }
     }
 
-    /// The topics that may get the messages of this one: its owner, and the owner's dead jobs.
-    private static func destinations(of name: ByteString) -> [ByteString] {
-        let prefix = [DelayQueue.name(for: ""), JobQueue.deadPrefix].first { name.starts(with: $0) }
-        let owner = ByteString(bytes: name.utf8.dropFirst(prefix?.utf8.count ?? 0))
-        return [owner, JobQueue.Part.dead.topic(of: owner)].filter { $0 != name }
+    /// The topic that gets the messages of this one, if this is a delay queue.
+    private static func destination(of name: ByteString) -> ByteString? {
+        guard name.starts(with: DelayQueue.namePrefix) else { return nil }
+        return ByteString(bytes: name.utf8.dropFirst(DelayQueue.namePrefix.utf8.count))
     }
 
     /// Notes that a topic's oldest waiting outline is committed.

@@ -409,9 +409,9 @@ final class StandbyTopics {
         if Mutant.standbyLagTooLow.isOn { return true }
         let status = context.lower.cluster.reports.current(slot)?.origins.first
         let problem = status?.problem
-        // Only the copier knows whether the replacement of each deleted schedule has arrived.
+        // Only the copier knows whether the replacement of each deleted form has arrived.
         let reached =
-            group.configuration.holdsSchedules
+            group.configuration.intended.isJobQueue
             ? (status?.sequence ?? .zero).next : self.end(of: group)
         if reached >= end, problem != .behind { return true }
         if problem == .behind { ledger[name]?.isAhead = true }

@@ -14,6 +14,8 @@ import WiberSubject
 /// Each message gets one attempt as soon as its death is committed. Messages whose attempt failed
 /// take turns, one per pause, so that a full topic gets little load and a message that is too large
 /// holds up no other.
+///
+/// A job queue is its own dead-letter topic, so its dead jobs move instead (decision 146).
 final class DeadLetterCourier: Job {
     private let context: DeliveryContext
     private let groups: GroupTable
@@ -22,6 +24,7 @@ final class DeadLetterCourier: Job {
 
     private static let inFlightMax = (count: 256, bytes: 1 << 20)
     private static let pause = Instant.Span.milliseconds(500)
+    private static let movePause = Instant.Span.milliseconds(10)
 
     /// The messages whose death may not be committed.
     private var uncommitted: [Sequence] = []
@@ -52,8 +55,20 @@ final class DeadLetterCourier: Job {
         owner = topic.account
     }
 
-    /// Why copies are not stored, or `nil` if there is no known reason.
-    var problem: String? {
+    /// Adds the reason why dead messages are waiting, if one is known.
+    func explain(_ info: inout ConsumerInfo) {
+        if let problem { info.setDeadLetterProblem(problem) }
+        // A new leader cannot tell a job that has just moved from one that was deleted.
+        if isOfQueue { info.deadLetters.counts.lost = 0 }
+    }
+
+    private var isOfQueue: Bool { groups[topic.slot].configuration.isJobQueue }
+
+    private var problem: String? {
+        if isOfQueue {
+            guard consumer.progress.deadCount > 0 else { return nil }
+            return context.lower.broker.jobs.mover.obstacle(isDeath: true, topic.slot)
+        }
         if case .failure(let obstacle) = target { return obstacle.text }
         if let problem = declaration.problem, consumer.progress.deadCount > 0 { return problem }
         let hasFailed = retried != nil || (0..<failed.count).contains { isDead(failed[$0]) }
@@ -63,7 +78,7 @@ final class DeadLetterCourier: Job {
     /// Takes over new dead messages, after a run of the consumer.
     func add(_ deaths: [Sequence]) {
         let lost = consumer.progress.deadLetterCounts.lost
-        context.counters.deadLettersLost &+= lost &- lostCount
+        if lost != lostCount, !isOfQueue { context.counters.deadLettersLost &+= lost &- lostCount }
         lostCount = lost
         guard !deaths.isEmpty else { return }
         uncommitted += deaths
@@ -78,6 +93,7 @@ final class DeadLetterCourier: Job {
         dropDeleted()
         guard topic.mayDeliver else { return runLater() }
         awaitCommit()
+        guard !isOfQueue else { return moveReady() }
         guard case .success(let slot) = target, declareSubjects(in: slot) else { return runLater() }
         if retried == nil, retryAt <= context.shard.now {
             while retried == nil, let next = failed.popFirst() {
@@ -132,6 +148,32 @@ final class DeadLetterCourier: Job {
         drop(from: &failed)
     }
 
+    // MARK: Moving jobs
+
+    private func moveReady() {
+        let broker = context.lower.broker
+        // The moves must be in the log before the state entry that finishes their jobs.
+        defer { broker.commits.finishChunk(topic.slot) }
+        while let sequence = ready.first {
+            guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
+            context.scheduler.charge(steps: 64)
+            if let letter = consumer.progress.deadLetter(sequence) {
+                guard problem == nil else { return runLater() }
+                let outcome = broker.jobs.mover.move(sequence, to: .dead(letter), topic.slot)
+                guard outcome != .later else {
+                    let next = (0..<min(ready.count, Self.inFlightMax.count)).map { ready[$0] }
+                    broker.jobs.mover.prefetch(next, topic.slot)
+                    return context.scheduler.wake(self, by: context.shard.now + Self.movePause)
+                }
+                if outcome == .moved {
+                    context.counters.deadLetters += 1
+                    consumer.didCopyDeadLetter(sequence)
+                }
+            }
+            ready.popFirst()
+        }
+    }
+
     // MARK: Copying
 
     /// Returns whether the dead-letter topic lists this topic's subjects, and otherwise adds them.
@@ -171,10 +213,8 @@ final class DeadLetterCourier: Job {
             if slot == topic.slot {
                 // A restore under another name can cause this.
                 text = "Topic \(name) cannot be its own dead-letter topic. Choose another one."
-            } else if let queue = groups[slot].configuration.queueName,
-                queue != groups[topic.slot].configuration.name
-            {
-                text = "Topic \(name) belongs to queue \(queue). Choose another one."
+            } else if groups[slot].configuration.isJobQueue {
+                text = "Topic \(name) is a job queue. Choose another one."
             } else if groups[slot].configuration.isInert {
                 text = groups[slot].configuration.inertText
             } else if groups[slot].configuration.stream.retentionPolicy == .interest {
@@ -184,8 +224,6 @@ final class DeadLetterCourier: Job {
             } else {
                 return .success(slot)
             }
-        } else if groups[topic.slot].configuration.isJobQueue {
-            text = "Topic '\(name)' does not exist. Complete the queue with `wiber queue add`."
         } else {
             text = "Topic '\(name)' does not exist. Create it with `wiber topic add \(name)`."
         }

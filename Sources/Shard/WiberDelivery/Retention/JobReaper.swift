@@ -24,12 +24,10 @@ final class JobReaper {
     private var unread = Heap<Entry>()
     private var unlogged: [EndedJob] = []
 
-    /// Returns `nil` unless workers consume the topic, because a move does not end a job.
+    /// Returns `nil` unless the topic is a job queue.
     init?(_ context: DeliveryContext, _ slot: GroupSlot) {
         let groups = context.lower.replicas.groups
-        guard let reader = JobReader(groups[slot].configuration), reader.queue.part == .jobs else {
-            return nil
-        }
+        guard let reader = JobReader(groups[slot].configuration) else { return nil }
         self.context = context
         self.groups = groups
         self.slot = slot
@@ -48,7 +46,7 @@ final class JobReaper {
             guard read(for: owner) else { return false }
             let jobs = unlogged
             unlogged = []
-            let count = context.lower.broker.jobStore.remove(jobs, slot)
+            let count = context.lower.broker.jobs.store.remove(jobs, slot)
             guard count < jobs.count else { continue }
             unlogged += jobs[count...]
             context.scheduler.wake(owner, by: context.shard.now + Self.retryPause)

@@ -37,8 +37,6 @@ package final class ConsumerRunner: Job {
     private(set) var charged = TopicMemory.Use()
     /// The sequence before which a mirror or a source has committed all messages.
     private(set) var copiedBefore = Sequence.zero
-    /// The highest sequence that this leader has moved to the dead-letter topic.
-    package private(set) var newestDeadLetter = Sequence.zero
     /// The pause before a full connection is tried again, which doubles while it stays full.
     private var congestionPause = Instant.Span.milliseconds(1)
     /// The number of running commits that grant reservations, and the end of those that they cover.
@@ -96,9 +94,7 @@ package final class ConsumerRunner: Job {
         if isPendingEstimated { info.pending += unsearchedCount }
         chargePulls()
         context.shard.work.charge(bytes: 8 * progress.ackPendingCount)
-        if info.configuration.deadLetterTopic != nil, let problem = courier?.problem {
-            info.setDeadLetterProblem(problem)
-        }
+        if info.configuration.deadLetterTopic != nil { courier?.explain(&info) }
         return info
     }
 
@@ -178,13 +174,14 @@ package final class ConsumerRunner: Job {
         return counts
     }
 
-    /// Retries or terminates an unacknowledged message.
+    /// Retries an unacknowledged message after `delay` nanoseconds, or terminates it.
     package func intervene(
         _ intervention: Intervention,
-        in sequence: Sequence
+        in sequence: Sequence,
+        after delay: UInt64 = 0
     ) throws(Intervention.Refusal) {
         forgetMissedDeletions()
-        try dispatcher.intervene(intervention, in: sequence, host)
+        try dispatcher.intervene(intervention, in: sequence, after: delay, host)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
     }
@@ -208,7 +205,8 @@ package final class ConsumerRunner: Job {
     }
 
     /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
-    package func acknowledge(_ verdict: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
+    package func acknowledge(_ given: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
+        let verdict = withinStorageLimit(given)
         guard let reuse = host.reuseTime(of: delivery.sequence) else {
             return apply(verdict, of: delivery, isForeign: false, reply: reply)
         }
@@ -462,7 +460,6 @@ package final class ConsumerRunner: Job {
     // MARK: Dead letters
 
     func didCopyDeadLetter(_ sequence: Sequence) {
-        newestDeadLetter = max(newestDeadLetter, sequence)
         dispatcher.didCopyDeadLetter(sequence)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)

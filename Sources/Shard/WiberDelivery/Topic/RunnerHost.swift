@@ -31,6 +31,8 @@ final class RunnerHost: DispatchHost {
     private var keyCount = 0
     /// The ack subject of the last delivery, whose prefix the next one reuses.
     private var ackSubject: [UInt8]
+    /// No earlier message can be delivered.
+    private var oldestReady = Sequence.zero
     /// The chunk of the last message, which is kept until the run ends.
     private var cursor: MessageCursor?
     /// Whether deliveries are checked for a leaf node connection on their way.
@@ -143,7 +145,12 @@ final class RunnerHost: DispatchHost {
     func random() -> UInt64 { shard.random.next() }
 
     func firstKept(from start: Sequence) -> Sequence {
-        groups.withTopic(slot) { $0.firstKept(from: start) }
+        guard start <= oldestReady else {
+            return groups.withTopic(slot) { $0.firstReady(from: start) }
+        }
+        // A job queue can begin with many delayed and dead jobs, which are skipped only once.
+        oldestReady = groups.withTopic(slot) { [oldestReady] in $0.firstReady(from: oldestReady) }
+        return oldestReady
     }
 
     func liveCount(from start: Sequence) -> UInt64 {
@@ -153,12 +160,15 @@ final class RunnerHost: DispatchHost {
             return nextSequence.rawValue - start.rawValue
         }
         return groups.withTopic(slot) { topic in
-            guard start > topic.firstSequence else { return topic.liveMessages }
+            guard start > topic.firstSequence else {
+                return topic.liveMessages - min(topic.liveMessages, topic.forms.count)
+            }
             let end = max(start, topic.appliedNextSequence)
             // The count visits each block of 4,096 sequences in which some are deleted.
             let blocks = Int(min((end.rawValue - start.rawValue) >> 12, topic.removedCount))
             if blocks > 0 { shard.work.charge(steps: min(blocks, topic.removalByteCount / 512)) }
-            return topic.liveCount(from: start, to: end)
+            let live = topic.liveCount(from: start, to: end)
+            return live - min(live, topic.forms.count(from: start, to: end))
         }
     }
 

@@ -242,8 +242,9 @@ package final class TopicConsumers {
 
     /// Whether deliveries may go on.
     ///
-    /// They stop after the last state entry of a handover.
+    /// They stop after the last state entry of a handover, and wait for the repair of a job queue.
     var mayDeliver: Bool {
+        guard !context.lower.broker.consumerLog.awaitsJobRepair(slot) else { return false }
         guard isHandingOver else { return reaper?.isCongested != true }
         isHandingOver = context.shard.isStopping || groups[slot].raft?.refusal == .transferring
         return !isHandingOver

@@ -36,9 +36,11 @@ struct TopicFlow {
         let groups = context.lower.replicas.groups
         let hasRemnants = header.removalCount > 0 && groups[slot].configuration.stream.queue != nil
         let remnants = hasRemnants ? chunk.remnantCount : 0
-        let count = UInt64(header.count) - remnants
-        deletions.skippedCount &+= remnants
-        let goneCount = liveCount &+ count &- header.liveMessages
+        var forms: UInt64 = 0
+        if header.kind == .messages { chunk.forEachForm { _, _, _ in forms += 1 } }
+        let count = UInt64(header.count) - remnants - forms
+        deletions.skippedCount &+= remnants + forms
+        let goneCount = liveCount &+ count &+ forms &- header.liveMessages
         if goneCount > 0, !context.lower.broker.purger.hasPurges(slot),
             let end = Self.expiredEnd(of: chunk, goneCount: goneCount, groups[slot].configuration)
         {

@@ -62,8 +62,7 @@ extension NATSFrontend {
     ) {
         let (group, isDelayed) = client.acknowledgements.target(of: numbers.lowerBound)
         if let codec = client.codec, codec.server == nil {
-            let isJob =
-                groups.slotOfGroup[group].map { groups[$0].configuration.isJobQueue } == true
+            let isJob = isJobQueue(group)
             return codec.didStore(reply, in: name(of: group), isDelayed: isDelayed, isJob: isJob)
         }
         guard case .stored(let first, _) = reply, !isDelayed else {
@@ -71,7 +70,7 @@ extension NATSFrontend {
                 // An unknown outcome gets no reply.
                 var stream = name(of: group)
                 let isDelayed = client.acknowledgements.target(of: number).isDelayed
-                if isDelayed { stream = DelayQueue.name(for: stream) }
+                if isDelayed, !isJobQueue(group) { stream = DelayQueue.name(for: stream) }
                 let offset = number - numbers.lowerBound
                 let omitsClocks = client.acknowledgements.omitsClocks(number)
                 let json = json(of: reply, at: offset, stream, omitsClocks: omitsClocks)
@@ -99,6 +98,10 @@ extension NATSFrontend {
         let start = NATSWriter.acknowledgementStart(name(of: group), domain: domain)
         acknowledgementStarts[group] = start
         return start
+    }
+
+    private func isJobQueue(_ group: GroupID) -> Bool {
+        groups.slotOfGroup[group].map { groups[$0].configuration.isJobQueue } == true
     }
 
     /// The name of a topic, which is empty if it has just been deleted.

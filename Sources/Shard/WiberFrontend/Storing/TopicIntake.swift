@@ -147,7 +147,7 @@ final class TopicIntake {
         if let refusal {
             clients.refuse(client.connection, refusal.code, refusal.text)
         } else if options.has(.delay) {
-            delay(Self.body(first, options, nil), options, group.configuration, client)
+            delay(Self.body(first, options, nil), options, slot, client)
         } else {
             publisher.publish(to: slot, from: client.connection) { publishes in
                 for (message, options) in zip(messages, allOptions) {
@@ -172,13 +172,19 @@ final class TopicIntake {
     }
 
     /// Passes a publish to the delay queue of its topic, which the first one creates (decision 67).
+    ///
+    /// A job queue stores its delayed jobs itself.
     private func delay(
         _ body: MessageBody,
         _ options: PublishOptions,
-        _ topic: TopicConfiguration,
+        _ slot: GroupSlot,
         _ client: NATSClient
     ) {
         client.acknowledgements.markDelayed()
+        let topic = groups[slot].configuration
+        guard !topic.intended.isJobQueue else {
+            return publisher.publish(to: slot, from: client.connection) { $0.append(body, options) }
+        }
         let name = DelayQueue.name(for: topic.name)
         // A replacement cancels a message, which may be that of another user.
         if options.has(.replaces), case let request = Endpoint.messageDelete.subject(name),

@@ -90,7 +90,8 @@ package struct PowerGuard {
             .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull, .acknowledge,
             .flowControl, .directGet, .streamSnapshot, .streamRestore, .consumerUnpin, .snapshotAck,
             .restoreChunk, .consumerUnacked, .consumerKeys, .consumerRetry, .consumerTerminate,
-            .standbyInfo, .jobInfo, .jobCancel, .jobRetry, .jobList, .queueInfo, .queuePurge,
+            .standbyInfo, .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase,
+            .jobList, .queueInfo, .queuePurge,
             .keyInfo, .keyPause, .keyResume, .keyLimit, .scheduleCreate, .scheduleList,
             .schedulePause, .scheduleResume, .scheduleDelete:
             return nil

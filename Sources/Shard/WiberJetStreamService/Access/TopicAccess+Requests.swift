@@ -38,7 +38,7 @@ extension TopicAccess {
             if let get { try checkRead(of: topic, filters: get.selection.filters) }
         case .streamRedrive:
             guard let redrive = try? RedriveRequest(payload: payload) else { return }
-            try checkRead(of: topic, filters: [redrive.subject])
+            try checkRead(ofJobsIn: topic, filters: [redrive.subject])
             try checkWrite(to: redrive.topic)
         case .consumerUnacked:
             guard (try? UnackedQuery(payload: payload))?.wantsSubjects == true else { return }
@@ -59,7 +59,8 @@ extension TopicAccess {
         case .streamRestore:
             guard let new = try? RestoreRequest.uncheckedSettings(payload) else { return }
             try checkSettings(new, of: topic, isNew: true)
-        case .jobInfo, .jobCancel, .jobRetry, .jobList: try checkJobs(request)
+        case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase, .jobList:
+            try checkJobs(request)
         case .queueInfo, .queuePurge, .keyInfo, .keyPause, .keyResume, .keyLimit: break
         case .scheduleCreate:
             guard let schedule = try? ScheduleRequest.table.decode(payload) else { return }
@@ -79,7 +80,7 @@ extension TopicAccess {
     private func checkJobs(_ request: APIRequest) throws(Forbidden) {
         guard let queue = configuration(of: request.stream)?.intended.stream.queue else { return }
         let filters = queue.filters(forKey: request.consumer.utf8).map { ByteString(bytes: $0) }
-        try checkRead(of: request.stream, filters: filters)
+        try checkRead(ofJobsIn: request.stream, filters: filters)
     }
 
     /// Checks an admin command, which needs the permission for its JetStream subject.
@@ -139,10 +140,6 @@ extension TopicAccess {
         for message in block.messages where !message.isRemnant {
             message.body.withUnsafeBytes { bytes in
                 guard let body = try? MessageBody.decode(bytes) else { return }
-                if let record = ScheduleRecord(body) {
-                    subjects.insert(ByteString(record.schedule.settings.subject))
-                    return
-                }
                 // A queue stores a subject after one more token.
                 let stored = body.subject.map { Array($0) } ?? []
                 let subject = stored.drop { $0 != UInt8(ascii: ".") }.dropFirst()

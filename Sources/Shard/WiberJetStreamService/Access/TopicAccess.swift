@@ -36,6 +36,7 @@ package struct Forbidden: Error {
 /// A value serves one request, because it remembers results and limits the work.
 package struct TopicAccess {
     private static let everything = Array(">".utf8)
+    private static let forms = JobForm.subjectRoot.utf8 + everything
 
     package let permissions: Permissions
     package let account: AccountName
@@ -56,7 +57,15 @@ package struct TopicAccess {
     // MARK: Reading
 
     /// The denied patterns that messages of a topic can match; all of them if it is unknown.
-    func hidden(in topic: ByteString) -> [[UInt8]] { hidden(among: denied, in: topic) }
+    func hidden(in topic: ByteString) -> [[UInt8]] {
+        let patterns = hidden(among: denied, in: topic)
+        // A job queue stores delayed and dead jobs under subjects that no rule names.
+        return !patterns.isEmpty && isJobQueue(topic) ? patterns + [Self.forms] : patterns
+    }
+
+    private func isJobQueue(_ topic: ByteString) -> Bool {
+        configuration(of: topic)?.intended.isJobQueue == true
+    }
 
     /// The user's denied patterns, and those on which topics republish denied messages.
     private var denied: [[UInt8]] { comparisons.denied(findDenied) }
@@ -119,6 +128,11 @@ package struct TopicAccess {
         try comparisons.check(filters, against: hidden(in: topic), in: topic)
     }
 
+    /// Like ``checkRead(of:filters:)``, for a request that selects jobs by their own subjects.
+    func checkRead(ofJobsIn topic: ByteString, filters: [ByteString]) throws(Forbidden) {
+        try comparisons.check(filters, against: hidden(among: denied, in: topic), in: topic)
+    }
+
     /// Refuses a read outside the JetStream API, for which the `allow` list counts too.
     package func checkSubscription(
         to topic: ByteString,
@@ -126,8 +140,11 @@ package struct TopicAccess {
     ) throws(Forbidden) {
         try checkRead(of: topic, filters: [subject ?? ""])
         guard permissions.subscribe.allow != nil else { return }
-        let patterns =
-            subject.map { [Array($0.utf8)] } ?? storedSubjects(of: topic, withNames: false)
+        // A delayed or dead job can have any of its queue's subjects.
+        let own = subject.flatMap {
+            isJobQueue(topic) && Subject.overlaps($0.utf8, Self.forms) ? nil : [Array($0.utf8)]
+        }
+        let patterns = own ?? storedSubjects(of: topic, withNames: false)
         comparisons.charge(comparisons: patterns.count * permissions.subscribeRuleCount / 2)
         try comparisons.checkLimit()
         for pattern in patterns.isEmpty ? [Array(topic.utf8)] : patterns
@@ -272,10 +289,8 @@ package struct TopicAccess {
                         || subject.utf8.withUnsafeBytes(permissions.mayDirectReplies)
                 else { throw Forbidden(publishTo: subject) }
             case .deadLetters(let target):
-                // A job queue owns that topic, which does not exist before its consumer.
-                let isOwn =
-                    configuration(of: topic)?.isJobQueue == true
-                    && target == JobQueue.Part.dead.topic(of: topic)
+                // A job queue keeps its dead jobs itself.
+                let isOwn = target == topic && isJobQueue(topic)
                 if !isOwn { try checkWrite(to: target, lettersOf: topic) }
             case .api(let origin, let isMirror):
                 // The node reads a remote with its own credentials, which not every user may borrow.

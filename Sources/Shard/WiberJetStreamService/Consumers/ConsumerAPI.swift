@@ -23,11 +23,12 @@ final class ConsumerAPI {
     private let describer: StreamDescriber
     private let identities: StreamIdentities
     private let keyAPI: KeyAPI
-    private let parts: QueuePartCreator
 
     private static let pageLimits = (names: 1_024, infos: 256)
     /// The size at which a page is cut, well below the 4 MiB of a frame.
     private static let pageBytes = 2 << 20
+    /// The size up to which settings may grow although a limit is reached, in bytes.
+    private static let ordinarySettingsBytes = 2 << 10
 
     /// The longest name that still has space for a random suffix, in bytes.
     private static let renamedLengthMax = 240
@@ -42,17 +43,13 @@ final class ConsumerAPI {
         describer = StreamDescriber(lower)
         identities = StreamIdentities(lower)
         keyAPI = KeyAPI(lower, responder, jobs)
-        parts = QueuePartCreator(lower, responder)
     }
 
     /// Performs a request for which a majority has confirmed this node's leadership.
     func perform(_ request: APIRequest, _ topic: TopicConsumers, _ slot: GroupSlot) {
         do throws(APIError) {
             switch request.endpoint {
-            case .consumerCreate, .consumerDurableCreate:
-                guard parts.areMissing(slot) else { return try create(request, topic, slot) }
-                parts.createNext(request, topic, slot) { [unowned self] in perform($0, topic, slot)
-                }
+            case .consumerCreate, .consumerDurableCreate: try create(request, topic, slot)
             case .consumerNames, .consumerList: try list(request, topic, slot)
             default:
                 guard let consumer = topic[request.consumer] else { throw .consumerNotFound }
@@ -212,11 +209,24 @@ final class ConsumerAPI {
         guard wanted.action != .create else { throw .consumerExists }
         if Mutant.refusedUpdateApplied.isOn { topic.update(consumer, to: new) }
         try admission(topic, slot).check(new, replacing: old) { consumer.info().isPushBound }
+        try checkGrowth(from: old, to: new, topic, slot)
         if new.filters != old.filters {
             let count = consumer.progress.waitingCount
             if let refusal = old.refusal(ofFiltersIn: new, waitingCount: count) { throw refusal }
         }
         topic.update(consumer, to: new)
+    }
+
+    /// Applies the limits for a new consumer to settings that grow beyond an ordinary size.
+    private func checkGrowth(
+        from old: ConsumerConfiguration,
+        to new: ConsumerConfiguration,
+        _ topic: TopicConsumers,
+        _ slot: GroupSlot
+    ) throws(APIError) {
+        guard new.storedBytes > max(old.storedBytes, Self.ordinarySettingsBytes) else { return }
+        guard topic.hasMemory else { throw .consumerMemoryFull }
+        if quotas.space(slot)?.isFull == true { throw .storageFull }
     }
 
     /// Gives the durable consumer of a mirror or a source a new deliver subject, and lets it repeat
@@ -234,6 +244,7 @@ final class ConsumerAPI {
         settings.push.subject = wanted.push.subject
         settings.filterSubject = wanted.filterSubject
         settings.filterSubjects = wanted.filterSubjects
+        try checkGrowth(from: old.definition.configuration, to: settings, topic, slot)
         let consumer = topic.reset(old, to: old.progress.ackFloor.stream.next, settings: settings)
         describe(consumer, topic, slot, request) { _ in consumer.start() }
     }

@@ -14,6 +14,25 @@ extension APIError {
         "A list needs a limit from 1 to 256, and one of the states delayed, waiting, running,"
             + " retrying, canceling and dead."
     )
+    static let invalidJobDelay = badJobRequest(
+        "Invalid delay: use a duration such as 90s, 1h30m or 3d, or an RFC 3339 time, at most 100"
+            + " years ahead."
+    )
+    static let unusedDelay = badJobRequest("Only JOB.RESCHEDULE takes a delay. Remove it.")
+    static let invalidJobSelection = badJobRequest(
+        "Only a cancel or a retry can name many jobs. Give it either state or all."
+    )
+
+    static func noSpaceForJob(_ reason: String) -> APIError {
+        APIError(507, badRequest.code, "No further job can move. \(reason)")
+    }
+
+    static func unknownJobField(_ name: String) -> APIError {
+        badJobRequest(
+            "A request for many jobs has no field '\(name.prefix(64))'. Use state or all, and put a"
+                + " key at the end of the subject."
+        )
+    }
 
     static func badJobRequest(_ text: String) -> APIError {
         APIError(badRequest.status, badRequest.code, text)
@@ -31,16 +50,21 @@ extension APIError {
         badJobRequest("Queue \(queue) names a job by its key and its ID. Add the key.")
     }
 
-    static func notRetried(_ reason: String) -> APIError {
-        APIError(409, badRequest.code, "Cannot retry the job: \(reason)")
+    static func invalidJobState(among states: [JobState]) -> APIError {
+        badJobRequest(
+            "Invalid state: use one of \(states.map(\.rawValue).joined(separator: ", "))."
+        )
     }
 
-    static func jobIsMoving(to topic: ByteString) -> APIError {
-        APIError(
-            unavailable.status,
-            unavailable.code,
-            "A job is still moving to topic \(topic). Repeat the request, and run `wiber doctor` if"
-                + " that fails too."
-        )
+    static func cannot(_ verb: String, _ reason: String) -> APIError {
+        APIError(409, badRequest.code, "Cannot \(verb) the job: \(reason)")
+    }
+
+    static func jobNotStored(_ state: JobState) -> APIError {
+        let text =
+            state == .unknown
+            ? "The queue stores no job with this ID. Check the ID and the key."
+            : "The job is \(state.rawValue), so its payload is deleted."
+        return APIError(404, messageNotFound.code, text)
     }
 }

@@ -1,8 +1,10 @@
 import WiberBase
 import WiberBroker
+import WiberJSON
 import WiberJetStream
+import WiberReplica
 
-/// Answers `JOB.*` and `QUEUE.*` on the leaders of a job queue's topics (decision 126).
+/// Answers `JOB.*`, `QUEUE.*` and `STREAM.REDRIVE` on the leader of a job queue (decision 126).
 final class JobAPI {
     private let services: QueueServices
     private let responder: Responder
@@ -14,42 +16,43 @@ final class JobAPI {
 
     var tasks: QueueTasks { services.tasks }
 
+    func isQueue(_ slot: GroupSlot) -> Bool {
+        services.lower.replicas.groups[slot].configuration.intended.isJobQueue
+    }
+
     /// Starts a request for which a majority has confirmed this node's leadership.
     func begin(_ request: APIRequest, _ payload: [UInt8], _ slot: GroupSlot) throws(APIError) {
         let task = try QueueTask(request, key: request.consumer, slot, services) { [responder] in
             responder.fail(request, $0)
         }
-        // A client's request goes to the topic that its subject names, so a node has sent this one.
-        guard task.part == .jobs else {
-            let wanted = try PartRequest.table.decode(payload)
-            return try tasks.admit(task) { [responder] in
-                task.perform(wanted) { result in
-                    let token = task.services.redriver.token(slot)
-                    var reply = result
-                    reply.redriveTerm = token.lease
-                    reply.redriveAttempt = token.attempt
-                    task.end()
-                    responder.respond(to: request) { PartReply.table.write(reply, into: &$0) }
-                }
-            }
-        }
         if request.endpoint.isAdministrative {
             if let error = task.refusalOfChanges { throw error }
             task.interruption = .outcomeUnknown
         }
+        let start: QueueTask.Step
         switch request.endpoint {
-        case .jobList: try list(JobQuery.table.decodeOptional(payload), request, task)
-        case .queueInfo:
-            try tasks.admit(task) { [self] in
-                count(task) { self.respond($0, QueueInfo.table, to: request, task) }
+        case .jobList:
+            let query = try JobQuery.table.decodeOptional(payload)
+            guard (1...256).contains(query.limit), !query.state.selected.isEmpty else {
+                throw .invalidJobQuery
             }
+            start = JobListing(query, task, completion: reply(JobPage.table, request, task)).start
+        case .queueInfo:
+            start = JobCounter(task, completion: reply(QueueInfo.table, request, task)).start
         case .queuePurge:
             // A key in the payload must not be ignored, because all keys would then be purged.
             guard payload.isEmpty || payload == Array("{}".utf8) else { throw .payloadNotEmpty }
-            let purger = QueuePurger(task) { self.respond($0, QueuePurge.table, to: request, task) }
-            try tasks.admit(task, start: purger.start)
-        case _: try begin(JobRequest.table.decodeOptional(payload).id, request, task)
+            start = JobPurge(task, completion: reply(QueuePurge.table, request, task)).start
+        case .streamRedrive: start = try redrive(RedriveRequest(payload: payload), request, task)
+        case _:
+            let wanted = try JobRequest.table.decodeOptional(payload)
+            // An ignored field, such as a key, would change more jobs than the client has meant.
+            if wanted.isForMany, let name = Self.unknownField(in: payload) {
+                throw .unknownJobField(name)
+            }
+            start = try wanted.isForMany ? many(wanted, request, task) : one(wanted, request, task)
         }
+        try tasks.admit(task, start: start)
     }
 
     /// Counts the jobs of one key, as the queue's leader, and calls `completion` once.
@@ -62,87 +65,137 @@ final class JobAPI {
         do throws(APIError) {
             guard !key.isEmpty else { throw .invalidJobKey }
             let task = try QueueTask(request, key: key, slot, services) { completion(.failure($0)) }
-            try tasks.admit(task) { [self] in
-                count(task) { info in task.confirm { completion(.success(info.jobs)) } }
+            let counter = JobCounter(task) { info in
+                task.confirm { completion(.success(info.jobs)) }
             }
+            try tasks.admit(task, start: counter.start)
         } catch {
             completion(.failure(error))
         }
     }
 
-    private func begin(_ id: String, _ request: APIRequest, _ task: QueueTask) throws(APIError) {
+    // MARK: One job
+
+    private func one(
+        _ wanted: JobRequest,
+        _ request: APIRequest,
+        _ task: QueueTask
+    ) throws(APIError) -> QueueTask.Step {
         guard !task.key.isEmpty || task.reader.queue.keyToken == 0 else {
             throw .missingKey(in: task.name)
         }
-        guard (1...JobIdentity.idLengthMax).contains(id.utf8.count) else { throw .invalidJobID }
-        guard request.endpoint == .jobRetry else {
-            let wanted = PartRequest(request.endpoint == .jobCancel ? .cancel : .find, id: id)
-            let lookup = JobLookup(wanted, task) {
-                self.respond($0.status, JobStatus.table, to: request, task)
-            }
-            return try tasks.admit(task, start: lookup.start)
+        guard (1...JobIdentity.idLengthMax).contains(wanted.id.utf8.count) else {
+            throw .invalidJobID
         }
-        let retry = JobRetry(id: id, task: task) { [self] result in
+        guard wanted.delay.isEmpty || request.endpoint == .jobReschedule else { throw .unusedDelay }
+        let respond = reply(JobStatus.table, request, task)
+        let job = SingleJobRequest(id: wanted.id, task) { [responder] result in
             switch result {
-            case .success(let status): respond(status, JobStatus.table, to: request, task)
-            case .failure(let error): task.confirm { self.responder.fail(request, error) }
+            case .success(let status): respond(status)
+            case .failure(let error): task.confirm { responder.fail(request, error) }
             }
         }
-        try tasks.admit(task, start: retry.start)
-    }
-
-    private func list(_ query: JobQuery, _ request: APIRequest, _ task: QueueTask) throws(APIError)
-    {
-        guard (1...256).contains(query.limit) else { throw .invalidJobQuery }
-        let part: JobQueue.Part
-        switch query.state {
-        case .delayed: part = .delayed
-        case .waiting, .running, .retrying, .canceling: part = .jobs
-        case .dead: part = .dead
-        case .done, .canceled, .unknown: throw .invalidJobQuery
-        }
-        var wanted = PartRequest(.list)
-        wanted.query = query
-        try tasks.admit(task) { [wanted] in
-            task.ask(part, wanted) { reply in
-                var page = JobPage()
-                page.jobs = reply.jobs.map(\.status)
-                page.next = reply.next
-                self.respond(page, JobPage.table, to: request, task)
+        switch request.endpoint {
+        case .jobCancel: return job.cancel
+        case .jobErase: return job.erase
+        case .jobRetry: return { job.schedule(at: nil) }
+        case .jobReschedule:
+            guard let time = task.broker.jobs.mover.dueTime(after: wanted.delay) else {
+                throw .invalidJobDelay
             }
+            return { job.schedule(at: time) }
+        case .jobGet: return { [self] in job.get { self.respond(with: $0, to: request) } }
+        case _: return job.describe
         }
     }
 
-    private func count(_ task: QueueTask, then next: @escaping (QueueInfo) -> Void) {
-        task.ask(.delayed, PartRequest(.count, from: task.copiedEnd)) { delayed in
-            task.ask(.jobs, PartRequest(.count)) { own in
-                task.ask(.dead, PartRequest(.count)) { dead in
-                    var info = own.info
-                    info.name = task.name.text
-                    info.keyToken = UInt64(task.reader.queue.keyToken)
-                    info.schedules = delayed.info.schedules
-                    info.jobs.delayed = delayed.info.jobs.delayed
-                    info.jobs.waiting += delayed.info.jobs.waiting
-                    info.jobs.dead += dead.info.jobs.dead
-                    next(info)
-                }
-            }
+    private func respond(with message: Message, to request: APIRequest) -> Bool {
+        guard responder.mayRespond(to: request, length: message.length) else { return false }
+        responder.respond(to: request, length: message.length) {
+            StreamResponse.write(message, ownSubject: [], into: &$0)
         }
+        return true
     }
 
-    private func respond<Response>(
-        _ response: Response,
-        _ table: FieldTable<Response>,
-        to request: APIRequest,
+    // MARK: Many jobs
+
+    private func many(
+        _ wanted: JobRequest,
+        _ request: APIRequest,
         _ task: QueueTask
-    ) {
-        let send = { [responder] in
-            responder.respond(to: request) { table.write(response, into: &$0) }
+    ) throws(APIError) -> QueueTask.Step {
+        let cancels = request.endpoint == .jobCancel
+        guard cancels || request.endpoint == .jobRetry,
+            wanted.state == nil || !wanted.isForAll
+        else { throw .invalidJobSelection }
+        let all: [JobState] =
+            cancels
+            ? [.delayed, .waiting, .running, .canceling, .retrying, .dead] : [.retrying, .dead]
+        var order = JobBatch.Order(
+            states: wanted.state?.selected ?? all,
+            start: wanted.from,
+            before: wanted.before
+        )
+        let allowed = cancels ? all : all + [.delayed]
+        guard !order.states.isEmpty, order.states.allSatisfy(allowed.contains) else {
+            throw .invalidJobState(among: allowed)
         }
-        if Mutant.cancelBeforeCommit.isOn, request.endpoint == .jobCancel {
-            task.end()
-            return send()
+        order.cancels = cancels
+        order.followsMoves = cancels && wanted.isForAll
+        return JobBatch(order, task, completion: reply(JobChanges.table, request, task)).start
+    }
+
+    /// Returns the first field of a valid payload that a request for many jobs does not have.
+    private static func unknownField(in payload: [UInt8]) -> String? {
+        try? payload.withUnsafeBytes { bytes in
+            var json = JSONReader(bytes)
+            var hasField = try json.openObject()
+            while hasField {
+                let name = try json.name()
+                guard ["state", "all", "from", "before"].contains(name) else { return "\(name)" }
+                try json.skip()
+                hasField = try json.nextField()
+            }
+            return nil
         }
-        task.confirm(send)
+    }
+
+    /// Sends dead jobs back for a client that treats the queue as a dead-letter topic.
+    private func redrive(
+        _ query: RedriveRequest,
+        _ request: APIRequest,
+        _ task: QueueTask
+    ) throws(APIError) -> QueueTask.Step {
+        guard query.topic == task.name, query.consumer == JobQueue.consumerName else {
+            throw .badJobRequest("Queue \(task.name) has only the dead jobs of its own consumer.")
+        }
+        var order = JobBatch.Order(states: [.dead], start: query.start, before: query.end)
+        if query.limit > 0 { order.limit = query.limit }
+        order.selects = { Array($0.status.subject.utf8).withUnsafeBytes(query.selects) }
+        let respond = reply(RedriveResponse.table, request, task)
+        let batch = JobBatch(order, task) { changes in
+            var response = RedriveResponse()
+            response.redriven = changes.changed
+            response.next = changes.next
+            response.end = changes.before
+            respond(response)
+        }
+        return batch.start
+    }
+
+    /// Returns a function that ends a task with a response, once the leadership is confirmed.
+    private func reply<Response>(
+        _ table: FieldTable<Response>,
+        _ request: APIRequest,
+        _ task: QueueTask
+    ) -> (Response) -> Void {
+        { [responder] response in
+            let send = { responder.respond(to: request) { table.write(response, into: &$0) } }
+            if Mutant.cancelBeforeCommit.isOn, request.endpoint == .jobCancel {
+                task.end()
+                return send()
+            }
+            task.confirm(send)
+        }
     }
 }

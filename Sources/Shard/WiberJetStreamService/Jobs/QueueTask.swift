@@ -9,13 +9,12 @@ import WiberShardContext
 /// The components that the requests about job queues use.
 struct QueueServices {
     let lower: JetStreamDependencies
-    let gateway: APIGateway
     let scans: SubjectScans
-    let redriver: Redriver
+    let throttle: CommandThrottle
     let tasks: QueueTasks
 }
 
-/// One request in progress on the leader of one topic of a job queue.
+/// One request in progress on the leader of a job queue.
 ///
 /// Its steps run only while this node leads the topic in the same term. An operation that fails ends
 /// the task instead of calling its completion.
@@ -24,7 +23,7 @@ final class QueueTask {
 
     /// The time for a request, which is below the timeout of most clients.
     private static let timeout = Instant.Span.seconds(4)
-    /// The time for which a purge may make no progress.
+    /// The time for which a purge or an erasure may make no progress.
     private static let purgeTimeout = Instant.Span.seconds(30)
 
     let services: QueueServices
@@ -45,8 +44,6 @@ final class QueueTask {
     private let consumers: TopicConsumers
     /// `nil` once the task has ended.
     private var onFailure: ((APIError) -> Void)?
-    /// The gateway's token for the response of another topic's leader.
-    private var awaitedResponse: UInt64?
 
     init(
         _ request: APIRequest,
@@ -56,7 +53,7 @@ final class QueueTask {
         onFailure: @escaping (APIError) -> Void
     ) throws(APIError) {
         let topic = services.lower.replicas.groups[slot].configuration
-        guard let reader = JobReader(topic), topic.intended.queueName == request.stream else {
+        guard let reader = JobReader(topic), topic.name == request.stream else {
             throw .notQueue(request.stream)
         }
         guard !topic.isRestoring, let consumers = services.lower.consumers[slot] else {
@@ -80,17 +77,23 @@ final class QueueTask {
         deadline = shard.now + Self.timeout
     }
 
-    var part: JobQueue.Part { reader.queue.part }
     var broker: Broker { services.lower.broker }
     var isActive: Bool { onFailure != nil && services.lower.consumers[slot] === consumers }
 
-    /// The queue's consumer, if this topic has one that runs.
-    var workers: ConsumerRunner? { part == .jobs ? consumers[JobQueue.consumerName] : nil }
+    /// The queue's consumer, if it runs.
+    var workers: ConsumerRunner? { consumers[JobQueue.consumerName] }
 
     /// The consumer's progress, which must not be kept while the consumer changes.
     var progress: ConsumerProgress? {
-        guard part == .jobs, consumers.isStandby else { return workers?.progress }
+        guard consumers.isStandby else { return workers?.progress }
         return broker.consumerLog.consumers(slot)?[JobQueue.consumerName]?.progress
+    }
+
+    /// Why the jobs cannot be changed, or `nil` if they can.
+    var refusalOfChanges: APIError? {
+        let topic = groups[slot].configuration
+        if topic.isInert { return .badJobRequest(topic.inertText) }
+        return topic.keepFrom == nil ? nil : .badJobRequest("Queue \(name) has a retention hold.")
     }
 
     // MARK: Steps
@@ -108,20 +111,6 @@ final class QueueTask {
         wait(until: { [shard] in shard.now >= time }, then: step)
     }
 
-    /// Waits like ``wait(until:then:)`` for jobs that are moving, and says so after a timeout.
-    func awaitMove(
-        to target: JobQueue.Part,
-        until condition: @escaping () -> Bool,
-        then step: @escaping Step
-    ) {
-        let usual = interruption
-        interruption = .jobIsMoving(to: target.topic(of: name))
-        wait(until: condition) { [self] in
-            interruption = usual
-            step()
-        }
-    }
-
     /// Runs a step once the consumer's present state is committed.
     func commit(then step: @escaping Step) {
         guard let workers else { return then(step) }
@@ -132,22 +121,6 @@ final class QueueTask {
 
     /// Gives a purge more time, because it has made progress.
     func extendDeadline() { deadline = shard.now + Self.purgeTimeout }
-
-    // MARK: Other topics
-
-    /// Sends a request to the leader of another topic, and runs a step with the response.
-    func send(
-        _ payload: [UInt8],
-        on subject: [UInt8],
-        to other: GroupSlot,
-        then step: @escaping ([UInt8]) -> Void
-    ) {
-        let (token, reply) = services.gateway.expect { [self] json in then { step(json) } }
-        awaitedResponse = token
-        StoredRequest(subject: subject, reply: reply, payload: payload).withRequest {
-            broker.publisher.submit(request: $0, other)
-        }
-    }
 
     // MARK: Ending
 
@@ -169,7 +142,6 @@ final class QueueTask {
     /// Ends the task, whose caller sends the response.
     func end() {
         onFailure = nil
-        if let awaitedResponse { services.gateway.forget(awaitedResponse) }
         services.tasks.remove(self)
     }
 

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberBroker
 import WiberJetStream
 import WiberShardContext
 
@@ -26,7 +27,7 @@ final class QueueTasks {
     }
 
     private static let tasksMax = 4_096
-    /// The limits for one key of one topic.
+    /// The limits for one key of one queue.
     private static let lineMax = (running: 32, waiting: 1_024)
 
     private let shard: ShardContext
@@ -120,6 +121,6 @@ final class QueueTasks {
         guard line.running.count < Self.lineMax.running, !line.waiting.isEmpty else { return }
         let (task, start) = line.waiting.removeFirst()
         line.running.append(task)
-        schedule(task, start)
+        schedule(task, when: { !task.broker.consumerLog.awaitsJobRepair(task.slot) }, start)
     }
 }

@@ -46,11 +46,6 @@ package struct PlanChecker {
             JetStreamSubject(message.subject).map { APIRequest($0, message, in: state.account) }
         }
         guard let request else { throw APIError.badRequest }
-        if request.endpoint == .consumerCreate, let topic = state.record(of: request.stream) {
-            for part in state.meta.missingParts(of: topic.configuration) {
-                state.apply(try proposal(for: .createTopic(part), in: state))
-            }
-        }
         try perform(request, in: &state)
     }
 

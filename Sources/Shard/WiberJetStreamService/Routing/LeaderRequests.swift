@@ -134,7 +134,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     /// Fails a request about a job queue, and leaves those of NATS to the client's timeout.
     package func didLose(_ request: LeaderRequest, in account: AccountName) {
-        // A node's own request has a deadline, and may be a change under the subject of a read.
+        // A node's own request has a deadline.
         guard let endpoint = JetStreamSubject(request.subject)?.endpoint, endpoint.isAboutJobs,
             let reply = request.reply, !APIGateway.isReply(reply)
         else { return }
@@ -273,10 +273,6 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         var request = APIRequest(subject, message, in: groups[slot].account)
         request.horizon = horizon
         if request.endpoint.isScheduleRequest {
-            // The entry node may not have known the delay queue of a new job queue.
-            if let delayed = groups.scheduleHolder(of: slot) {
-                return publisher.enqueue(request: sent, delayed)
-            }
             let grant = sent.deniedPatterns.map { PublishGrant(encoded: Array($0)) }
             return scheduleAPI.perform(request, with: grant, slot)
         }
@@ -377,7 +373,8 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 extension Endpoint {
     fileprivate var isAboutJobs: Bool {
         switch self {
-        case .jobInfo, .jobCancel, .jobRetry, .jobList, .queueInfo, .queuePurge: true
+        case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase: true
+        case .jobList, .queueInfo, .queuePurge: true
         case .keyInfo, .keyPause, .keyResume, .keyLimit: true
         case _: isScheduleRequest
         }

@@ -353,9 +353,6 @@ package final class RequestRouter {
         {
             return snapshots.begin(APIRequest(subject, message, in: groups[slot].account), slot)
         }
-        if endpoint.isScheduleRequest, let delayed = groups.scheduleHolder(of: slot) {
-            return publisher.submit(request: request, delayed)
-        }
         if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
         publisher.submit(request: request, slot)
     }

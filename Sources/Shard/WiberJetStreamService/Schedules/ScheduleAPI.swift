@@ -4,7 +4,7 @@ import WiberJetStream
 import WiberReplica
 import WiberShardContext
 
-/// Answers `SCHEDULE.*` as the leader of a job queue's delay queue.
+/// Answers `SCHEDULE.*` as the leader of a job queue.
 struct ScheduleAPI {
     private let groups: GroupTable
     private let schedules: NamedSchedules
@@ -41,10 +41,7 @@ struct ScheduleAPI {
     private func checkQueue(of request: APIRequest, _ slot: GroupSlot) throws(APIError) {
         let topic = groups[slot].configuration
         guard !topic.isInert else { throw .schedule(topic.inertText) }
-        // The entry node has checked the permissions for the queue's name, and for no other.
-        guard topic.holdsSchedules, topic.delayTarget == request.stream else {
-            throw Self.refusal(ofTopic: request.stream)
-        }
+        guard topic.isJobQueue else { throw Self.refusal(ofTopic: request.stream) }
     }
 
     /// Checks a step of a plan, as far as it does not depend on the stored schedules.
@@ -60,7 +57,7 @@ struct ScheduleAPI {
 
     private static func refusal(ofTopic name: ByteString) -> APIError {
         .schedule(
-            "Topic \(name) is not a complete job queue, so it has no named schedules."
+            "Topic \(name) is not a job queue, so it has no named schedules."
                 + " Create a queue with `wiber queue add`."
         )
     }
@@ -90,20 +87,11 @@ struct ScheduleAPI {
 }
 
 extension Endpoint {
-    /// Whether the leader of the stream's delay queue performs the request.
+    /// Whether the request is about the named schedules of a job queue.
     var isScheduleRequest: Bool {
         switch self {
         case .scheduleCreate, .scheduleList, .schedulePause, .scheduleResume, .scheduleDelete: true
         case _: false
         }
-    }
-}
-
-extension GroupTable {
-    /// Returns the delay queue of the job queue at `slot`, if this node knows it.
-    func scheduleHolder(of slot: GroupSlot) -> GroupSlot? {
-        let topic = self[slot].configuration
-        guard topic.isJobQueue else { return nil }
-        return self.slot(named: DelayQueue.name(for: topic.name).utf8, in: topic.account)
     }
 }

@@ -116,7 +116,7 @@ final class SnapshotSender {
 
     private func refusal(of topic: TopicConfiguration) -> String? {
         if topic.stream.queue != nil {
-            return "A snapshot cannot carry the three topics of a job queue. Use `wiber backup`."
+            return "A snapshot cannot carry a job queue. Use `wiber backup`."
         }
         if let owner = topic.owner { return "The snapshot of \(owner) has its delayed messages." }
         if topic.hasStoredSettings {

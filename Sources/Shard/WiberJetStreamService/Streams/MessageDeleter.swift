@@ -54,7 +54,7 @@ final class MessageDeleter {
         let next = group.topic.appliedNextSequence
         var end = min(request.horizon, next, Sequence(query.before == 0 ? .max : query.before))
         let filter = query.filter.isEmpty ? ">" : query.filter
-        guard filter == ">", !group.configuration.holdsSchedules else {
+        guard filter == ">", !group.configuration.intended.isJobQueue else {
             let tally = PurgeTally(keep: query.keep, in: min(group.topic.firstSequence, end)..<end)
             return purge(SubjectPattern(filter), tally, request, slot)
         }
@@ -80,10 +80,10 @@ final class MessageDeleter {
         _ slot: GroupSlot
     ) {
         var tally = start
-        let sparesSchedules = groups[slot].configuration.holdsSchedules
+        let sparesForms = groups[slot].configuration.intended.isJobQueue
         let scan = SubjectScan(pattern: pattern.bytes, for: tally.keep > 0 ? .all : .count)
         scans.run(scan, in: tally.range, within: nil, slot) { messages in
-            if sparesSchedules, DelayQueue.scheduleName(in: messages.subject) != nil { return true }
+            if sparesForms, JobForm.isReserved(messages.subject) { return true }
             tally.add(messages)
             return true
         } completion: { [unowned self] result in

@@ -33,13 +33,8 @@ final class StreamAPI {
         getter = MessageGetter(lower, responder, scans)
         deleter = MessageDeleter(lower, responder, scans, queue)
         redriver = Redriver(lower, responder, queue)
-        let services = QueueServices(
-            lower: lower,
-            gateway: gateway,
-            scans: scans,
-            redriver: redriver,
-            tasks: QueueTasks(lower.shard)
-        )
+        let tasks = QueueTasks(lower.shard)
+        let services = QueueServices(lower: lower, scans: scans, throttle: queue, tasks: tasks)
         jobs = JobAPI(services, responder)
         stepDowns = LeaderStepDown(lower, responder, queue)
         importer = OutlineReceiver(lower, responder, queue)
@@ -85,6 +80,7 @@ final class StreamAPI {
                 )
             case .streamPurge: try deleter.purge(request, StreamPurgeRequest.decode(payload), slot)
             case .messageGet: try getter.get(request, MessageGetRequest.decode(payload), slot)
+            case .streamRedrive where jobs.isQueue(slot): try jobs.begin(request, payload, slot)
             case .streamRedrive: try redriver.begin(request, RedriveRequest(payload: payload), slot)
             case .streamExport:
                 try exports.begin(request, ExportRequest.table.decode(payload), slot)
@@ -95,7 +91,8 @@ final class StreamAPI {
                     MessageDeleteRequest.table.decodeOptional(payload),
                     slot
                 )
-            case .jobInfo, .jobCancel, .jobRetry, .jobList, .queueInfo, .queuePurge:
+            case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase, .jobList,
+                .queueInfo, .queuePurge:
                 try jobs.begin(request, payload, slot)
             case .streamStepDown, .consumerStepDown:
                 try stepDowns.begin(request, StepDownRequest.table.decodeOptional(payload), slot)

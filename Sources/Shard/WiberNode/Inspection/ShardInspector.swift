@@ -289,6 +289,13 @@ package final class ShardInspector {
         return replicas.groups[slot].topic.isRemoved(sequence)
     }
 
+    /// The delayed jobs, the dead jobs and the schedules of a replica, or `nil` without one.
+    package func forms(of topic: String) -> StoredForms? {
+        replicas.groups.slotOfName[TopicName(qualified: topic)].map {
+            replicas.groups[$0].topic.forms
+        }
+    }
+
     /// The encoded body of a message, as a reader would find it; `nil` if it would find none.
     ///
     /// `archived` returns the chunks of an object in the archive.

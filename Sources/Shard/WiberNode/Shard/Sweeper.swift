@@ -151,7 +151,7 @@ final class Sweeper {
         broker.publisher.retryActive()
         broker.indexer.sweep()
         broker.messages.sweep()
-        broker.jobStore.sweep()
+        broker.jobs.store.sweep()
         broker.subjectCaches.sweep()
         broker.timers.sweep()
         jetStream.sweep()

@@ -101,8 +101,8 @@ public struct HealthSnapshot: Sendable {
         public var isLimited = false
         /// The part that the topic plays in a standby.
         public var standby = StandbyRole.none
-        /// The topic's part in a job queue; `nil` also while it is inert or being restored.
-        public var queuePart: JobQueue.Part?
+        /// Whether the topic is a job queue that is neither inert nor being restored.
+        public var isJobQueue = false
         /// Whether Wiber has created the topic for itself.
         public var isInternal = false
         /// Whether a restore has created the topic, and has not finished.

@@ -43,7 +43,7 @@ struct TopicHealth {
         (topic.isInternal, topic.isLedHere) = (settings.isInternal, group.isLeader)
         topic.standby = standbyRole(of: settings)
         topic.awaitsAcknowledgements = settings.stream.retentionPolicy != .limits
-        topic.queuePart = settings.isRestoring ? nil : settings.stream.queue?.part
+        topic.isJobQueue = settings.isJobQueue && !settings.isRestoring
         topic.isRestoring = settings.isRestoring
         topic.replicas = settings.replicas
         topic.isLimited =

@@ -61,6 +61,21 @@ package final class Eraser: TopicComponent {
     /// The ranges of messages that a replica has yet to erase, oldest first.
     func erasures(_ slot: GroupSlot) -> [PendingErasure] { states[slot].erasures }
 
+    /// The last pending erasure of a job queue, through whose entry the log must be deleted.
+    ///
+    /// The errors of a job are in the consumer's state entries, which no rewrite of a segment drops.
+    package func entryToOutlive(_ slot: GroupSlot) -> LogIndex? {
+        guard let entry = states[slot].erasures.lazy.map(\.erasure.entry).max(),
+            keepsErrors(through: entry, slot)
+        else { return nil }
+        return entry
+    }
+
+    private func keepsErrors(through entry: LogIndex, _ slot: GroupSlot) -> Bool {
+        groups.withSettings(slot) { JobReader($0) != nil } && groups.mayRelocate(slot)
+            && log.groups.firstIndex(groups[slot].id).map { $0 <= entry } == true
+    }
+
     /// The number of ranges left to erase, including any that the next sweep will collect.
     package func pendingCount(_ slot: GroupSlot) -> Int {
         states[slot].erasures.count + (groups[slot].topic.hasErasures ? 1 : 0)
@@ -131,7 +146,9 @@ package final class Eraser: TopicComponent {
     /// Prepares a trim, so that deleted files are overwritten if they may hold erased messages.
     package func willTrim(_ slot: GroupSlot) {
         takeErasures(slot)
-        guard let entry = states[slot].erasures.map(\.erasure.entry).max() else { return }
+        guard var entry = states[slot].erasures.map(\.erasure.entry).max() else { return }
+        // A rewritten segment of a job queue still has the errors, so it counts as not erased.
+        if keepsErrors(through: entry, slot) { entry = groups[slot].applied.next }
         _ = maintenance.flushForErasure(groups[slot].id, through: entry)
     }
 
@@ -217,7 +234,8 @@ package final class Eraser: TopicComponent {
     }
 
     private func isErased(_ erasure: Erasure, _ slot: GroupSlot) -> Bool {
-        segments(holding: erasure, slot).allSatisfy {
+        guard !keepsErrors(through: erasure.entry, slot) else { return false }
+        return segments(holding: erasure, slot).allSatisfy {
             log.groups.isErased($0, through: erasure.entry)
         }
     }

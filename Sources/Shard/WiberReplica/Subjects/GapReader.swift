@@ -104,7 +104,7 @@ final class GapReader {
         topic.group.ownSubject.withUnsafeBytes {
             _ = index.append(message.body.subject ?? $0, row, isNew: false)
         }
-        jobs?.withIndexName(of: message.body) { index.addAlias($0, row, isNew: false) }
+        jobs?.forEachAlias(of: message.body) { index.addAlias($0, row, isNew: false) }
     }
 
     private func skip(to sequence: Sequence) { if !isDone { index.skip(to: min(sequence, end)) } }

@@ -48,9 +48,9 @@ final class TopicFiles: StoredRows {
         self.seed = set.files.last?.seed ?? seed
         self.reader = reader
         parts = set.files.map(Part.init)
-        // A job has two rows, so its file would look half dead after each start.
-        if JobReader(group.configuration) != nil {
-            for part in parts { part.messageCount /= 2 }
+        // A job has up to three rows, so its file would look mostly dead after each start.
+        if let jobs = JobReader(group.configuration) {
+            for part in parts { part.messageCount /= jobs.queue.keyToken == 0 ? 2 : 3 }
         }
     }
 

@@ -341,7 +341,7 @@ final class SafetyChecker {
         } else if let topic = indexed.first(where: { $0.name == view.name }) {
             topic.committed(chunk, world)
             return checkRelocation(chunk, view, world)
-        } else if let queue = jobQueues.first(where: { $0.queue.topics.contains(view.name) }) {
+        } else if let queue = jobQueues.first(where: { $0.queue.name == view.name }) {
             queue.committed(chunk, view, world)
             return checkRelocation(chunk, view, world)
         } else if MQTTChecker.topics.contains(view.name) {

@@ -62,6 +62,10 @@ final class FailoverClient {
         let pull = Array(#"{"batch":30,"no_wait":true}"#.utf8)
         session.publish("$JS.API.CONSUMER.MSG.NEXT.jobs.w", pull, reply: inbox, site.world)
         guard let queue else { return }
+        if publishes, random.chance(perMille: 100) {
+            let retry = "$JS.API.JOB.RETRY.\(queue.scope(of: "t0"))"
+            session.request(retry, Array(#"{"state":"dead"}"#.utf8), site.world) { _, _ in }
+        }
         let subject = "$JS.API.CONSUMER.MSG.NEXT.\(queue.name).workers"
         session.publish(subject, pull, reply: inbox, site.world)
     }
@@ -84,6 +88,9 @@ final class FailoverClient {
     }
 
     private func work(on message: NATSSession.Message) {
+        if message.reply != nil, message.subject != "jobs" {
+            checker.didDeliver(on: message.subject, at: site)
+        }
         if let reply = message.reply, message.payload.elementsEqual(ScheduleChecker.payload.utf8) {
             return session.publish(reply, [], site.world)
         }

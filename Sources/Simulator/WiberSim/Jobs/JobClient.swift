@@ -1,8 +1,15 @@
 import WiberBase
+import WiberJSON
 import WiberJetStream
 
 /// The tenants and the operator of one job queue, who share a connection.
 final class JobClient {
+    /// The requests for many jobs, and the states that they select; `nil` stands for `all`.
+    private static let bulkRequests: [(JobRecord.Request, JobState?)] = [
+        (.cancel, nil), (.cancel, .delayed), (.cancel, .dead), (.cancel, .waiting),
+        (.retry, nil), (.retry, .delayed), (.retry, .dead), (.retry, .retrying),
+    ]
+
     let checker: JobChecker
     /// The last request that was refused, for the text of a violation.
     private(set) var refusal = "none"
@@ -27,7 +34,7 @@ final class JobClient {
         let prefersStored = random.chance(perMille: 600)
         let known = checker.jobs.filter { !$0.id.isEmpty && ($0.isStored || !prefersStored) }
         guard let job = random.pick(known) else { return publishAny(for: tenant, world) }
-        switch random.draw(0...99) {
+        switch random.draw(0...114) {
         case 0...44: publishAny(for: tenant, world)
         case 45...52: cancel(job, world)
         case 53...57: retry(job, world)
@@ -39,6 +46,14 @@ final class JobClient {
         case 76...80: listSchedules(world) {}
         case 81...82: askForStatus(of: newJob(for: tenant, world), world)
         case 83...84: session.disconnect(world)
+        case 85...90: reschedule(job, world)
+        case 91: reschedule(known.last { $0.phase == .dead } ?? job, world)
+        case 92...95: get(job, world)
+        // Erasures keep the log short, so half of the seeds have none.
+        case 96 where world.settings.seed.isMultiple(of: 2): erase(job, world)
+        case 97...99 where queue.hasKey:
+            let (request, state) = random.pick(Self.bulkRequests) ?? (.cancel, nil)
+            sendForMany(request, state, of: PlannedQueue.bulkTenant, world) {}
         default: askForStatus(of: job, world)
         }
     }
@@ -55,7 +70,7 @@ final class JobClient {
     private func publishAny(for tenant: String, _ world: World) {
         let hasID = random.chance(perMille: 850)
         let job = hasID ? newJob(for: tenant, world) : checker.add(tenant: tenant, id: "", world)
-        let delay = random.chance(perMille: 350) ? random.draw(50...4_000) * 1_000_000 : 0
+        let delay = random.chance(perMille: 350) ? drawDelay() : 0
         job.notBefore = world.now + delay
         publish(job, delay: delay, world)
         if delay > 0 { world.after(delay) { [self] in watch(job, $0) } }
@@ -65,28 +80,37 @@ final class JobClient {
         }
     }
 
+    /// Returns a delay of whole milliseconds, in nanoseconds.
+    private func drawDelay() -> UInt64 {
+        random.draw(1...PlannedQueue.delayMax / 1_000_000) * 1_000_000
+    }
+
     /// Publishes a job, with a delay in nanoseconds.
     func publish(_ job: JobRecord, delay: UInt64 = 0, _ world: World) {
         var headers = job.id.isEmpty ? [] : ["Nats-Msg-Id: \(job.id)"]
         if delay > 0 { headers.append("Wiber-Delay: \(delay / 1_000_000)ms") }
         job.note("a client publishes it with \(headers)", world)
         let replies = JobReplyChecker(start: world.now)
-        send(queue.subject(job.tenant), Array("\(job.number)".utf8), headers: headers, world) {
+        send(queue.subject(job.tenant), job.payload, headers: headers, world) {
             replies.published(job, $1)
         }
     }
 
     // MARK: One job
 
-    /// Asks several times for a job that is about to move or end, and sometimes cancels it.
+    /// Asks several times for a job that is about to move or end, and sometimes changes it.
     func watch(_ job: JobRecord, _ world: World) {
         let span =
             3 * (world.settings.disk.job.upperBound + world.settings.network.delay.upperBound)
         for _ in 0..<3 {
             world.after(random.draw(0...span)) { [self] world in
                 guard !world.areFaultsOver, !job.id.isEmpty else { return }
-                guard random.chance(perMille: 40) else { return askForStatus(of: job, world) }
-                cancel(job, world)
+                switch random.draw(0...24) {
+                case 0: cancel(job, world)
+                case 1: reschedule(job, world)
+                case 2...5: get(job, world)
+                default: askForStatus(of: job, world)
+                }
             }
         }
     }
@@ -108,14 +132,56 @@ final class JobClient {
         ask("RETRY", job, world) { replies.reported($0, of: job, $1) }
     }
 
+    private func reschedule(_ job: JobRecord, _ world: World) {
+        let (replies, delay) = (JobReplyChecker(start: world.now), drawDelay())
+        job.willSend(.reschedule, world)
+        job.rescheduledFor = min(job.rescheduledFor, world.now + delay)
+        ask("RESCHEDULE", job, delay: "\(delay / 1_000_000)ms", world) {
+            replies.reported($0, of: job, $1)
+        }
+    }
+
+    private func erase(_ job: JobRecord, _ world: World) {
+        let replies = JobReplyChecker(start: world.now)
+        let wasPublished = job.phase != .absent
+        job.willSend(.erase, world)
+        world.history.topic(queue.name).deletionRequests.insert(job.sequence)
+        ask("ERASE", job, world) { [checker] status, world in
+            replies.erased(job, status, world)
+            guard wasPublished else { return }
+            job.require(!job.isStored, JobReplyChecker.cancelCheck, "outlasts its erasure", world)
+            checker.erasures.add(job, at: checker.last.index, world)
+        }
+    }
+
+    private func get(_ job: JobRecord, _ world: World) {
+        let replies = JobReplyChecker(start: world.now)
+        var request = JobRequest()
+        request.id = job.id
+        if !session.isOpen { session.connect(world) }
+        let subject = "$JS.API.JOB.GET.\(queue.scope(of: job.tenant))"
+        session.request(subject, JobRequest.table.encode(request), world) { reply, world in
+            guard !reply.isRefusal else {
+                let isMissing =
+                    APIError(response: reply.payload)?.code == APIError.messageNotFound.code
+                return isMissing ? replies.got(nil, for: job, world) : ()
+            }
+            let message = JSONObject(reply.payload)?.object("message")
+            let payload = message?.text("data").flatMap { Base64.decode(Array($0.utf8)) }
+            replies.got((message?.text("subject"), payload), for: job, world)
+        }
+    }
+
     private func ask(
         _ verb: String,
         _ job: JobRecord,
+        delay: String = "",
         _ world: World,
         then: @escaping (JobStatus, World) -> Void
     ) {
         var request = JobRequest()
         request.id = job.id
+        request.delay = delay
         let endpoint = "JOB.\(verb).\(queue.scope(of: job.tenant))"
         call(endpoint, JobRequest.table.encode(request), JobStatus.table, world, then: then)
     }
@@ -137,9 +203,48 @@ final class JobClient {
 
     private func purge(_ tenant: String, _ world: World) {
         let replies = JobReplyChecker(start: world.now)
-        let jobs = checker.willPurge(tenant, world)
+        let jobs = checker.willSend(.purge, for: tenant, world)
         send("$JS.API.QUEUE.PURGE.\(queue.scope(of: tenant))", [], world) {
-            replies.purged(jobs, $1)
+            replies.stopped(jobs, $1)
+        }
+    }
+
+    /// Cancels or retries the jobs of a tenant or of the queue, and calls `then` after the last page.
+    func sendForMany(
+        _ kind: JobRecord.Request,
+        _ state: JobState?,
+        of tenant: String?,
+        _ world: World,
+        then: @escaping () -> Void
+    ) {
+        let replies = JobReplyChecker(start: world.now)
+        let jobs = checker.willSend(kind, for: tenant, world)
+        var request = JobRequest()
+        request.state = state
+        request.isForAll = state == nil
+        let scope = tenant.map(queue.scope) ?? queue.name
+        sendPages(request, to: "JOB.\(kind == .cancel ? "CANCEL" : "RETRY").\(scope)", world) {
+            world in
+            if kind == .cancel, state == nil { replies.stopped(jobs, world) }
+            if state == .delayed { replies.changed(jobs, in: .delayed, world) }
+            if state ?? .dead == .dead { replies.changed(jobs, in: .dead, world) }
+            then()
+        }
+    }
+
+    private func sendPages(
+        _ request: JobRequest,
+        to endpoint: String,
+        _ world: World,
+        then: @escaping (World) -> Void
+    ) {
+        call(endpoint, JobRequest.table.encode(request), JobChanges.table, world) {
+            [unowned self] page, world in
+            guard page.next > 0 else { return then(world) }
+            var rest = request
+            rest.from = page.next
+            rest.before = page.before
+            sendPages(rest, to: endpoint, world, then: then)
         }
     }
 

@@ -52,7 +52,7 @@ final class JobWorker {
         var request = PullRequest()
         request.batch = mode == .random ? random.draw(1...4) : 20
         request.expiry = random.draw(500_000_000...1_500_000_000)
-        let isDoubtful = world.hasDeposedLeader(of: checker.queue.name, before: checker.term)
+        let isDoubtful = world.hasDeposedLeader(of: checker.queue.name, before: checker.last.term)
         let start = isDoubtful ? nil : world.now
         let inbox = session.newSubject()
         var remaining = request.batch
@@ -70,6 +70,8 @@ final class JobWorker {
     }
 
     private func take(_ message: NATSSession.Message, pulledAt start: UInt64?, _ world: World) {
+        let isForm = JobForm.isReserved(message.subject.utf8)
+        world.checker.require(!isForm, QueueForms.check, "a worker gets \(message.subject)")
         guard let delivery = consumer.delivery(of: message),
             let job = checker.attempts.delivered(delivery, pulledAt: start, world),
             message.subject == checker.queue.subject(job.tenant)
@@ -81,7 +83,7 @@ final class JobWorker {
             guard job.tenant.hasPrefix(Self.failingPrefix), delivery.count == 1 else {
                 return acknowledge(delivery, of: job, world)
             }
-            return fail(delivery, delay: 600_000_000_000, world)
+            return fail(delivery, of: job, delay: 600_000_000_000, world)
         }
         if random.chance(perMille: 80) { client.cancel(job, world) }
         let longest = random.chance(perMille: 100) ? 2 * PlannedQueue.ackWait : 100_000_000
@@ -92,16 +94,15 @@ final class JobWorker {
         // Every eighth job fails on each attempt.
         switch job.number % 8 == 7 ? 12 : random.draw(0...19) {
         case 0...11: acknowledge(delivery, of: job, world)
-        case 12...15: fail(delivery, delay: nil, world)
-        case 16: fail(delivery, delay: random.draw(1_000_000...3_000_000_000), world)
+        case 12...15: fail(delivery, of: job, delay: nil, world)
+        case 16: fail(delivery, of: job, delay: random.draw(1_000_000...3_000_000_000), world)
         case 17:
             job.willSend(.terminate, world)
             send("+TERM", delivery, world)
         case 18: send("+WPI", delivery, world)
         default: session.disconnect(world)
         }
-        let isMoving = job.mayDie(in: job.phase) || job.leftovers[.delayed] == .max
-        if isMoving || random.chance(perMille: 150) { client.watch(job, world) }
+        if job.mayDie(in: job.phase) || random.chance(perMille: 150) { client.watch(job, world) }
     }
 
     private func acknowledge(_ delivery: Delivery, of job: JobRecord, _ world: World) {
@@ -109,10 +110,11 @@ final class JobWorker {
         send("+ACK", delivery, world)
     }
 
-    private func fail(_ delivery: Delivery, delay: UInt64?, _ world: World) {
+    private func fail(_ delivery: Delivery, of job: JobRecord, delay: UInt64?, _ world: World) {
         checker.attempts.willFail(delivery, delay: delay, world)
         let number = random.draw(0...3)
-        let plain = number == 0 ? "-NAK" : #"-NAK {"reason":"error \#(number)"}"#
+        let reason = number == 3 ? job.marker : "error \(number)"
+        let plain = number == 0 ? "-NAK" : #"-NAK {"reason":"\#(reason)"}"#
         send(delay.map { #"-NAK {"delay":\#($0)}"# } ?? plain, delivery, world)
     }
 

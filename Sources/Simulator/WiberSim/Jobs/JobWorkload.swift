@@ -56,6 +56,8 @@ final class JobWorkload {
     /// Keeps comparing the replicas, and repeating the request that has not succeeded.
     private func watch(_ world: World) {
         world.checker.consumers.checkReplicas(world)
+        checker.checkReplicas(world)
+        checker.erasures.search(world)
         sendStep(world)
         world.after(400_000_000) { [self] in watch($0) }
     }
@@ -88,12 +90,23 @@ final class JobWorkload {
         for worker in workers { worker.mode = .reliable }
         awaitSteps(world)
         wait(for: checker.jobs, "does not end", world) { !$0.isStored || $0.phase == .dead }
+        if queue.deadMaxAge != nil {
+            wait(for: checker.jobs, "does not expire", world) { !$0.isStored }
+        }
+        world.awaitNone(Self.check) {
+            checker.erasures.search(world).map { "an erasure stays pending on \($0)" }
+        }
         let failed = checkRetriesBlockNothing(world)
         if queue == .keyed, world.settings.network.isCalm { checkRateIsReached(world) }
 
+        if world.settings.seed.isMultiple(of: 3) {
+            steps.append { [client] in client.sendForMany(.retry, .dead, of: nil, $0, then: $1) }
+            steps.append { [client] in client.sendForMany(.cancel, nil, of: nil, $0, then: $1) }
+            awaitSteps(world)
+        }
         wait(for: checker.jobs, "ignores a retry or a cancel", world) { job in
-            guard job.isStored || job.leftovers[.dead] == .max else { return true }
-            if job.isStored, job.number.isMultiple(of: 2) {
+            guard job.isStored else { return true }
+            if job.number.isMultiple(of: 2) {
                 client.retry(job, world)
             } else {
                 client.cancel(job, world)
@@ -123,12 +136,12 @@ final class JobWorkload {
     private func checkRateIsReached(_ world: World) {
         steps.append { [client] in client.limit("even", rate: "1/100ms", $0, then: $1) }
         awaitSteps(world)
-        let term = checker.term
+        let term = checker.last.term
         let jobs = (0..<30).map { _ in client.newJob(for: "even", world) }
         for job in jobs { client.publish(job, world) }
         _ = world.run(within: Simulation.recoveryTimeout) { jobs[0].deliveryCount > 0 }
         world.run(until: world.now + 3_300_000_000)
-        guard checker.term == term, let last = jobs.last, last.isStored else { return }
+        guard checker.last.term == term, let last = jobs.last, last.isStored else { return }
         last.require(last.deliveryCount > 0, Self.check, "is late for a rate of 1/100ms", world)
     }
 

@@ -6,12 +6,16 @@ enum PlannedQueue: String, CaseIterable {
     case keyed, ordered, unkeyed
 
     /// The tenants, weighted by how often each is listed; an operator pauses and resumes the first.
-    static let tenants = ["a", "a", limitedTenant, limitedTenant, purgedTenant, pausedTenant]
+    static let tenants = [
+        "a", "a", limitedTenant, limitedTenant, purgedTenant, pausedTenant, bulkTenant,
+    ]
     /// The tenant with ``ownRate``, and with one running job at a time.
     static let limitedTenant = "limited"
     static let ownRate = "1/300ms"
     /// The only tenant that is purged, because a purge without a reply excuses any later deletion.
     static let purgedTenant = "purged"
+    /// The only tenant whose jobs are canceled and retried in bulk, for the same reason.
+    static let bulkTenant = "bulk"
     /// The tenant that is paused until the faults are over.
     static let pausedTenant = "paused"
 
@@ -19,6 +23,8 @@ enum PlannedQueue: String, CaseIterable {
     static let runningMax = 8
     /// The length of a lease, in nanoseconds.
     static let ackWait: UInt64 = 1_000_000_000
+    /// The longest delay that a publish or a request to reschedule asks for, in nanoseconds.
+    static let delayMax: UInt64 = 4_000_000_000
 
     /// The queues of a run: the keyed one, and one of the others.
     static func all(seed: UInt64) -> [PlannedQueue] {
@@ -32,7 +38,8 @@ enum PlannedQueue: String, CaseIterable {
 
     var name: String { rawValue }
     var hasKey: Bool { self != .unkeyed }
-    var topics: [String] { JobQueue.Part.allCases.map(topic) }
+    /// The time for which dead jobs are kept, in nanoseconds; `nil` if they outlast the run.
+    var deadMaxAge: UInt64? { self == .keyed ? nil : 5_000_000_000 }
 
     /// The requests that create the queue, with their subjects after `$JS.API.`.
     var creation: [QueuePlan.Request] {
@@ -40,6 +47,7 @@ enum PlannedQueue: String, CaseIterable {
             "replicas": "3", "ack_wait": "1s", "retry": "800ms..1200ms",
             "attempts": "\(Self.attemptsMax)", "max_running": "\(Self.runningMax)",
         ]
+        settings["dead_max_age"] = deadMaxAge.map { "\($0 / 1_000_000)ms" }
         if hasKey {
             settings["key"] = "subject:2"
             settings["key_in_flight"] = "\(runningMax(of: ""))"
@@ -50,8 +58,6 @@ enum PlannedQueue: String, CaseIterable {
             preconditionFailure("the settings are invalid: \(error)")
         }
     }
-
-    func topic(_ part: JobQueue.Part) -> String { part.topic(of: ByteString(name)).text }
 
     func subject(_ tenant: String) -> String { "\(name).\(tenant).job" }
 

@@ -80,6 +80,7 @@ package struct Statistics: Sendable {
         package var retries = 0
         package var redrives = 0
         package var scheduledRuns = 0
+        package var erasures = 0
     }
 
     /// The checked events of the scenario `users`.

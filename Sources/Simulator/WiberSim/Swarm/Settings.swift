@@ -98,7 +98,7 @@ package struct Settings {
             return FailoverClient.topics.map { "\(StandbyChecker.account)/\($0)" }
         }
         if scenario == .index { return IndexedTopic.allCases.map(\.rawValue) }
-        if scenario == .jobs { return jobQueues.flatMap { $0.topics + [$0.name] } }
+        if scenario == .jobs { return jobQueues.map(\.name) }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }

@@ -37,6 +37,9 @@ package struct MachineClock {
         )
     }
 
+    /// Returns the true time at which an exact clock shows `time`, in nanoseconds.
+    static func trueTime(of time: Timestamp) -> UInt64 { max(time.rawValue, epoch) - epoch }
+
     /// Sets the system clock.
     package mutating func step(to offset: Int64, at now: UInt64) {
         earlier.append((self.offset, now))

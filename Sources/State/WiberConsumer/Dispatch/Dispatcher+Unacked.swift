@@ -31,9 +31,12 @@ extension Dispatcher {
     }
 
     /// Applies an operator's decision about a delivered message.
+    ///
+    /// A retry is due after `delay` nanoseconds.
     public mutating func intervene(
         _ intervention: Intervention,
         in sequence: Sequence,
+        after delay: UInt64 = 0,
         _ host: any DispatchHost
     ) throws(Intervention.Refusal) {
         let position = tracker.progress.open.position(of: sequence)
@@ -54,8 +57,11 @@ extension Dispatcher {
         inactivity.restart(at: host.now)
         guard open.stage != .reserved else { return }
         host.report(.naked(Delivery(last: open)))
-        if let position { redelivery.retry(at: position, after: 0, &tracker, host) }
+        if let position { redelivery.retry(at: position, after: delay, &tracker, host) }
         guard var retry = waiting else { return }
+        if delay > 0 {
+            return redelivery.failAgain(retry, after: delay, reason: "", &tracker, host)
+        }
         retry.dueAt = min(retry.dueAt, host.time)
         tracker.store(retry)
     }

@@ -35,4 +35,7 @@ extension Dispatcher {
     public mutating func cancel(running sequence: Sequence, at now: Instant) {
         redelivery.cancel(sequence, at: now, &tracker)
     }
+
+    /// Forgets the texts of the errors that no message has, so that no checkpoint repeats them.
+    public mutating func dropUnusedErrors() { tracker.dropUnusedErrors() }
 }

@@ -336,6 +336,11 @@ struct ProgressTracker {
         errorLog.add(text, to: &progress, host)
     }
 
+    mutating func dropUnusedErrors() {
+        errorLog.prune(&progress)
+        raise(to: .now)
+    }
+
     mutating func setError(_ text: String, at position: Int, _ host: any DispatchHost) {
         let error = addError(text, host)
         progress.open.setError(error, of: progress.open[position].sequence)

@@ -135,7 +135,7 @@ struct ErrorLog {
     }
 
     /// Drops the unused texts, and then the oldest ones until an eighth of the space is free.
-    private mutating func prune(_ progress: inout ConsumerProgress) {
+    mutating func prune(_ progress: inout ConsumerProgress) {
         let unused = progress.unusedErrors
         for id in unused { progress.errors.set(id, to: nil) }
         changed.formUnion(unused)

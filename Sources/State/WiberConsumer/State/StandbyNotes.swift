@@ -74,7 +74,8 @@ public struct ErasureList: Sendable {
 /// The end of the last outline that a standby topic has applied completely (decision 112).
 ///
 /// The topic's positions and deletions include the effects of all earlier messages. The mark is
-/// stored as a position whose origin stands for the primary's log.
+/// stored as a position whose origin stands for the primary's log. A job queue has it from its first
+/// import until its leader has deleted the replaced forms (decision 146).
 public enum OutlineMark {
     /// The key of the position.
     public static let key = UInt64.max
@@ -90,7 +91,7 @@ public enum OutlineMark {
     }
 }
 
-/// The time up to which a lost primary may have run the schedules of a delay queue (decision 128).
+/// The time up to which a lost primary may have run the schedules of a job queue (decision 128).
 public enum ScheduleMark {
     /// The key of the position, which outlines carry like that of an origin.
     public static let key = ErasureList.singleKeys.lowerBound - 1
@@ -100,7 +101,7 @@ public enum ScheduleMark {
         CopyPosition(next: Sequence(1), lastTime: time)
     }
 
-    /// Returns the mark among a delay queue's positions, or zero.
+    /// Returns the mark among a job queue's positions, or zero.
     public static func time(in positions: CopyPositions) -> Timestamp {
         positions[key]?.lastTime ?? .zero
     }

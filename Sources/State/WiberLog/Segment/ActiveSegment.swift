@@ -117,7 +117,9 @@ struct ActiveSegment: Equatable, Sendable {
 
 extension ChunkHeader {
     /// The number of records that startup must replay to learn which messages exist.
-    var deletionCount: Int { kind == .relocation || hasSweptLimit ? 1 : Int(removalCount) }
+    var deletionCount: Int {
+        kind == .relocation || hasSweptLimit ? 1 : Int(removalCount) + (hasForms ? 1 : 0)
+    }
 }
 
 /// The in-memory description of a closed segment.

@@ -37,7 +37,7 @@ struct SparseRow: Equatable, Sendable {
 ///     80    8     firstTime        baseTime of the first chunk
 ///     88    8     lastTime         baseTime of the last chunk
 ///     96    8     configurationOffset  of the last configuration chunk; 0: none here
-///     104   4     removalCount     of all its chunks; a relocation counts as one
+///     104   4     removalCount     of all its chunks; a relocation or forms count as one
 ///     108   4     lastArchive      the position of the last archive entry, from 1; 0: none here
 ///     112   8     absentCount      sequences without a body in this file
 ///     120   8     erasedThrough    the last entry whose erasures the file reflects

@@ -54,8 +54,10 @@ extension MetaCommand {
     private static let parkedTag: UInt8 = 136
     private static let forkTag: UInt8 = 137
     private static let savedTag: UInt8 = 138
-    /// The tag of a job queue: the part, the key's token and the age of dead jobs.
-    private static let queueTag: UInt8 = 139
+    /// The tag of one of the three topics of a job queue, in a backup of commit c7260db3.
+    private static let formerQueueTag: UInt8 = 139
+    /// The tag of a job queue: the key's token and the age of dead jobs.
+    private static let queueTag: UInt8 = 140
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encodeSettings(of topic: TopicConfiguration, into bytes: inout [UInt8]) {
@@ -99,7 +101,7 @@ extension MetaCommand {
         }
         settings += failoverSettings(of: topic)
         if let queue = stream.queue {
-            var value = [queue.part.rawValue, queue.keyToken]
+            var value = [queue.keyToken]
             value.appendInteger(queue.deadMaxAge)
             settings.append((queueTag, value))
         }
@@ -133,6 +135,8 @@ extension MetaCommand {
                 stream.retentionPolicy = policy
             } else if tag == queueTag {
                 stream.queue = try queue(&value)
+            } else if tag == formerQueueTag {
+                try decodeFormerQueue(of: &stream, &value)
             } else if tag == copyingTag {
                 stream.copying = try TopicConfiguration.Copying(&value)
             } else if tag == originModesTag {
@@ -178,12 +182,24 @@ extension MetaCommand {
         topic.phase = try decodePhase(&phase, wasSaved: topic.saved != nil)
     }
 
-    private static func queue(_ reader: inout ByteReader) throws(CodecError) -> JobQueue {
+    /// Makes an ordinary topic of a former queue's part, whose flags precede its tag.
+    private static func decodeFormerQueue(
+        of stream: inout Stream,
+        _ reader: inout ByteReader
+    ) throws(CodecError) {
+        let parts: [UInt8: ByteString] = [1: "delayed", 2: "jobs", 3: "dead"]
         let number = try reader.integer(UInt8.self)
-        guard let part = JobQueue.Part(rawValue: number) else {
+        guard let part = parts[number] else {
             throw .invalid(field: "queue part", value: UInt64(number))
         }
-        var queue = JobQueue(part: part, keyToken: try reader.integer())
+        _ = try queue(&reader)
+        stream.metadata[JobQueue.formerPartKey] = part
+        stream.isDelayQueue = false
+        stream.hasDelayQueue = false
+    }
+
+    private static func queue(_ reader: inout ByteReader) throws(CodecError) -> JobQueue {
+        var queue = JobQueue(keyToken: try reader.integer())
         queue.deadMaxAge = try reader.integer()
         guard queue.deadMaxAge <= Int64.max else {
             throw .invalid(field: "age of dead jobs", value: queue.deadMaxAge)

@@ -177,8 +177,7 @@ struct FailoverPlan {
         }
         guard !old.refusesTopics else { throw RoleRefusal(MetaState.closedText) }
         if let owner = record.configuration.owner {
-            let part = topic.kind == .delayQueue ? "A delay queue" : "A topic of dead jobs"
-            throw RoleRefusal("\(part) is activated with its topic. Activate topic \(owner).")
+            throw RoleRefusal("A delay queue is activated with its topic. Activate topic \(owner).")
         }
         for var part in [record] + state.parts(of: topic)
         where part.configuration.awaitsActivation {

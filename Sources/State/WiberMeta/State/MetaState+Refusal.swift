@@ -15,15 +15,12 @@ extension MetaState {
         case .createTopic(let topic, _):
             CommandRefusal.badState(refusal(byRoleOf: topic)) ?? refusal(ofNew: topic)
         case .deleteTopic(let group):
-            refusal(ofUnknown: group)
-                ?? .badState(refusal(ofStopping: group) ?? refusal(ofDeletingPart: group))
+            refusal(ofUnknown: group) ?? .badState(refusal(ofStopping: group))
         case .claimTopic(let group, _), .expireTopic(let group, _):
             refusal(ofUnknown: group)
         case .updateTopic(let group, let before, let after): refusal(of: after, before, group)
-        case .move(let group, let nodes): refusal(ofMove: group, nodes)
-        case .resize(let group, let nodes):
+        case .move(let group, let nodes), .resize(let group, let nodes):
             refusal(ofMove: group, nodes)
-                ?? .badState(refusal(ofResizingPart: group, to: nodes.count))
         case .drain(let node, let isDrained): refusal(ofDrain: node, isDrained)
         case .addNode(let record, let replaced): refusal(ofAdd: record, replacing: replaced)
         case .removeNode(let node): refusal(ofRemove: node)

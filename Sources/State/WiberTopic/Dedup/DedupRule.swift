@@ -5,7 +5,7 @@ public import WiberBase
 /// In a job queue, a digest also covers the job's key, so that tenants share no IDs (decision 125).
 public struct DedupRule {
     private let key: TopicConfiguration.DedupKey
-    /// The reader of the topic's jobs, or `nil` unless it is a part of a job queue.
+    /// The reader of the topic's jobs, or `nil` unless it is a job queue.
     public let jobs: JobReader?
 
     /// Creates the rule of a topic.
@@ -19,11 +19,11 @@ public struct DedupRule {
 
     /// Returns the digest of a publish or a stored message, or `nil` if it is not deduplicated.
     public func digest(of body: MessageBody, _ digester: Digester) -> Digest128? {
-        guard let jobs, body.internalID == nil else { return key.digest(of: body, digester) }
+        guard let jobs, !body.isRemnant else { return key.digest(of: body, digester) }
+        // A job that has moved has no ID in its body, so only its first form has a digest.
         guard let id = body.id else { return nil }
         var digest: Digest128?
-        // A delayed job gets its timer together with the prefix of its subject.
-        jobs.withIndexName(of: body, id: id, isStored: body.timer != nil) { digest = digester($0) }
+        jobs.withIndexName(of: body, id: id) { digest = digester($0) }
         return digest
     }
 }

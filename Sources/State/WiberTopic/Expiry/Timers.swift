@@ -20,8 +20,8 @@ public struct MessageTimer: Comparable, Sendable {
 
 /// The earliest timers of a topic.
 ///
-/// When memory is short, a delay queue forgets the later half. It reads its log again once the rest
-/// is gone, so only the disk limits the number of delayed messages.
+/// When memory is short, a delay queue or a job queue forgets the later half. It reads its log again
+/// once the rest is gone, so only the disk limits the number of delayed messages.
 struct Timers {
     /// The worst-case memory per timer in bytes, just after the array has doubled.
     static let entrySize = 32
@@ -38,6 +38,9 @@ struct Timers {
     var first: MessageTimer? { heap.first }
     /// Whether the next timer is one that was forgotten.
     var isExhausted: Bool { heap.isEmpty && horizon != nil }
+
+    /// Whether the timer after the next one was forgotten.
+    var isAtLast: Bool { heap.count == 1 && horizon != nil }
 
     mutating func insert(_ timer: MessageTimer) {
         if horizon.map({ timer < $0 }) ?? true { heap.insert(timer) }

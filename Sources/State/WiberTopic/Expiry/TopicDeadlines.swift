@@ -11,13 +11,13 @@ public struct TopicDeadlines {
     private var tracked: Deadlines?
     private let budget: DeadlineBudget
     private let account: AccountName
-    private var isDelayQueue: Bool
+    private var holdsDelayed: Bool
     private var charge = DeadlineBudget.Charge()
 
     init(_ configuration: TopicConfiguration, budget: DeadlineBudget) {
         self.budget = budget
         account = configuration.account
-        isDelayQueue = configuration.stream.isDelayQueue
+        holdsDelayed = configuration.holdsDelayed
     }
 
     /// The sequence of the next message to track, or `nil` if tracking has not begun.
@@ -31,7 +31,7 @@ public struct TopicDeadlines {
     /// Whether the next timer is one that was forgotten.
     var lacksTimers: Bool { tracked?.timers.isExhausted == true }
     /// Whether the leader may admit another schedule, or a message that never expires.
-    var hasSpace: Bool { isDelayQueue || budget.hasSpace(beside: charge, in: account) }
+    var hasSpace: Bool { holdsDelayed || budget.hasSpace(beside: charge, in: account) }
 
     /// Whether a message never expires; `nil` until it is tracked.
     func isPermanent(_ sequence: Sequence) -> Bool? {
@@ -40,7 +40,7 @@ public struct TopicDeadlines {
 
     /// Applies new settings at the topic's latest `time`.
     mutating func configure(_ configuration: TopicConfiguration, at time: Timestamp) {
-        isDelayQueue = configuration.stream.isDelayQueue
+        holdsDelayed = configuration.holdsDelayed
         if !configuration.needsDeadlines { drop(at: time) }
         // An inert topic forgets the expired messages that wait for their markers.
         if configuration.isInert { tracked?.abandonDeletions() }
@@ -151,6 +151,9 @@ public struct TopicDeadlines {
         if next == end { tracked?.rewind(postponedMax: most) }
     }
 
+    /// Whether only one timer is left before the forgotten ones must be read again.
+    public var isAtLastTimer: Bool { tracked?.timers.isAtLast == true }
+
     var firstTimer: MessageTimer? { tracked?.timers.first }
 
     mutating func popTimer() -> MessageTimer? {
@@ -176,12 +179,12 @@ public struct TopicDeadlines {
         updateCharge()
         guard budget.isExcessive(charge) else { return }
         tracked?.shed(over: budget.keptEntries)
-        if isDelayQueue { tracked?.timers.shed(over: budget.keptTimers) }
+        if holdsDelayed { tracked?.timers.shed(over: budget.keptTimers) }
         updateCharge()
     }
 
     private mutating func updateCharge() {
-        let schedules = isDelayQueue ? 0 : tracked?.timers.count ?? 0
+        let schedules = holdsDelayed ? 0 : tracked?.timers.count ?? 0
         var new = DeadlineBudget.Charge()
         new.pinned =
             (tracked?.pinnedCount ?? 0) * Deadlines.entrySize + schedules * Timers.entrySize

@@ -8,7 +8,8 @@ public import WiberBase
 public struct RelocationPass {
     /// The facts about a closed segment that decide whether a pass is worthwhile.
     public struct Segment {
-        let lastIndex: LogIndex
+        /// The index of the segment's last entry.
+        public let lastIndex: LogIndex
         let baseSequence: Sequence
         let nextSequence: Sequence
         let size: Int

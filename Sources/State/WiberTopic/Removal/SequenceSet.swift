@@ -3,13 +3,15 @@ import WiberBase
 /// A set of mostly clustered sequences, in blocks of 4,096.
 ///
 /// Only a block that is partly filled has a bitmap. Full blocks are kept as ranges, so a run of any
-/// length takes constant memory and time.
+/// length takes constant memory and time. A block that lacks only a few sequences lists those.
 struct SequenceSet {
     private static let shift: UInt64 = 12
-    fileprivate static let size = 1 << 12
+    private static let size = SequenceBlock.size
 
     /// The blocks that are neither empty nor full, by number.
-    private var partial: [UInt64: Bitmap] = [:]
+    private var partial: [UInt64: SequenceBlock] = [:]
+    /// The number of those blocks that have a bitmap.
+    private var bitmapCount = 0
     /// The numbers of the full blocks.
     private var full = Ranges()
     /// The set contains no sequence before this one.
@@ -18,7 +20,7 @@ struct SequenceSet {
 
     var isEmpty: Bool { count == 0 }
     /// The approximate memory in use, in bytes.
-    var byteCount: Int { partial.count * (64 + Self.size / 8) + full.count * 16 }
+    var byteCount: Int { partial.count * 64 + bitmapCount * (Self.size / 8) + full.count * 16 }
 
     func contains(_ sequence: Sequence) -> Bool {
         guard !isEmpty else { return false }
@@ -150,14 +152,20 @@ struct SequenceSet {
             let isFull = full.contains(key)
             guard isFull != isMember else { return }
             if isFull { full.remove(key..<key + 1) }
-            partial[key] = Bitmap(isFull: isFull)
+            partial[key] = SequenceBlock(isFull: isFull)
+            if !isFull { bitmapCount += 1 }
             position = partial.index(forKey: key)
         }
         guard let position else { return }
+        if partial.values[position].hasBitmap { bitmapCount -= 1 }
         let changed = UInt64(partial.values[position].set(Self.bits(values), isMember: isMember))
         if isMember { count += changed } else { count -= changed }
         let members = partial.values[position].count
-        if members == 0 || members == Self.size { partial[key] = nil }
+        if members == 0 || members == Self.size {
+            partial[key] = nil
+        } else if partial.values[position].hasBitmap {
+            bitmapCount += 1
+        }
         if members == Self.size { full.insert(key..<key + 1) }
     }
 
@@ -166,7 +174,9 @@ struct SequenceSet {
         guard !keys.isEmpty else { return }
         let values = Self.values(of: keys)
         count -= count(from: Sequence(values.lowerBound), to: Sequence(values.upperBound))
-        for key in partialKeys(in: keys) { partial[key] = nil }
+        for key in partialKeys(in: keys) where partial.removeValue(forKey: key)?.hasBitmap == true {
+            bitmapCount -= 1
+        }
         guard isMember else { return full.remove(keys) }
         full.insert(keys)
         count += values.upperBound - values.lowerBound
@@ -209,11 +219,12 @@ extension SequenceSet {
         }
         for _ in 0..<(try reader.integer(UInt32.self)) {
             let key = try reader.integer(UInt64.self)
-            let bitmap = try Bitmap(from: &reader)
+            let bitmap = try SequenceBlock(from: &reader)
             guard key < keyEnd, (1..<Self.size).contains(bitmap.count), !full.contains(key),
                 partial.updateValue(bitmap, forKey: key) == nil
             else { throw .invalid(field: "block", value: key) }
             count += UInt64(bitmap.count)
+            if bitmap.hasBitmap { bitmapCount += 1 }
         }
         drop(before: first)
     }
@@ -229,80 +240,6 @@ extension SequenceSet {
         for key in partial.keys.sorted() {
             bytes.appendInteger(key)
             partial[key]?.encode(into: &bytes)
-        }
-    }
-}
-
-/// The members of one block.
-private struct Bitmap {
-    private var words: [UInt64]
-    private(set) var count: Int
-
-    init(isFull: Bool) {
-        words = Array(repeating: isFull ? .max : 0, count: SequenceSet.size / 64)
-        count = isFull ? SequenceSet.size : 0
-    }
-
-    init(from reader: inout ByteReader) throws(CodecError) {
-        self.init(isFull: false)
-        for index in words.indices {
-            words[index] = try reader.integer()
-            count += words[index].nonzeroBitCount
-        }
-    }
-
-    func encode(into bytes: inout [UInt8]) { for word in words { bytes.appendInteger(word) } }
-
-    func contains(_ bit: Int) -> Bool { words[bit >> 6] & (1 &<< bit) != 0 }
-
-    func word(at bit: Int) -> UInt64 { words[bit / 64] }
-
-    /// The first bit from `bit` on that has the wanted value, or `nil` if the block has none.
-    func first(from bit: Int, isMember: Bool) -> Int? {
-        let flip = isMember ? 0 : UInt64.max
-        var wordIndex = bit / 64
-        var word = (words[wordIndex] ^ flip) & (.max << (bit % 64))
-        while word == 0 {
-            wordIndex += 1
-            guard wordIndex < words.count else { return nil }
-            word = words[wordIndex] ^ flip
-        }
-        return wordIndex * 64 + word.trailingZeroBitCount
-    }
-
-    func count(in bits: Range<Int>) -> Int {
-        guard bits.count <= SequenceSet.size / 2 else {
-            let after = bits.upperBound..<SequenceSet.size
-            return count - count(in: 0..<bits.lowerBound) - count(in: after)
-        }
-        guard !bits.isEmpty else { return 0 }
-        let (first, last) = (bits.lowerBound, bits.upperBound - 1)
-        // A loop without masks can be vectorized.
-        var found = 0
-        for index in (first >> 6)..<(last >> 6) { found &+= words[index].nonzeroBitCount }
-        let before = words[first >> 6] & ~(UInt64.max &<< first)
-        let rest = words[last >> 6] & (UInt64.max &>> (63 - (last & 63)))
-        return found - before.nonzeroBitCount + rest.nonzeroBitCount
-    }
-
-    /// Sets or clears bits, and returns how many have changed.
-    mutating func set(_ bits: Range<Int>, isMember: Bool) -> Int {
-        var changed = 0
-        Self.forEachWord(bits) { index, mask in
-            let flipped = (isMember ? ~words[index] : words[index]) & mask
-            words[index] ^= flipped
-            changed += flipped.nonzeroBitCount
-        }
-        count += isMember ? changed : -changed
-        return changed
-    }
-
-    private static func forEachWord(_ bits: Range<Int>, _ visit: (Int, _ mask: UInt64) -> Void) {
-        var bit = bits.lowerBound
-        while bit < bits.upperBound {
-            let end = min(bits.upperBound, (bit | 63) + 1)
-            visit(bit >> 6, (UInt64.max &>> (64 - (end - bit))) &<< bit)
-            bit = end
         }
     }
 }

@@ -98,12 +98,10 @@ public struct SubjectPurge: Equatable, Sendable {
         let (removals, range) = (topic.removals, min(topic.openFirst, progress.end)..<progress.end)
         let most = min(space, Self.stepMax * MessageIndex.subjectSteps)
         var found: [MessageIndex.Row] = []
-        let sparesSchedules = topic.configuration.holdsSchedules
+        let sparesForms = topic.subjects.jobs != nil
         let steps = cursor.advance(in: topic, range, most: most) { part, steps in
             steps += part.rows.count
-            if sparesSchedules, part.subject.starts(with: DelayQueue.schedulePrefix.utf8) {
-                return .nextSubject
-            }
+            if sparesForms, JobForm.isReserved(part.subject) { return .nextSubject }
             if progress.spared.subject != part.subject { progress.spared = (part.subject, 0) }
             var rows = part.rows
             if progress.spared.count == 0, let newest = rows.last, newest.sequence < activeFrom {

@@ -31,6 +31,12 @@ public struct SubjectScan {
         self.use = use
     }
 
+    /// Creates a walk over all messages of one subject or alias, in which wildcards have no meaning.
+    public init(literal name: [UInt8]) {
+        cursor = SubjectCursor(SubjectWalk(literal: name), .oldestFirst)
+        use = .all
+    }
+
     /// Whether all subjects have been visited.
     public var isDone: Bool { cursor.isDone }
 

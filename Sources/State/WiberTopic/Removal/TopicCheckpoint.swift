@@ -5,19 +5,23 @@ public import WiberBase
 /// A checkpoint shares its storage with the topic, so it is cheap to take, and another thread can
 /// encode it. Integers are little-endian, and have 64 bits unless stated. Ranges exclude their end.
 ///
-///     version      u8: 1
+///     version      u8: 2
 ///     deleted      the first sequence that the set tracks
 ///                  count u32, then ranges of full blocks of 4,096 sequences: first, end
-///                  count u32, then other blocks in order: number, bitmap of 512 bytes
+///                  count u32, then other blocks in order: number, count u8 of the sequences that it
+///                  lacks, and their offsets as u16; or with a count of 0, a bitmap of 512 bytes
+///     forms        for delayed jobs, dead jobs and schedules:
+///                  count u32, then runs in order: first, count u32, size of each message u32
 ///     relocations  count u32, then entries: index, first, end, last sequence, last time
 ///     erasures     count u16, then ranges: first, end, index
 ///     rollups      the open range: term, first, end, or zeros; count u8, then ranges: first, end
 ///     archive      the index of the last entry that made an object out of date
 ///     swept limit  index, limit, start of the hold, or zeros if it is unknown
 public struct TopicCheckpoint: Sendable {
-    private static let version: UInt8 = 1
+    private static let version: UInt8 = 2
 
     let deleted: SequenceSet
+    private let forms: StoredForms
     let relocations: RelocationTable
     let erasures: Erasures
     let lastArchivedDeletion: LogIndex
@@ -27,6 +31,7 @@ public struct TopicCheckpoint: Sendable {
     /// Takes the checkpoint of a topic whose last applied entry is at `index`.
     public init(of topic: TopicState, at index: LogIndex) {
         deleted = topic.removals.committed
+        forms = topic.forms
         relocations = topic.removals.relocations
         erasures = topic.removals.loggedErasures
         rollups = topic.unfinishedRollups
@@ -44,6 +49,7 @@ public struct TopicCheckpoint: Sendable {
             throw .invalid(field: "version", value: UInt64(version))
         }
         deleted = try SequenceSet(from: &reader)
+        forms = try StoredForms(from: &reader)
         relocations = try RelocationTable(from: &reader)
         erasures = try Erasures(from: &reader)
         rollups = try UnfinishedRollups(from: &reader)
@@ -58,7 +64,8 @@ public struct TopicCheckpoint: Sendable {
 
     /// An upper bound on the size of ``encoded``, in bytes.
     public var byteCountMax: Int {
-        384 + deleted.byteCount + 40 * relocations.entryCount + 24 * erasures.count
+        384 + deleted.byteCount + forms.byteCount + 40 * relocations.entryCount
+            + 24 * erasures.count
     }
 
     /// The encoded checkpoint.
@@ -66,6 +73,7 @@ public struct TopicCheckpoint: Sendable {
         var bytes = [Self.version]
         bytes.reserveCapacity(byteCountMax)
         deleted.encode(into: &bytes)
+        forms.encode(into: &bytes)
         relocations.encode(into: &bytes)
         erasures.encode(into: &bytes)
         rollups.encode(into: &bytes)
@@ -81,6 +89,7 @@ public struct TopicCheckpoint: Sendable {
     /// - Precondition: The entry at `index` is committed, and the log has all later entries.
     public func restore(_ topic: inout TopicState, at index: LogIndex, start: LogIndex) {
         topic.removals.restore(self, at: index, start: start)
+        if topic.subjects.jobs != nil { topic.forms = forms }
         topic.unfinishedRollups = rollups
         topic.unfinishedRollups.finished = .zero
         topic.limitSweep = LimitSweep(logged: swept)

@@ -63,9 +63,13 @@ extension TopicState {
     ///
     /// The index comes first, because requests wait for it. The TTLs share its reads from their own
     /// position on, and have their turn when the index needs nothing or waits for a file.
-    public mutating func indexNeeds() -> Sequence? {
+    /// A job queue that `knowsAllForms` reads only those with timers for its TTL tracking.
+    public mutating func indexNeeds(knowsAllForms: Bool = false) -> Sequence? {
         guard readsMessages else { return nil }
         begin(from: committed.firstSequence)
+        if knowsAllForms, subjects.jobs != nil, let next = deadlines.next {
+            deadlines.skip(to: forms.firstTimed(from: next) ?? committed.nextSequence)
+        }
         if wantsIndex, !subjects.awaitsWrite, let next = skipDeleted(from: index?.next) {
             return next
         }

@@ -32,7 +32,7 @@ struct TopicSubjects {
     /// Whether a setting needs the index, or lets clients send requests that need it.
     private var isExpected = false
     private var isRestoring = false
-    /// `nil` unless the topic is a part of a job queue.
+    /// `nil` unless the topic is a job queue.
     private(set) var jobs: JobReader?
     private let budget: SubjectBudget
     private let account: AccountName
@@ -219,7 +219,7 @@ struct TopicSubjects {
             return nil
         }
         let number = append(body.subject, row, isNew: isNew)
-        jobs.withIndexName(of: body) { index?.addAlias($0, row, isNew: isNew) }
+        jobs.forEachAlias(of: body) { index?.addAlias($0, row, isNew: isNew) }
         return number
     }
 

@@ -179,7 +179,8 @@ extension ArraySlice<ImportedMessage> {
                 hasID: body.hasID,
                 hasTimeToLive: body.timeToLive != nil,
                 time: message.time,
-                digest: rule.digest(of: body, digester)
+                digest: rule.digest(of: body, digester),
+                form: rule.jobs == nil ? nil : body.jobForm
             )
             return true
         }

@@ -33,11 +33,12 @@ struct OpenChunk {
     /// Adds a message with the sequence ``next``, and returns the size of its body in bytes.
     mutating func append(
         _ body: MessageBody,
-        digest: Digest128?,
+        _ digest: Digest128?,
+        _ form: JobForm?,
         time: Timestamp,
         rollsUpAll: Bool
     ) -> Int {
-        let length = builder.append(body, time: time, digest: digest)
+        let length = builder.append(body, time: time, digest: digest, form: form)
         if rollsUpAll { rollup = (next, bodyBytes) }
         lastID.set(body.id, of: next)
         next = next.next

@@ -56,7 +56,8 @@ extension TopicState {
             removals.addRolledUp(MessageIndex.Row(sequence: old.sequence, length: old.length))
             subjects.index?.goneFromWithin()
         }
-        let length = openChunk.append(body, digest: digest, time: time, rollsUpAll: rollup == .all)
+        let form = subjects.jobs == nil ? nil : body.jobForm
+        let length = openChunk.append(body, digest, form, time: time, rollsUpAll: rollup == .all)
         if let digest { ids.addOpen(digest, of: sequence, at: time) }
         if mayTrim {
             let row = HeadCursor.Row(sequence: sequence, time: time, length: UInt32(length))

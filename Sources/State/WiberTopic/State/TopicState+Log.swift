@@ -52,6 +52,7 @@ extension TopicState {
         lastEventStamp = nil  // A replay skips some chunks.
         if chunk.header.index > removals.restoredThrough {
             removals.recovered(chunk)
+            if subjects.jobs != nil { forms.apply(chunk, deleted: removals.committed) }
             unfinishedRollups.committed(chunk.header)
             limitSweep.appended(chunk)
         } else {
@@ -95,6 +96,7 @@ extension TopicState {
         head.dropAhead(before: committed.nextSequence)
         unfinishedRollups.committed(chunk.header)
         let hasGone = removals.applied(chunk)
+        if subjects.jobs != nil { forms.apply(chunk, deleted: removals.committed) }
         if hasGone, chunk.header.kind == .trim { subjects.index?.goneFromWithin() }
         if hasGone || committed.firstSequence > first {
             sweepSubjectsAgain()

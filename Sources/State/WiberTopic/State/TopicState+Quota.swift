@@ -5,7 +5,7 @@ import WiberSubject
 ///
 /// Usage is measured at the end of the log, including uncommitted entries and the open chunk. It
 /// excludes messages that the leader has decided to delete, that the publish itself replaces, or
-/// that the retention limits on messages and bytes will delete.
+/// that the retention limits on messages and bytes will delete. Nor do dead jobs and schedules count.
 extension TopicState {
     /// Throws the refusal for a publish that exceeds a quota.
     ///
@@ -84,6 +84,15 @@ extension TopicState {
     }
 
     func excess(_ usage: Usage) -> AdmissionRefusal? {
-        usage.excess(in: configuration, limitsWait: limitsWait)
+        forms.counted(usage).excess(in: configuration, limitsWait: limitsWait)
+    }
+
+    /// Returns whether the quota has space for another message of `length` bytes.
+    public mutating func hasQuota(forLength length: Int) -> Bool {
+        let more = Usage(
+            messages: openUsage.messages &+ 1,
+            bytes: openUsage.bytes &+ UInt64(length)
+        )
+        return excess(more, replacing: []) == nil
     }
 }

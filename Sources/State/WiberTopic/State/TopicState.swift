@@ -37,6 +37,8 @@ public struct TopicState {
     @usableFromInline var purgeTarget = Sequence.zero
 
     var removals = Removals()
+    /// The messages of a job queue that no worker gets; empty in any other topic.
+    public internal(set) var forms = StoredForms()
     var held = HeldRemovals()
     var unfinishedRollups = UnfinishedRollups()
     var subjects: TopicSubjects
@@ -89,6 +91,7 @@ public struct TopicState {
         if !new.writesDeleteMarkers { markers.releaseAll(into: &removals) }
         if !mayTrim || head.parkedCount > 0 { head.reset() }
         subjects.configure(new)
+        if subjects.jobs == nil { forms = StoredForms() }
         subjects.index?.goneFromWithin()
         deadlines.configure(new, at: openChunk.time)
         ids.configure(new)

@@ -12,7 +12,7 @@ struct JobTests {
         let consumer: Payload = """
             {"stream_name":"mail","config":{"durable_name":"workers","ack_policy":"explicit",
             "max_deliver":20,
-            "metadata":{"wiber.key":"subject:2","wiber.retry":"1h","wiber.dlq":"DEAD_mail"}}}
+            "metadata":{"wiber.key":"subject:2","wiber.retry":"1h","wiber.dlq":"mail"}}}
             """
         try await jetStream.request("STREAM.CREATE.mail", topic, isRepeatable: true)
         try await jetStream.request("CONSUMER.CREATE.mail.workers", consumer, isRepeatable: true)
@@ -46,7 +46,30 @@ struct JobTests {
 
             for key in ["", "*", ">", "acme.x", "a b"] {
                 await expectError(.invalidArgument) { try queue.job(id, key: key) }
+                await expectError(.invalidArgument) {
+                    try await queue.cancelJobs(in: nil, key: key)
+                }
             }
+            #expect(try await job.message() == nil)
+            try await changeDelayedJobs(in: queue, client.jetStream)
         }
+    }
+
+    private func changeDelayedJobs(in queue: Queue, _ jetStream: JetStream) async throws {
+        let later = PublishOptions(delay: .after(.seconds(3_600)))
+        let receipt = try await jetStream.publish("mail.acme.send", "later", options: later)
+        #expect(receipt.topic == "mail")
+        let job = try queue.job(receipt.jobID, key: "acme")
+        let message = try #require(try await job.message())
+        #expect(message.subject == "mail.acme.send" && message.payload.text == "later")
+        let due = try #require(try await job.status().next)
+        #expect(try #require(try await job.reschedule(to: .after(.seconds(7_200))).next) > due)
+        await expectError(.unsupported) { try await jetStream.topic("mail").delayed.count() }
+
+        for _ in 1...2 { try await jetStream.publish("mail.hooli.send", "x", options: later) }
+        #expect(try await queue.retryJobs(in: .delayed, key: "hooli").changed == 2)
+        #expect(try await queue.cancelJobs(in: nil, key: "hooli").changed == 2)
+        #expect(try await job.erase().state == .canceled)
+        #expect(try await job.message() == nil)
     }
 }

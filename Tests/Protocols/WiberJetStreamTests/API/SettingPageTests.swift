@@ -67,7 +67,7 @@ struct SettingPageTests {
             "`wiber.queue`",
             "Stream",
             "[Queue settings](queue-settings.md)",
-            "With `jobs`, the stream is a job queue. Its parts report `delayed` and `dead`."
+            "With `jobs`, the stream is a job queue."
         )
         page += row(
             "`wiber.queue.key`",

@@ -46,7 +46,12 @@ def check_routes():
     ops.ok(f"POST /v1/receipts/{first['Wiber-Receipt']}/retry?reason=mailbox+full", status=204)
     expect([status()[name] for name in ("state", "attempts", "last_error")], ["retrying", 1, "mailbox full"])
 
-    for line in (f"GET {job}", f"POST {job}/cancel", f"POST {job}/retry"):
+    payload = acme.ok(f"GET {job}/payload?key=acme")
+    expect((payload.body, payload.headers["Wiber-Subject"]), (b"x", "mail.acme.send"))
+    initech.refused(f"GET {job}/payload?key=initech", 404, "no_job")
+    initech.refused(f"GET {job}/payload?key=acme", 403, "forbidden")
+
+    for line in (f"GET {job}", f"POST {job}/cancel", f"POST {job}/retry", f"POST {job}/erase"):
         expect(initech.ok(f"{line}?key=initech").json["state"], "unknown")
         initech.refused(f"{line}?key=acme", 403, "forbidden")
         initech.refused(line, 403, "forbidden")
@@ -70,6 +75,33 @@ def check_routes():
     for fields in ({}, {"Wiber_Delay": "1h"}):
         generated = acme.ok(publish, "x", **fields).json["job_id"]
         expect(acme.ok(f"GET {JOBS}/{generated}?key=acme").json["subject"], "mail.acme.send")
+    manage_the_queue(ops, acme, generated)
+
+
+def manage_the_queue(ops, acme, delayed):
+    """The tenant acme has one waiting and one delayed job, and initech has one waiting job."""
+    queue, job = "POST /v1/queues/mail", f"POST {JOBS}/{delayed}"
+    moved = acme.ok(f"{job}/reschedule?key=acme&delay=2090-01-01T00:00:00Z").json
+    expect((moved["state"], moved["next"][:19]), ("delayed", "2090-01-01T00:00:00"))
+    for query in ("", "&delay=soon"):
+        acme.refused(f"{job}/reschedule?key=acme{query}", 400, "bad_request")
+    later = f"{job}/reschedule?key=acme&delay=2090-01-01T01:00:00"
+    assert b"%2B" in acme.ok(f"{later}+01:00", status=400).body
+    expect(acme.ok(f"{later}%2B01:00").json["next"], moved["next"])
+
+    for line in (f"{queue}/pause", f"{queue}/resume", "GET /v1/queues/mail/keys", f"{queue}/cancel?state=waiting"):
+        acme.refused(line, 403, "forbidden")
+    ops.ok(f"{queue}/pause?duration=1h", status=204)
+    ops.ok(f"{WORKERS}/next?wait=0", status=204)
+    until(lambda: ops.ok("GET /v1/queues/mail/keys").json["keys"] == 2, "the backlogs of both keys")
+    ops.ok(f"{queue}/resume", status=204)
+
+    for query in ("", "?state=lost", "?state=waiting"):
+        ops.refused(f"{queue}/retry{query}", 400, "bad_request")
+    expect(acme.ok(f"{queue}/retry?key=acme&state=delayed").json, {"changed": 1, "canceling": 0})
+    expect(acme.ok(f"{job}/erase?key=acme").json["state"], "canceled")
+    expect(acme.ok(f"{queue}/cancel?key=acme").json["changed"], 1)
+    expect(ops.ok(f"{WORKERS}/next?wait=40s").headers["Wiber-Subject"], "mail.initech.send")
 
 
 def check_example():

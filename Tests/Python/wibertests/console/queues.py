@@ -34,9 +34,9 @@ def test_a_dead_job_is_retried_and_canceled(cluster, page, steps):
         wiber(cluster, *line.split(), "--token", "sam")
     page.get_by_role("link", name="1 dead").click()
     expect(row(page, "invoice/7")).to_contain_text("nak")
-    steps.go("topics/DEAD_mail")
-    expect(page.get_by_role("list", name="Messages")).to_contain_text("no attempts left: nak")
-    page.go_back()
+    button(page, "invoice/7").click()
+    expect(page.get_by_label("Payload", exact=True)).to_have_text("x")
+    button(page, "Close").click()
     button(page, "Retry").click()
     expect(figure(page, "Dead")).to_have_text("0")
 
@@ -47,20 +47,46 @@ def test_a_dead_job_is_retried_and_canceled(cluster, page, steps):
     expect(row(page, "invoice/7")).to_contain_text("Canceled")
 
 
+def test_jobs_are_added_rescheduled_and_erased_in_a_paused_queue(page, steps):
+    button(page, "Pause queue").click()
+    expect(button(page, "Resume queue")).to_be_visible()
+    expect(figure(page, "On disk")).to_contain_text("B")
+    for name in "first", "second", "third":
+        steps.perform("Add job", {"Key": "hooli", "Payload": "private", "ID": name}, "Add")
+    page.get_by_label("Key", exact=True).fill("hooli")
+    page.get_by_label("Job ID").fill("first")
+    expect(row(page, "first")).to_contain_text("Waiting")
+    steps.perform("Reschedule", {"Delay": "2h"}, "Reschedule")
+    expect(row(page, "first")).to_contain_text("Delayed")
+    button(page, "first").click()
+    steps.perform("Erase job", {}, "Erase job")
+    expect(figure(page, "Delayed")).to_have_text("0")
+
+    page.get_by_role("link", name="2 waiting").click()
+    steps.perform("Cancel all", {}, "Cancel all")
+    expect(figure(page, "Waiting")).to_have_text("0")
+    button(page, "Resume queue").click()
+    expect(button(page, "Pause queue")).to_be_visible()
+
+
 def test_a_tenant_reaches_only_its_own_jobs(cluster):
     client = HTTPClient(cluster.first.http, "acme")
     assert client.ok("GET /api/queues/mail/jobs/invoice%2F7?key=acme").json["state"] == "canceled"
     assert client.ok("GET /api/queues").json["queues"] == []
     client.ok("GET /api/queues/mail/jobs", status=403)
-    for path in ["jobs/a/cancel?key=initech", "keys/acme/resume", "purge"]:
+    for path in ["jobs/a/cancel?key=initech", "keys/acme/resume", "purge", "pause"]:
         client.ok(f"POST /api/queues/mail/{path}", {}, status=403)
+    client.ok("POST /api/queues/mail/cancel", {"state": "waiting"}, status=403)
+    client.ok("POST /api/queues/mail/cancel?key=acme", {"state": "waiting"}, status=400)
+    assert client.ok("POST /api/queues/mail/retry", {"key": "acme"}).json == {"changed": 0, "canceling": 0}
 
 
 def test_listing_delayed_messages_needs_only_the_permission_to_get_them(cluster):
-    wiber(cluster, "pub", "mail.globex.send", "later", "--delay", "1h", "--token", "sam")
-    request = "GET /api/topics/mail/delayed"
+    wiber(cluster, "topic", "add", "alarms", "--token", "sam")
+    wiber(cluster, "pub", "alarms.globex", "later", "--delay", "1h", "--token", "sam")
+    request = "GET /api/topics/alarms/delayed"
     [message] = HTTPClient(cluster.first.http, "lister").ok(request).json["messages"]
-    assert (message["subject"], message["data"]) == ("mail.globex.send", "later")
+    assert (message["subject"], message["data"]) == ("alarms.globex", "later")
     HTTPClient(cluster.first.http, "acme").ok(request, status=403)
 
 
@@ -78,11 +104,11 @@ def test_a_key_and_a_schedule_are_paused(page, steps):
     assert_no_horizontal_overflow(page)
 
 
-def test_the_lists_show_the_queue_without_its_parts(page, steps):
+def test_the_lists_show_the_queue_and_hide_a_delay_queue(page, steps):
     steps.go("topics")
-    expect(page.get_by_text("2 internal topics are hidden.")).to_be_visible()
+    expect(page.get_by_text("1 internal topic is hidden.")).to_be_visible()
     page.get_by_label("Filter by kind").select_option("Internal")
-    expect(row(page, "DEAD_mail")).to_be_visible()
+    expect(row(page, "DELAYED_alarms")).to_be_visible()
     steps.go("queues")
     expect(page.get_by_role("region", name="All queues")).to_contain_text("mail")
 
@@ -92,7 +118,8 @@ if __name__ == "__main__":
         window = chromium.log_in(shared.console + "/#/queues", "sam")
         actions = Steps(shared, window)
         test_a_dead_job_is_retried_and_canceled(shared, window, actions)
+        test_jobs_are_added_rescheduled_and_erased_in_a_paused_queue(window, actions)
         test_a_tenant_reaches_only_its_own_jobs(shared)
         test_listing_delayed_messages_needs_only_the_permission_to_get_them(shared)
         test_a_key_and_a_schedule_are_paused(window, actions)
-        test_the_lists_show_the_queue_without_its_parts(window, actions)
+        test_the_lists_show_the_queue_and_hide_a_delay_queue(window, actions)

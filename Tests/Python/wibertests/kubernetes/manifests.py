@@ -231,8 +231,6 @@ def check_backups():
         return sorted(os.listdir(backups))
 
     assert back_up(1) == kept
-    *others, doubtful = back_up(2)
-    assert others == kept and (backups / doubtful / "call").exists()
     older, new, other = back_up(0)
     assert [older, other] == kept[1:]
     call = (backups / new / "call").read_text()

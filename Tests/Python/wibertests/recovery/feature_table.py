@@ -110,9 +110,9 @@ async def try_renamed_queue(site):
     await twin.use(client)
     await site.run("queue", "edit", "twin", "--attempts", "3", user="shop")
     config = (await api(client, "CONSUMER.INFO.twin.workers"))["config"]
-    expect((config["metadata"]["wiber.dlq"], config["max_deliver"]), ("DEAD_twin", 3))
+    expect((config["metadata"]["wiber.dlq"], config["max_deliver"]), ("twin", 3))
     await site.run("queue", "rm", "twin", "--yes", user="shop")
-    assert "error" in await ask(client, "STREAM.INFO.DEAD_twin")
+    assert "error" in await ask(client, "STREAM.INFO.twin")
 
 
 async def try_snapshots(primary, expected):

@@ -9,7 +9,7 @@ class Queues(Feature):
     """Job queues, with their delayed and dead jobs"""
 
     covers, is_in_nats = "queue", False
-    name = "q_parts"
+    name = "q_forms"
 
     def __init__(self):
         self.others = (self.name,)
@@ -40,7 +40,7 @@ class Queues(Feature):
         await self.add(client, "later", Wiber_Delay="24h")
         await self.add(client, "bad")
         await (await self.take(client)).term()
-        await await_count(client, self.name, 0)
+        await self.await_state(client, "bad", "dead")
 
     async def use(self, client):
         for job, state in ("later", "delayed"), ("bad", "dead"):

@@ -18,12 +18,14 @@ struct AccountTopicLimitTests {
         init(
             nodes: Int = 1,
             reclaimBytesMin: UInt64 = CleanupSettings().reclaimBytesMin,
+            memory: MemoryLimits = MemoryLimits(),
             _ change: (inout JetStreamLimits) -> Void
         ) {
             var limits = JetStreamLimits()
             change(&limits)
             var options = NodeHarness.Options()
             options.nodes = nodes
+            options.memory = memory
             options.cleanup.reclaimBytesMin = reclaimBytesMin
             harness = NodeHarness(options)
             #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
@@ -77,6 +79,14 @@ struct AccountTopicLimitTests {
             let disk = harness.machines[0].disk
             let files = disk.paths.filter { $0.hasSuffix(".seg") && !$0.contains("meta") }
             return files.reduce(0) { $0 + disk.bytes($1).count }
+        }
+
+        /// Gives small consumers of `s` large settings, and returns the errors of those updates.
+        func enlargeConsumers() -> [UInt64?] {
+            let names = (0..<6).map { "large\($0)" }
+            for name in names { #expect(!consumer(name).contains("err_code")) }
+            let metadata = #""metadata":{"a":"\#(String(repeating: "x", count: 6_000))"}"#
+            return names.map { consumer($0, metadata).number(of: "err_code") }
         }
 
         func count(_ name: String) -> UInt64? { api("STREAM.INFO.\(name)").number(of: "messages") }
@@ -261,6 +271,77 @@ struct AccountTopicLimitTests {
         tenant.stream("s", #""max_msgs":1,"duplicate_window":1000000000"#, verb: "UPDATE")
         tenant.harness.run(for: .seconds(5))
         #expect(tenant.publish("s.a").number(of: "seq") == UInt64(count))
+    }
+
+    @Test func `topics with memory storage have the disk's limit if they have none`() {
+        let tenant = Tenant { $0.all.diskBytes = 3_000 }
+        tenant.stream("m", #""storage":"memory""#)
+        let refused = (0..<4).map { _ in tenant.publish("m.a").contains("10002") }
+        #expect(refused == [false, false, false, true])
+    }
+
+    @Test func `the settings of a full account's consumers can shrink, but not grow`() {
+        let tenant = Tenant(reclaimBytesMin: 1 << 10) { $0.all.diskBytes = 4_000 }
+        tenant.stream("s")
+        let errors = tenant.enlargeConsumers()
+        #expect(errors[0] == nil && errors[5] == 10_047, "\(errors)")
+        #expect(!tenant.consumer("large5", #""description":"small""#).contains("err_code"))
+        #expect(!tenant.consumer("large0").contains("err_code"))
+    }
+
+    @Test func `the settings of consumers cannot outgrow the memory for consumers`() {
+        var memory = MemoryLimits()
+        memory.consumers = 32 << 10
+        let tenant = Tenant(memory: memory) { _ in }
+        tenant.stream("s")
+        let errors = tenant.enlargeConsumers()
+        #expect(errors[0] == nil && errors[5] != nil, "\(errors)")
+    }
+
+    @Test func `a full account does not store the errors of its workers`() {
+        let tenant = Tenant(reclaimBytesMin: 1 << 10) { $0.all.diskBytes = 4_000 }
+        let harness = tenant.harness
+        tenant.stream("s")
+        _ = tenant.consumer("c", #""metadata":{"wiber.retry":"1h"}"#)
+        for _ in 0..<2 { tenant.publish("s.a") }
+        func isStored(_ word: String) -> Bool {
+            let error = String(repeating: word, count: 20)
+            tenant.api("CONSUMER.MSG.NEXT.s.c", "1")
+            let subject = tenant.client.lastReplySubject
+            harness.tenantRequest(tenant.client, subject, #"-NAK {"reason":"\#(error)"}"#)
+            return !harness.files(with: error).isEmpty
+        }
+        #expect(isStored("first"))
+        _ = tenant.enlargeConsumers()
+        #expect(!isStored("second"))
+        #expect(!harness.files(with: "the account is full").isEmpty)
+    }
+
+    @Test func `the remains of many emptied topics do not add up`() {
+        let tenant = Tenant(reclaimBytesMin: 28 << 10) { $0.all.diskBytes = 30_000 }
+        for name in (0..<20).map({ "s\($0)" }) {
+            tenant.stream(name)
+            #expect(tenant.publish("\(name).a", bytes: 24_000).number(of: "seq") == 1)
+            tenant.api("STREAM.PURGE.\(name)")
+        }
+        tenant.harness.run(for: .seconds(10))
+        // The account may keep its limit and eight times the remains of one topic.
+        #expect(tenant.segmentBytes < 300_000)
+    }
+
+    @Test func `a silent follower delays the publishes of a small account only briefly`() throws {
+        let tenant = Tenant(nodes: 3, reclaimBytesMin: 1 << 10) { $0.all.diskBytes = 30_000 }
+        let harness = tenant.harness
+        tenant.stream("s", #""max_msgs":1,"num_replicas":3"#)
+        #expect(harness.run { harness.isSettled("A/s") })
+        harness.cutPower(harness.leader("A/s") == 1 ? 2 : 1)
+        for sequence in 1...30 as ClosedRange<UInt64> {
+            tenant.publish("s.a", bytes: 4_000)
+            let isStored = harness.run(within: .seconds(3)) {
+                tenant.client.replies.contains { $0.number(of: "seq") == sequence }
+            }
+            try #require(isStored, "\(sequence)")
+        }
     }
 
     @Test func `the files of deleted topics are kept only within the limit`() {

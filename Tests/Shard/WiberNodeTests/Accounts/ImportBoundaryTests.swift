@@ -59,6 +59,25 @@ struct ImportBoundaryTests {
         #expect(harness.messageCount("B/narrow") == 1 && harness.messageCount("B/wide") == 0)
     }
 
+    @Test func `an importer's erasure does not reach a topic that is not exported`() {
+        let harness = NodeHarness.tenants(nodes: 1) {
+            $0.share(.service, "$JS.API.STREAM.MSG.DELETE.D", as: "drop")
+        }
+        let (owner, client) = (harness.tenant("A"), harness.tenant("B"))
+        for name in ["O", "D"] { harness.tenantStream(owner, name, #""num_replicas":1"#) }
+        let config = #"{"durable_name":"c","ack_policy":"explicit","metadata":{"wiber.dlq":"D"}}"#
+        let request = #"{"stream_name":"O","config":\#(config)}"#
+        harness.tenantRequest(owner, "$JS.API.CONSUMER.CREATE.O.c", request)
+        harness.tenantRequest(owner, "O", "order")
+        harness.tenantRequest(owner, "$JS.API.CONSUMER.MSG.NEXT.O.c", "1")
+        harness.tenantRequest(owner, owner.lastReplySubject, "+TERM")
+        #expect(harness.run { harness.messageCount("A/D") == 1 })
+        harness.tenantRequest(owner, "D", "no letter")
+        #expect(harness.tenantRequest(client, "drop", #"{"seq":1}"#).contains("MSG.DELETE.O"))
+        #expect(harness.tenantRequest(client, "drop", #"{"seq":2}"#).contains("success"))
+        #expect(harness.messageCount("A/O") == 1 && harness.messageCount("A/D") == 1)
+    }
+
     @Test func `overlapping imports multiply a message only up to a limit`() {
         let harness = NodeHarness.tenants(nodes: 1) {
             for number in 1...40 { $0.share(.stream, "e", as: "e.\(number)") }

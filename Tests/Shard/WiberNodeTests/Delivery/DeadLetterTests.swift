@@ -1,6 +1,7 @@
 import Testing
 import WiberBase
 import WiberShardContext
+import WiberTopic
 
 @testable import WiberNode
 
@@ -289,17 +290,27 @@ struct ForgedMessageTests {
         // The harness is deterministic, so a first run reveals the ID that the second will use.
         let rehearsal = prepare()
         _ = rehearsal.redrive()
+        let digester = try #require(rehearsal.machines[0].core).shard.digester
         var ids: [String] = []
         for chunk in rehearsal.chunks("S", 0) {
             chunk.forEachMessage { message in
                 if let id = message.body.internalID {
                     ids.append(String(decoding: id, as: UTF8.self))
+                    // The ID has line breaks, so only a binary protocol could send it as an ID.
+                    var forged = MessageBody(payload: id)
+                    forged.id = id
+                    let rule = TopicConfiguration.DedupKey.id
+                    #expect(
+                        rule.digest(of: forged, digester) != rule.digest(of: message.body, digester)
+                    )
                 }
                 return true
             }
         }
         let (id, harness) = (try #require(ids.first), prepare())
-        #expect(harness.ask(node: 0, "PUBID s.b \(id) \(id)") == ["OK 2"])
+        let client = harness.natsClient(0)
+        let reply = harness.say(client, "PUB s.b ack.\(client.name) \(id.utf8.count)\r\n\(id)")
+        #expect(reply.number(of: "seq") == 2)
         #expect(harness.redrive().number(of: "redriven") == 1)
         #expect(harness.kept("S").map(\.subject) == ["s.a", "s.b", "s.a"])
     }

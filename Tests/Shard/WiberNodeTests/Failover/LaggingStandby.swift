@@ -1,7 +1,11 @@
 import Testing
 import WiberBase
 import WiberJetStream
+import WiberMeta
 import WiberShardContext
+
+@testable import WiberCluster
+@testable import WiberNode
 
 /// A node whose account `B` is the standby of its account `A`, over a link that drops chosen requests.
 final class LaggingStandby {
@@ -29,6 +33,21 @@ final class LaggingStandby {
     }
 
     func count(_ topic: String) -> UInt64? { harness.messageCount("B/\(topic)") }
+
+    /// The counts of the promoted job queue `mail`.
+    var queue: QueueInfo? {
+        let reply = harness.tenantRequest(standby, "$JS.API.QUEUE.INFO.mail")
+        #expect(!reply.contains("err_code"), "\(reply)")
+        return try? QueueInfo.table.decode(Array(reply.utf8.drop { $0 != UInt8(ascii: "{") }))
+    }
+
+    /// Creates the job queue `mail` on the primary.
+    func addQueue(_ settings: [String: String] = [:]) throws {
+        for request in try QueuePlan("mail", settings).requests {
+            publish("$JS.API." + request.subject, String(decoding: request.payload, as: UTF8.self))
+            harness.run(for: .seconds(1))
+        }
+    }
 
     /// Starts the standby, and lets it apply an outline of each topic.
     func follow() {
@@ -75,6 +94,18 @@ final class LaggingStandby {
         )
         #expect(harness.run { self.count("$STANDBY") == nil })
         harness.run(for: .seconds(2))
+    }
+
+    /// Ends a forced promotion in the entry after its start, so that it skips every repair.
+    func forcePromotion() throws {
+        let meta = try #require(harness.machines[0].core).cluster.meta
+        var role = meta.state.role(of: .tenant("B"))
+        try role.beginPromotion(isPlanned: true, isForced: true, at: .zero)
+        meta.propose(.failover(FailoverCommand(.setRole(role), in: .tenant("B"), after: role)))
+        role.version += 1
+        role.finishPromotion(skipping: 1)
+        meta.propose(.failover(FailoverCommand(.setRole(role), in: .tenant("B"), after: role)))
+        harness.run(for: .seconds(5))
     }
 
     private func forwardResponses() {

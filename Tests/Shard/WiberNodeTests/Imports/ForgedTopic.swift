@@ -51,6 +51,23 @@ struct ForgedTopic {
         )
     }
 
+    /// Adds a job with the ID `a`, which names `origin` as the sequence at which it was published.
+    mutating func addJob(_ subject: String, own: String? = nil, origin: UInt64? = nil) {
+        let field = own.map { "Wiber-Job-Subject: \($0)\r\n" } ?? ""
+        var bytes = Array("\(subject)NATS/1.0\r\nWiber-Job-Id: a\r\n\(field)\r\n".utf8)
+        bytes.appendInteger(origin ?? 0)
+        var encoded: [UInt8] = []
+        bytes.withUnsafeBytes { bytes in
+            var body = MessageBody(payload: .init(rebasing: bytes.prefix(1)))
+            body.subject = .init(rebasing: bytes.prefix(subject.utf8.count))
+            body.headers = .init(rebasing: bytes.dropFirst(subject.utf8.count).dropLast(8))
+            if origin != nil { body.internalID = .init(rebasing: bytes.suffix(8)) }
+            body.encode(into: &encoded)
+        }
+        add()
+        messages[messages.count - 1].body = encoded[...]
+    }
+
     mutating func addConsumer(
         _ name: ByteString,
         _ change: (inout ConsumerConfiguration) -> Void = { _ in }

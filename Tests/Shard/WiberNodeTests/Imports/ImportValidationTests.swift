@@ -1,7 +1,9 @@
 import Testing
 import WiberAuth
+import WiberBackup
 import WiberBase
 import WiberConsumer
+import WiberJetStream
 import WiberShardContext
 
 @testable import WiberNode
@@ -51,6 +53,29 @@ struct ImportValidationTests {
         }
         #expect(try harness.bringIn(topic, by: way).contains("is invalid"))
         #expect(harness.messageCount("B/t") == 0)
+    }
+
+    @Test(arguments: ForgedTopic.Way.allCases, 0..<8)
+    func `a job that no publish and no move could store is refused`(
+        way: ForgedTopic.Way,
+        fault: Int
+    ) throws {
+        var topic = ForgedTopic()
+        topic.settings = try QueuePlan("t", ["key": "subject:2", "replicas": "1"]).topic
+        switch fault {
+        case 0: topic.addJob("$JOB.dead.a", own: "t.a")
+        case 1: topic.addJob("t.a", origin: 1)
+        case 2: topic.addJob("t.a", origin: 9)
+        case 3: topic.addJob("$JOB.other.a", own: "t.a")
+        case 4: topic.addJob("$JOB.dead.a")
+        case 5: topic.addJob("$JOB.dead.a", own: "t.b")
+        case 6: topic.addJob("$JOB.dead.dead", own: "$JOB.dead")
+        default: topic.addJob("$JOB.delayed.a", own: "t.a")
+        }
+        // The first case shows that the others are refused for their faults.
+        let result = try harness.bringIn(topic, by: way)
+        #expect(result.contains("is invalid") == (fault > 0), "\(result)")
+        #expect(harness.messageCount("B/t") == (fault > 0 ? 0 : 1))
     }
 
     @Test(arguments: ForgedTopic.Way.allCases)

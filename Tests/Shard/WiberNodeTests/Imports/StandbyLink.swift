@@ -113,7 +113,7 @@ final class StandbyLink {
         let words = String(decoding: bytes[..<(end - 1)], as: UTF8.self).split(separator: " ").map(
             String.init
         )
-        guard words[0] == "MSG", let size = Int(words[3]) else { return end + 1 }
+        guard words.first == "MSG", let size = Int(words[3]) else { return end + 1 }
         guard bytes.count >= end + size + 3 else { return nil }
         // Every client of a tenant also gets the replies to the test's own requests.
         guard let sender = senders[words[1]] else { return end + size + 3 }

@@ -133,16 +133,6 @@ struct LargeStorageTests {
         #expect(harness.run { largeBlocks(harness) == 3 })
     }
 
-    @Test func `three captures of a job queue share the place for a large block`() {
-        let harness = NodeHarness.large(nodes: 1)
-        harness.addQueue()
-        harness.store(payload, at: 0, subject: "mail.a")
-        let sessions = (0..<4).compactMap { _ in harness.beginBackup("mail", at: 0)?.session }
-        #expect(sessions.count == 4)
-        for session in sessions { harness.administer(at: 0, .readBackup(session)) }
-        #expect(largeBlocks(harness) == 3)
-    }
-
     private func largeBlocks(_ harness: NodeHarness) -> Int {
         harness.machines[0].outcomes.count {
             guard case .block(_, let bytes, _) = $0 else { return false }

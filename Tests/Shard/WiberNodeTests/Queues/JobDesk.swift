@@ -11,22 +11,87 @@ struct JobDesk {
     private let entry: Int
     private let publisher: TestClient
 
-    /// With three nodes, each topic of the queue has another leader, and node 0 leads `mail`.
-    init(nodes: Int = 1, _ settings: [String: String] = [:]) {
+    /// Node 0 leads the queue, and the last node gets all requests.
+    init(
+        nodes: Int = 1,
+        _ settings: [String: String] = [:],
+        options change: (inout NodeHarness.Options) -> Void = { _ in }
+    ) {
+        var options = NodeHarness.Options()
+        options.nodes = nodes
+        change(&options)
+        let harness = NodeHarness(options)
+        #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
         let defaults = ["key": "subject:2", "retry": "1h..2h", "replicas": "\(nodes)"]
-        let harness = NodeHarness.queue(nodes: nodes, defaults.merging(settings) { $1 })
-        for (index, topic) in ["mail", "DELAYED_mail", "DEAD_mail"].prefix(nodes).enumerated()
-        where harness.leader(topic) != index {
-            _ = harness.administer(
-                at: 0,
-                .transfer(topic: topic, node: harness.machines[index].name)
-            )
-            #expect(harness.run { harness.leader(topic) == index })
-        }
+        harness.addQueue("mail", defaults.merging(settings) { $1 })
+        self.init(harness)
+        lead(on: 0)
+    }
+
+    /// Connects to a cluster that has the queue, which is also needed after a restart.
+    init(_ harness: NodeHarness) {
+        let nodes = harness.machines.count
         self.harness = harness
         entry = nodes - 1
         worker = Worker(harness, on: nodes - 1)
         publisher = harness.natsClient(nodes - 1)
+    }
+
+    func lead(on node: Int) {
+        guard harness.leader("mail") != node else { return }
+        harness.administer(at: 0, .transfer(topic: "mail", node: harness.machines[node].name))
+        #expect(harness.run { harness.leader("mail") == node })
+    }
+
+    /// Cuts the power of all nodes, starts them again, and returns a new desk.
+    func restarted() -> JobDesk {
+        for node in harness.machines.indices { harness.cutPower(node) }
+        for node in harness.machines.indices { harness.start(node) }
+        #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
+        #expect(harness.run { harness.isSettled("mail") })
+        return JobDesk(harness)
+    }
+
+    /// Publishes a job with a payload, and returns the acknowledgement.
+    func publish(_ payload: String, key: String = "acme", _ headers: String...) -> String {
+        let count = publisher.messages.count
+        harness.send(publisher, Array(frame(payload, key: key, headers).utf8))
+        #expect(harness.run { publisher.messages.count > count })
+        return publisher.replies.last ?? ""
+    }
+
+    /// Publishes many jobs without IDs at once.
+    func add(count: Int, key: String = "acme", payload: String = "x", _ header: String = "A: b") {
+        for start in stride(from: 0, to: count, by: 500) {
+            let size = min(500, count - start)
+            let expected = publisher.messages.count + size
+            let burst = String(repeating: frame(payload, key: key, [header]), count: size)
+            harness.send(publisher, Array(burst.utf8))
+            #expect(harness.run { publisher.messages.count == expected })
+        }
+        #expect(publisher.replies.last?.contains("error") == false)
+    }
+
+    private func frame(_ payload: String, key: String, _ headers: [String]) -> String {
+        let block = "NATS/1.0\r\n" + headers.map { $0 + "\r\n" }.joined() + "\r\n"
+        let sizes = "\(block.utf8.count) \(block.utf8.count + payload.utf8.count)"
+        return "HPUB mail.\(key).send ack.\(publisher.name) \(sizes)\r\n\(block)\(payload)\r\n"
+    }
+
+    func addSchedule(_ name: String = "nightly", cron: String = "@yearly") {
+        let settings = #"{"cron":"\#(cron)","subject":"mail.acme.report"}"#
+        #expect(ask(ScheduleInfo.table, "SCHEDULE.CREATE.mail.\(name)", settings) != nil)
+    }
+
+    /// Pulls a number of jobs, and gives each the verdict.
+    func work(_ count: Int, _ verdict: String = "+ACK") {
+        let worker = Worker(harness, on: entry)
+        worker.send(worker.request("$JS.API.CONSUMER.MSG.NEXT.mail.workers", "\(count)"))
+        #expect(worker.waitForMessages(count))
+        let length = verdict.utf8.count
+        worker.send(worker.ackSubjects.map { "PUB \($0) \(length)\r\n\(verdict)\r\n" }.joined())
+        harness.run(for: .milliseconds(500))
+        harness.disconnect(worker.client)
     }
 
     func add(_ id: String, key: String = "acme", delay: String? = nil) {
@@ -84,6 +149,19 @@ struct JobDesk {
     func job(_ verb: String, _ id: String, key: String = "acme") -> JobStatus? {
         ask(JobStatus.table, "JOB.\(verb).mail.\(key)", #"{"id":"\#(id)"}"#)
     }
+
+    /// The numbers of jobs by state, without the states that have none.
+    var counts: [JobState: UInt64] {
+        guard let jobs = ask(QueueInfo.table, "QUEUE.INFO.mail")?.jobs else { return [.unknown: 1] }
+        let all: [JobState: UInt64] = [
+            .delayed: jobs.delayed, .waiting: jobs.waiting, .running: jobs.running,
+            .retrying: jobs.retrying, .dead: jobs.dead,
+        ]
+        return all.filter { $0.value > 0 }
+    }
+
+    /// The number of messages in the queue's stream.
+    var messageCount: UInt64? { text("STREAM.INFO.mail").number(of: "messages") }
 
     func state(_ id: String, key: String = "acme") -> JobState? { job("INFO", id, key: key)?.state }
 }

@@ -1,4 +1,5 @@
 import Testing
+import WiberBase
 import WiberJetStream
 
 @Suite("Listing, counting and purging jobs")
@@ -35,6 +36,30 @@ struct JobListTests {
             #expect(second.next == 0)
             #expect(ofKey == second)
         }
+    }
+
+    @Test(arguments: [JobState.delayed, .waiting, .dead])
+    func `a list of one key costs the same beside the jobs of other keys`(state: JobState) {
+        let desk = JobDesk()
+        desk.add("a", in: state)
+        func cost() -> Int {
+            desk.harness.run(for: .seconds(3))
+            let query = #"{"state":"\#(state.rawValue)"}"#
+            let count = desk.worker.client.messages.count
+            desk.worker.send(desk.worker.request("$JS.API.JOB.LIST.mail.acme", query))
+            let work = desk.harness.work { desk.worker.client.messages.count > count }
+            let page = try? JobPage.table.decode(
+                Array((desk.worker.client.replies.last ?? "").utf8)
+            )
+            #expect(page?.jobs.map(\.id) == ["a"])
+            return work.total
+        }
+        let alone = cost()
+        for number in 1...300 {
+            desk.add(count: 5, key: "k\(number)", state == .delayed ? "Wiber-Delay: 1h" : "A: b")
+        }
+        if state == .dead { desk.work(1_500, "+TERM") }
+        #expect(cost() < 3 * alone)
     }
 
     @Test func `a purge takes all jobs of a key, or of the queue`() throws {

@@ -97,7 +97,7 @@ struct JobRequestTests {
 
             desk.add("back\(step)", in: .dead)
             let redrive = #"{"stream_name":"mail","consumer_name":"workers"}"#
-            desk.worker.send(desk.worker.request("$JS.API.STREAM.REDRIVE.DEAD_mail", redrive))
+            desk.worker.send(desk.worker.request("$JS.API.STREAM.REDRIVE.mail", redrive))
             desk.harness.run(for: .milliseconds(step))
             #expect(desk.job("CANCEL", "back\(step)")?.state == .canceled)
         }
@@ -106,30 +106,25 @@ struct JobRequestTests {
     }
 
     @Test(arguments: [("QUEUE.PURGE.mail.acme", ""), ("JOB.CANCEL.mail.acme", #"{"id":"a"}"#)])
-    func `an interrupted redrive does not bring a removed job back`(subject: String, json: String) {
+    func `a stalled redrive does not bring a removed job back`(subject: String, json: String) {
         let desk = JobDesk(nodes: 3)
         let harness = desk.harness
-        // With the first redrive, the leader of the dead letters learns the queue's epoch.
         desk.add("a", in: .dead)
-        #expect(desk.job("RETRY", "a")?.state == .waiting)
-        #expect(desk.pull())
-        desk.answer("+TERM")
-
-        // The cut holds the copy back, and is too short to close the connection.
-        harness.cut(0, 2)
+        // The cut keeps the move from being committed, and is too short to close the connections.
+        let local = Worker(harness, on: 0)
+        harness.run(for: .milliseconds(20))
+        harness.isolate(0)
         let redrive = #"{"stream_name":"mail","consumer_name":"workers"}"#
-        desk.worker.send(desk.worker.request("$JS.API.STREAM.REDRIVE.DEAD_mail", redrive))
+        local.send(local.request("$JS.API.STREAM.REDRIVE.mail", redrive))
         harness.run(for: .milliseconds(20))
-        _ = harness.administer(at: 2, .transfer(topic: "DEAD_mail", node: "n2"))
-        #expect(harness.run { harness.leader("DEAD_mail") == 1 })
+        local.send(local.request("$JS.API." + subject, json))
         harness.run(for: .milliseconds(20))
-        _ = harness.administer(at: 0, .jetStream(subject: subject, payload: Array(json.utf8)))
         harness.heal()
         harness.run(for: .seconds(2))
         #expect(desk.ask(QueueInfo.table, "QUEUE.INFO.mail")?.jobs == JobCounts())
     }
 
-    @Test func `a job that is on its way to the dead letters has its reason, and can be retried`() {
+    @Test func `a job that is about to die has its reason, and can be retried`() {
         let desk = JobDesk(nodes: 3)
         for step in UInt64(0)..<4 {
             desk.add("a\(step)", in: .running)
@@ -182,7 +177,7 @@ struct JobRequestTests {
         #expect(harness.call(bob, "JOB.LIST.mail.acme").contains(#""jobs":[]"#))
     }
 
-    @Test func `a denied subject hides the errors and the dead letters of its jobs`() {
+    @Test func `a denied subject hides the errors of its jobs`() {
         let desk = JobDesk()
         let harness = desk.harness
         desk.add("a", key: "other", in: .dead)
@@ -198,10 +193,35 @@ struct JobRequestTests {
         #expect(desk.text("CONSUMER.UNACKED.mail.workers", details).contains("boom"))
         for (subject, payload) in [
             ("CONSUMER.UNACKED.mail.workers", details), ("SCHEDULE.LIST.mail", ""),
-            ("STREAM.MSG.GET.DEAD_mail", #"{"seq":1}"#),
         ] {
             #expect(harness.call(bob, subject, payload).contains(#""code":403"#), "\(subject)")
         }
+    }
+
+    @Test func `a denied subject hides the delayed and the dead form of its jobs`() {
+        let desk = JobDesk(["dedup_window": "1s"])
+        let harness = desk.harness
+        desk.add("later", key: "other", in: .delayed)
+        desk.add("dead", key: "other", in: .dead)
+        desk.add("mine", in: .delayed)
+        let gets = [#"{"seq":1}"#, #"{"seq":3}"#, #"{"last_by_subj":"$JOB.dead.other"}"#]
+        for get in gets { #expect(desk.text("STREAM.MSG.GET.mail", get).contains("$JOB.")) }
+        harness.restrict(Permissions(subscribe: .allowing(denying: "mail.other.>")))
+        let bob = harness.logIn("bob")
+        for get in gets {
+            #expect(
+                harness.call(bob, "STREAM.MSG.GET.mail", get).contains(#""code":403"#),
+                "\(get)"
+            )
+        }
+        for verb in ["GET", "ERASE", "RETRY"] {
+            let response = harness.call(bob, "JOB.\(verb).mail.other", #"{"id":"dead"}"#)
+            #expect(response.contains(#""code":403"#), "\(verb)")
+        }
+        #expect(harness.call(bob, "JOB.CANCEL.mail", #"{"all":true}"#).contains(#""code":403"#))
+        #expect(
+            harness.call(bob, "JOB.GET.mail.acme", #"{"id":"mine"}"#).contains("mail.acme.send")
+        )
     }
 
     @Test func `an invalid request gets its reason`() {
@@ -212,7 +232,6 @@ struct JobRequestTests {
         let cases = [
             ("JOB.INFO.none", id, "stream not found"),
             ("JOB.INFO.S", id, "not a job queue"),
-            ("JOB.INFO.DEAD_mail", #"{"action":"purge"}"#, "not a job queue"),
             ("JOB.INFO.mail", id, "Add the key"),
             ("JOB.INFO.plain.acme", id, "Omit the key"),
             ("JOB.INFO.mail.acme", "{}", "Invalid job ID"),
@@ -220,6 +239,16 @@ struct JobRequestTests {
             ("JOB.LIST.mail.acme.x", "", "Invalid key"),
             ("JOB.LIST.mail", #"{"state":"done"}"#, "A list needs"),
             ("QUEUE.PURGE.mail", #"{"key":"acme"}"#, "empty request"),
+            ("JOB.RESCHEDULE.mail.acme", id, "Invalid delay"),
+            ("JOB.RESCHEDULE.mail.acme", #"{"id":"a","delay":"soon"}"#, "Invalid delay"),
+            ("JOB.RETRY.mail.acme", #"{"id":"a","delay":"1h"}"#, "Only JOB.RESCHEDULE"),
+            ("JOB.CANCEL.mail.acme", #"{"id":"a","all":true}"#, "has no field 'id'"),
+            ("JOB.CANCEL.mail", #"{"state":"dead","all":true}"#, "either state or all"),
+            ("JOB.ERASE.mail", #"{"all":true}"#, "Only a cancel or a retry"),
+            ("JOB.CANCEL.mail", #"{"state":"done"}"#, "Invalid state"),
+            ("JOB.RETRY.mail", #"{"state":"running"}"#, "Invalid state"),
+            ("JOB.CANCEL.mail", "{}", "Add the key"),
+            ("STREAM.REDRIVE.mail", #"{"stream_name":"S","consumer_name":"c"}"#, "own consumer"),
         ]
         for (subject, payload, reason) in cases {
             #expect(desk.text(subject, payload).contains(reason), "\(subject)")

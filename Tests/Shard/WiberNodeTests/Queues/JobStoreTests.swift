@@ -18,15 +18,14 @@ struct JobStoreTests {
     private func find(
         _ id: String,
         key: String = "acme",
-        in topic: String = "mail",
         _ harness: NodeHarness
     ) throws -> JobStore.Found {
-        #expect(harness.run { harness.leader(topic) != nil })
-        let leader = try #require(harness.leader(topic))
+        #expect(harness.run { harness.leader("mail") != nil })
+        let leader = try #require(harness.leader("mail"))
         let core = try #require(harness.machines[leader].core)
-        let slot = try #require(core.groups.slotOfName[TopicName(qualified: topic)])
+        let slot = try #require(core.groups.slotOfName[TopicName(qualified: "mail")])
         var found: JobStore.Found?
-        core.broker.jobStore.find(JobIdentity(key: key.utf8, id: id.utf8), slot) { found = $0 }
+        core.broker.jobs.store.find(JobIdentity(key: key.utf8, id: id.utf8), slot) { found = $0 }
         _ = harness.run { found != nil }
         return try #require(found)
     }
@@ -60,6 +59,7 @@ struct JobStoreTests {
             "Nats-Msg-Id: @1", "Wiber-Job-Id: x", "wiber-job-id: x", "Wiber-Replaces: 1",
             "Wiber-Dead-Detail: x", "Wiber-Delay-Id: 1", "Nats-Expected-Last-Msg-Id: x",
             "Nats-Expected-Last-Subject-Sequence: 0", "Nats-Rollup: sub", "Wiber-Schedule: x",
+            "Wiber-Job-Subject: mail.zeta",
         ]
         for header in headers {
             for other in ["Region: eu", "Wiber-Delay: 1h"] {
@@ -79,9 +79,9 @@ struct JobStoreTests {
         for node in 0..<3 {
             let client = harness.natsClient(node)
             let delayed = harness.publish(client, "mail.a", "Wiber-Delay: 1h")
-            #expect(delayed == #"{"stream":"DELAYED_mail","seq":\#(node + 1)}"#)
+            #expect(delayed == #"{"stream":"mail","seq":\#(2 * node + 1)}"#)
             let urgent = harness.publish(client, "mail.a", "Wiber-Priority: high")
-            #expect(urgent == #"{"stream":"mail","seq":\#(node + 1)}"#)
+            #expect(urgent == #"{"stream":"mail","seq":\#(2 * node + 2)}"#)
         }
         let stamped = harness.publish(harness.natsClient(0), "mail.a", "Wiber-Lamport: 0")
         #expect(stamped.contains(#""hlc":"#))
@@ -128,23 +128,19 @@ struct JobStoreTests {
     @Test func `a job keeps its ID through every move, and only an ack makes it done`() throws {
         let harness = NodeHarness.queue(nodes: 1, Self.keyed)
         let reply = harness.publish(harness.natsClient(0), "mail.acme", "Wiber-Delay: 2s")
-        #expect(reply.contains(#""stream":"DELAYED_mail","seq":1"#))
-        #expect(try find("@d1", in: "DELAYED_mail", harness).sequences.count == 1)
+        #expect(reply.contains(#""stream":"mail","seq":1"#))
+        #expect(try find("@1", harness).sequences == [Sequence(1)])
         harness.run(for: .seconds(3))
-        #expect(try find("@d1", harness).sequences.count == 1)
-        #expect(try find("@d1", key: "zeta", harness).sequences.isEmpty)
+        #expect(try find("@1", harness).sequences == [Sequence(2)])
+        #expect(try find("@1", key: "zeta", harness).sequences.isEmpty)
         work(1, "+TERM", harness)
         harness.run(for: .seconds(3))
-        #expect(try find("@d1", in: "DEAD_mail", harness).sequences.count == 1)
-        #expect(try find("@d1", in: "DELAYED_mail", harness).trace == nil)
-        #expect(try find("@d1", harness).sequences.isEmpty)
-        #expect(try find("@d1", harness).trace == nil)
-        _ = harness.streams(
-            "REDRIVE.DEAD_mail",
-            #"{"stream_name":"mail","consumer_name":"workers"}"#
-        )
+        #expect(try find("@1", harness).sequences == [Sequence(3)])
+        #expect(try find("@1", harness).trace == nil)
+        _ = harness.streams("REDRIVE.mail", #"{"stream_name":"mail","consumer_name":"workers"}"#)
+        #expect(try find("@1", harness).sequences == [Sequence(4)])
         work(1, "+ACK", harness)
-        #expect(try find("@d1", harness).trace?.outcome == .done)
+        #expect(try find("@1", harness).trace?.outcome == .done)
     }
 
     @Test func `an outcome is no lost message, and is in a backup and on the next leader`() throws {
@@ -214,43 +210,58 @@ struct JobStoreTests {
             }
             #expect(harness.streams("INFO.mail").number(of: "num_subjects") == 1)
             let late = harness.natsClient(0)
-            let twin = harness.publish(late, "mail.acme", "Nats-Msg-Id: 1", "Wiber-Delay: 1h")
-            #expect(twin.contains("sent without a delay"))
+            let again = harness.publish(late, "mail.acme", "Nats-Msg-Id: 1", "Wiber-Delay: 1h")
+            #expect(again.contains(#""seq":1,"duplicate":true"#))
         }
     }
 
-    @Test func `an ID is refused if it was sent with the other kind of publish`() {
-        let desk = JobDesk(nodes: 3, ["dedup_window": "20s"])
+    @Test(arguments: [["A: b", "Wiber-Delay: 1h"], ["Wiber-Delay: 1h", "A: b"]])
+    func `one ID with and without a delay gives one job`(headers: [String]) {
+        let desk = JobDesk(nodes: 3)
         let harness = desk.harness
-        let client = harness.natsClient(2)
-        desk.add("now", in: .done)
-        desk.add("later", in: .delayed)
-        harness.run(for: .milliseconds(100))
-        let delayed = harness.publish(client, "mail.acme", "Nats-Msg-Id: now", "Wiber-Delay: 1h")
-        #expect(delayed.contains("sent without a delay"))
-        #expect(harness.publish(client, "mail.acme", "Nats-Msg-Id: later").contains("with a delay"))
-        desk.add("later", key: "zeta")
-        desk.add("now")
-        harness.run(for: .seconds(21))
-        desk.add("later")
+        let clients = [harness.natsClient(1), harness.natsClient(2)]
+        for number in 1...20 {
+            for (client, header) in zip(clients, headers) {
+                harness.begin(client, "mail.acme", ["Nats-Msg-Id: \(number)", header])
+            }
+        }
+        #expect(harness.run { clients.allSatisfy { $0.messages.count == 20 } })
+        let replies = clients[0].replies + clients[1].replies
+        #expect(replies.count { $0.contains(#""duplicate":true"#) } == 20)
+        #expect(desk.counts.values.reduce(0, +) == 20)
+    }
+
+    @Test func `an ID is a duplicate in every state, until its window ends`() {
+        let desk = JobDesk(["dedup_window": "30s"])
+        let states: [JobState] = [.done, .dead, .canceled, .delayed, .waiting]
+        for state in states { desk.add(state.rawValue, in: state) }
+        for state in states {
+            for header in ["A: b", "Wiber-Delay: 1h"] {
+                let reply = desk.publish("x", "Nats-Msg-Id: \(state.rawValue)", header)
+                #expect(reply.contains(#""duplicate":true"#), "\(state)")
+            }
+        }
+        #expect(!desk.publish("x", key: "zeta", "Nats-Msg-Id: delayed").contains("duplicate"))
+        desk.harness.run(for: .seconds(31))
+        #expect(!desk.publish("x", "Nats-Msg-Id: delayed").contains("duplicate"))
     }
 
     @Test func `a priority that would have no effect is refused`() {
         let harness = JobDesk(nodes: 3).harness
         let client = harness.natsClient(2)
         harness.run(for: .milliseconds(500))
-        for other in ["Region: eu", "Wiber-Delay: 1h"] {
+        for (other, sequence) in [("Region: eu", UInt64(1)), ("Wiber-Delay: 1h", 2)] {
             let urgent = harness.publish(client, "mail.acme", "Wiber-Priority: high", other)
             #expect(urgent.contains("--message-priorities"))
             let normal = harness.publish(client, "mail.acme", "Wiber-Priority: normal", other)
-            #expect(normal.number(of: "seq") == 1)
+            #expect(normal.number(of: "seq") == sequence)
         }
     }
 
     @Test func `a recovery keeps the IDs and the outcomes of finished jobs`() throws {
         let desk = JobDesk()
         let harness = desk.harness
-        let states: [JobState] = [.done, .retrying, .canceled, .waiting]
+        let states: [JobState] = [.done, .retrying, .dead, .canceled, .delayed, .waiting]
         for state in states { desk.add(state.rawValue, in: state) }
         try harness.recover(0)
         harness.start(0)

@@ -1,5 +1,4 @@
 import Testing
-import WiberBase
 import WiberJetStream
 import WiberShardContext
 
@@ -13,7 +12,7 @@ extension NodeHarness {
         return harness
     }
 
-    /// Creates a queue, and waits until its three topics have leaders.
+    /// Creates a queue, and waits until it has a leader.
     func addQueue(
         _ name: String = "mail",
         _ settings: [String: String] = [:],
@@ -27,10 +26,7 @@ extension NodeHarness {
         } catch {
             Issue.record(error)
         }
-        for part in JobQueue.Part.allCases {
-            let hasSettled = run { self.isSettled(part.topic(of: ByteString(name)).text) }
-            #expect(hasSettled)
-        }
+        #expect(run { self.isSettled(name) })
     }
 
     /// Sends one request of a plan.

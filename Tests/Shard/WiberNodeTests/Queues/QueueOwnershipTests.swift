@@ -4,10 +4,8 @@ import WiberBase
 import WiberJetStream
 import WiberShardContext
 
-@Suite("The creation and the parts of a job queue")
+@Suite("The creation and the settings of a job queue")
 struct QueueOwnershipTests {
-    private static let parts = ["DELAYED_mail", "DEAD_mail"]
-
     private func consumers(_ harness: NodeHarness, _ subject: String, _ body: String = "") -> String
     {
         let command = AdminCommand.jetStream(
@@ -32,17 +30,13 @@ struct QueueOwnershipTests {
         )
     }
 
-    @Test(arguments: [false, true])
-    func `a new queue adopts no part of an interrupted restore`(isFinished: Bool) throws {
-        let blocks = NodeHarness.queue().backUp("DEAD_mail", at: 0)
-        let harness = NodeHarness.stream()
-        if isFinished {
-            try harness.restore(blocks, as: "DEAD_mail", at: 0)
-        } else {
-            #expect(try harness.beginRestore(blocks, as: "DEAD_mail", at: 0) == .done)
-        }
-        let request = try QueuePlan("mail").requests[0]
-        #expect(harness.response(to: request).contains("DEAD_mail is a part of an earlier queue"))
+    @Test func `a new queue does not adopt the delay queue of an earlier topic`() throws {
+        let origin = NodeHarness.stream()
+        _ = origin.publish(origin.natsClient(0), "s.a", "Wiber-Delay: 1h")
+        let harness = NodeHarness.queue()
+        try harness.restore(origin.backUp("DELAYED_S", at: 0), as: "DELAYED_S", at: 0)
+        let response = harness.response(to: try QueuePlan("S").requests[0])
+        #expect(response.contains("delayed messages of an earlier topic"), "\(response)")
     }
 
     @Test func `adding an inert queue again says how to use it`() throws {
@@ -118,55 +112,42 @@ struct QueueOwnershipTests {
             (declare(harness, config: #","max_deliver":20,"ack_wait":5"#), "consumer: ack_wait."),
             (declare(harness, beside: #","action":"update""#), "wiber queue edit"),
             (declare(harness, beside: #","action":"create","wiber_deliberate":true"#), "10148"),
-            (declare(harness, config: #","metadata":{"wiber.dlq":"x"}"#), "DEAD_mail"),
+            (declare(harness, config: #","metadata":{"wiber.dlq":"x"}"#), "wiber queue edit"),
             (consumers(harness, "DELETE.mail.workers"), "cannot be deleted"),
             (consumers(harness, "RESET.mail.workers"), "or reset"),
             (
                 harness.streams("CREATE.mail", #"{"name":"mail","subjects":["x"]}"#),
                 "these subjects"
             ),
-            (harness.streams("UPDATE.DEAD_mail", #"{"name":"DEAD_mail"}"#), "wiber queue edit"),
-            (harness.streams("DELETE.DEAD_mail"), "wiber queue rm"),
-            (harness.streams("DELETE.DELAYED_mail"), "wiber queue rm"),
         ]
         for (reply, words) in refusals { #expect(reply.contains(words), "\(reply)") }
     }
 
-    @Test func `a refused removal of a node names the queue, and not a part`() {
-        let harness = NodeHarness.queue(nodes: 3, ["replicas": "3"])
-        let refusal = harness.administer(at: 1, .removeNode("n3"))?.refusal ?? ""
-        #expect(refusal.contains("`wiber topic replicas mail 2`"))
-    }
-
-    @Test func `the parts follow an edit, and are deleted with the queue`() throws {
-        let harness = NodeHarness.queue(nodes: 3, ["replicas": "1"])
-        for request in try QueuePlan("mail", ["replicas": "3", "dead_max_age": "2h"]).updates {
-            #expect(harness.response(to: request).contains(#""config":"#))
+    @Test func `a queue is one topic, which has all its jobs on its own nodes`() throws {
+        let desk = JobDesk(.queue(nodes: 3, ["key": "subject:2", "replicas": "1"]))
+        let harness = desk.harness
+        for state in [JobState.dead, .delayed] { desk.add(state.rawValue, in: state) }
+        desk.addSchedule()
+        #expect(harness.streams("NAMES").contains(#""streams":["mail"]"#))
+        let settings = ["key": "subject:2", "replicas": "3"]
+        #expect(harness.response(to: try QueuePlan("mail", settings).updates[0]).contains("config"))
+        #expect(harness.run { harness.replicas("mail").count == 3 && harness.isSettled("mail") })
+        for node in 0..<3 {
+            desk.lead(on: node)
+            #expect(desk.counts == [.dead: 1, .delayed: 1])
         }
-        for part in Self.parts {
-            #expect(harness.run { harness.isSettled(part) })
-            #expect(harness.streams("INFO.\(part)").number(of: "num_replicas") == 3)
-        }
-        #expect(harness.streams("INFO.DEAD_mail").number(of: "max_age") == 7_200_000_000_000)
         #expect(harness.streams("DELETE.mail").contains(#""success":true"#))
-        for part in Self.parts { #expect(harness.streams("INFO.\(part)").contains("not found")) }
+        #expect(harness.streams("NAMES").number(of: "total") == 0)
     }
 
     @Test func `a queue takes over no topic, and keeps its key`() throws {
         let harness = NodeHarness.queue()
-        _ = harness.streams("CREATE.DEAD_sms", #"{"name":"DEAD_sms"}"#)
         _ = harness.streams("CREATE.old", #"{"name":"old","retention":"workqueue"}"#)
         let refusals: [(request: QueuePlan.Request, words: String)] = [
-            (try QueuePlan("sms").requests[0], "DEAD_sms"),
             (try QueuePlan("old").requests[0], "cannot become"),
             (try QueuePlan("old").updates[0], "cannot become"),
             (try QueuePlan("mail", ["key": "subject:2"]).updates[0], "cannot be changed"),
         ]
         for (request, words) in refusals { #expect(harness.response(to: request).contains(words)) }
-    }
-
-    @Test func `a new queue has its delayed jobs on its own nodes`() {
-        let harness = NodeHarness.queue(nodes: 3, ["replicas": "1"])
-        #expect(harness.leader("DELAYED_mail") == harness.leader("mail"))
     }
 }

@@ -104,6 +104,12 @@ struct CopyErasureTests {
         #expect(count("S", harness) == 1 && count("D", harness) == 1)
     }
 
+    @Test(arguments: ["S", "D"])
+    func `an erasure warns about the error that a worker has reported`(topic: String) {
+        let harness = withLetters(answer: "+TERM invalid card")
+        #expect(warning(erase(2, in: topic, harness)).contains("worker's error"))
+    }
+
     @Test func `an erasure spares the letter of another message with the same payload`() {
         let harness = withLetters(first: Self.secret)
         #expect(erase(2, in: "S", harness) == .done)
@@ -123,6 +129,28 @@ struct CopyErasureTests {
         expectErased(harness)
     }
 
+    @Test func `an erasure finds a second letter after a restore has swapped the groups`() throws {
+        let old = NodeHarness.stream()
+        old.stream("D", #""num_replicas":1"#)
+        old.store(letters: "abc")
+        publish(Self.secret, to: old)
+        let settings = #""deliver_policy":"last","metadata":{"wiber.dlq":"D"}"#
+        for (earlier, name) in ["billing", "shipping"].enumerated() {
+            old.addConsumer(name, more: settings)
+            let worker = Worker(old, on: 0)
+            worker.pull("1", from: name)
+            try #require(worker.waitForMessages(1))
+            worker.send("PUB \(worker.ackSubjects[0]) 5\r\n+TERM\r\n")
+            #expect(old.run { count("D", old) == UInt64(earlier + 1) })
+        }
+        let harness = NodeHarness(nodes: 1)
+        #expect(harness.becomesReady(0))
+        for name in ["D", "S"] { try harness.restore(old.backUp(name, at: 0), as: name, at: 0) }
+        #expect(erase(1, in: "D", harness) == .done)
+        expectErased(harness)
+        #expect(count("S", harness) == 3 && count("D", harness) == 0)
+    }
+
     @Test(arguments: ["S", "D"])
     func `an erasure reaches an original that a work queue has deleted`(topic: String) {
         let harness = withLetters(source: #""retention":"workqueue""#)
@@ -139,7 +167,8 @@ struct CopyErasureTests {
         let response = harness.streams("REDRIVE.D", #"{"stream_name":"S","consumer_name":"C"}"#)
         #expect(response.number(of: "redriven") == 2)
         terminateTwo(harness)
-        #expect(erase(sequence, in: topic, harness) == .done)
+        // A redrive drops the facts of the first death, which may have included an error.
+        #expect(warning(erase(sequence, in: topic, harness)).hasPrefix("The text of a worker's"))
         expectErased(harness)
         #expect(count("S", harness) == 2 && count("D", harness) == 1)
     }
@@ -214,6 +243,16 @@ struct CopyErasureTests {
         #expect(count("$MQTT_rmsgs", harness) == 1)
     }
 
+    @Test func `an erasure reaches a topic that no longer captures the MQTT publish's subject`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        harness.stream("S", #""subjects":["s.>"]"#)
+        harness.device("device").publish("s/a", Self.secret, retain: true)
+        #expect(harness.run { count("S", harness) == 1 && count("$MQTT_rmsgs", harness) == 1 })
+        harness.stream("S", #""subjects":["other.>"]"#, verb: "UPDATE")
+        #expect(erase(1, in: "$MQTT_rmsgs", harness) == .done)
+        expectErased(harness)
+    }
+
     // MARK: Helpers
 
     /// Returns nodes where the secret is message 2 of `S`, which n1 leads, and letter 2 of `D`.
@@ -223,7 +262,8 @@ struct CopyErasureTests {
         nodes: Int = 1,
         first: String = "other",
         source: String = "",
-        target: String = ""
+        target: String = "",
+        answer: String = "+TERM"
     ) -> NodeHarness {
         let harness = NodeHarness.stream(nodes: nodes, replicas: nodes, source)
         harness.stream("D", #""num_replicas":\#(nodes)\#(target)"#)
@@ -234,17 +274,17 @@ struct CopyErasureTests {
         }
         #expect(!harness.addConsumer(more: #""metadata":{"wiber.dlq":"D"}"#).contains("err_code"))
         for payload in [first, Self.secret] { publish(payload, "Region: eu", to: harness) }
-        terminateTwo(harness)
+        terminateTwo(harness, with: answer)
         return harness
     }
 
     /// Makes dead letters of the next two messages, in order, while `D` is empty.
-    private func terminateTwo(_ harness: NodeHarness) {
+    private func terminateTwo(_ harness: NodeHarness, with answer: String = "+TERM") {
         let worker = Worker(harness, on: 0)
         worker.pull("2")
         #expect(worker.waitForMessages(2))
         for (earlier, subject) in worker.ackSubjects.enumerated() {
-            worker.send("PUB \(subject) 5\r\n+TERM\r\n")
+            worker.send("PUB \(subject) \(answer.utf8.count)\r\n\(answer)\r\n")
             #expect(harness.run { count("D", harness) == UInt64(earlier + 1) })
         }
         harness.run(for: .milliseconds(500))
@@ -302,15 +342,10 @@ struct CopyErasureTests {
 
     /// Returns the names of the nodes that have the secret in any file.
     private func holders(_ harness: NodeHarness) -> [String] {
-        let bytes = Array(Self.secret.utf8)
-        return harness.machines.filter { machine in
-            machine.disk.paths.contains { path in
-                let file = machine.disk.bytes(path)
-                return file.indices.contains {
-                    file[$0] == bytes[0] && file[$0...].starts(with: bytes)
-                }
-            }
-        }.map(\.name)
+        let files = harness.files(with: Self.secret)
+        return harness.machines.map(\.name).filter { name in
+            files.contains { $0.hasPrefix(name + "/") }
+        }
     }
 
     private func expectErased(_ harness: NodeHarness) {

@@ -2,11 +2,7 @@ import Testing
 import WiberAuth
 import WiberBase
 import WiberJetStream
-import WiberMeta
 import WiberShardContext
-
-@testable import WiberCluster
-@testable import WiberNode
 
 @Suite("Named schedules (decision 128)")
 struct NamedScheduleTests {
@@ -29,8 +25,9 @@ struct NamedScheduleTests {
         return try ScheduleInfo.table.decode(Array(response.utf8))
     }
 
-    private func count(_ harness: NodeHarness, _ topic: String = "mail") -> UInt64? {
-        harness.streams("INFO.\(topic)").number(of: "messages")
+    /// The number of jobs that the schedules have added.
+    private func count(_ harness: NodeHarness) -> UInt64? {
+        harness.consumerAPI("INFO.mail.workers").number(of: "num_pending")
     }
 
     private func seconds(_ time: Timestamp?) -> UInt64 { (time?.rawValue ?? 0) / 1_000_000_000 }
@@ -54,12 +51,11 @@ struct NamedScheduleTests {
         #expect(count(harness) == 3)
     }
 
-    @Test(arguments: ["mail", "DELAYED_mail"])
-    func `each time runs once or is missed, although a leader fails`(topic: String) throws {
+    @Test func `each time runs once or is missed, although a leader fails`() throws {
         let harness = NodeHarness.queue(nodes: 3)
         let first = try info(send(harness, "CREATE.mail.tick", settings("@every 1s")))
         harness.run(for: .seconds(2))
-        let leader = try #require(harness.leader(topic))
+        let leader = try #require(harness.leader("mail"))
         harness.cutPower(leader)
         harness.run(for: .seconds(8))
         harness.start(leader)
@@ -69,24 +65,25 @@ struct NamedScheduleTests {
         let times = seconds(last.lastRun) + 1 - seconds(first.nextRun)
         #expect(times >= 17)
         #expect(count(harness) == times - last.missedRuns)
-        #expect(count(harness, "DELAYED_mail") == 1)
+        #expect(harness.streams("INFO.mail").number(of: "messages") == times - last.missedRuns + 1)
     }
 
     @Test func `purges, deletions and replacements spare a schedule`() {
         let harness = NodeHarness.queue()
         send(harness, "CREATE.mail.nightly", settings("0 3 * * *"))
         let client = harness.natsClient(0)
-        _ = harness.publish(client, "mail.a.x", "Wiber-Delay: 1h")
+        _ = harness.publish(client, "mail.a.x")
         let replaced = harness.publish(client, "mail.a.x", "Wiber-Delay: 1h", "Wiber-Replaces: 1")
         #expect(replaced.contains("err_code"))
-        #expect(harness.streams("MSG.DELETE.DELAYED_mail", #"{"seq":1}"#).contains("err_code"))
-        #expect(harness.streams("PURGE.DELAYED_mail").number(of: "purged") == 1)
-        #expect(harness.administer(at: 0, .keep(topic: "DELAYED_mail", newest: 0)) == .done)
+        #expect(harness.streams("MSG.DELETE.mail", #"{"seq":1}"#).contains("wiber schedule rm"))
+        #expect(harness.streams("PURGE.mail").number(of: "purged") == 1)
+        #expect(harness.administer(at: 0, .keep(topic: "mail", newest: 0)) == .done)
         #expect(send(harness, "LIST.mail").contains("nightly"))
     }
 
     @Test func `a request that cannot work is refused with its reason`() {
         let harness = NodeHarness.queue(["key": "subject:2"])
+        _ = harness.configure("CREATE", #""max_msgs":-1"#)
         let large = String(repeating: "x", count: ScheduleRequest.payloadLengthMax + 1)
         let rows: [(String, String, String)] = [
             ("mail.a", settings("@daily", "other.a"), "Invalid subject"),
@@ -96,7 +93,8 @@ struct NamedScheduleTests {
             ("mail.a", #"{"cron":"@daily","subject":"mail.a","zone":"Mars"}"#, "time zone"),
             ("mail.a", #"{"cron":"@daily","subject":"mail.a","payload":"\#(large)"}"#, "too large"),
             ("mail.a:b", settings("@daily"), "Invalid schedule name"),
-            ("DELAYED_mail.a", settings("@daily"), "not a complete job queue"),
+            ("mail.a", settings("@daily", "$JOB.dead.a"), "Invalid subject"),
+            ("S.a", settings("@daily"), "job queue"),
         ]
         for (name, json, text) in rows {
             #expect(send(harness, "CREATE.\(name)", json).contains(text))
@@ -108,8 +106,8 @@ struct NamedScheduleTests {
         send(harness, "CREATE.mail.tick", settings("@every 1s"))
         harness.run(for: .seconds(6))
         let last = try info(send(harness, "PAUSE.mail.tick"))
-        #expect(count(harness) == 2)
-        #expect(last.missedRuns >= 3)
+        #expect(count(harness) == 3)
+        #expect(last.missedRuns >= 2)
     }
 
     @Test func `a list has pages in the order of the names`() throws {
@@ -177,83 +175,58 @@ struct NamedScheduleTests {
         #expect(response.contains("schedules in another account"), "\(response)")
     }
 
-    @Test(arguments: ["", "mail", "DELAYED_mail"])
-    func `a promotion keeps one schedule and one run, whichever topic is behind`(
+    @Test(arguments: ["", "mail"])
+    func `a promotion keeps one schedule and one run, even if the queue is behind`(
         stalled: String
     ) throws {
         let sites = LaggingStandby()
         let harness = sites.harness
-        try addQueue(harness, sites.primary)
+        try sites.addQueue()
         sites.publish("$JS.API.SCHEDULE.CREATE.mail.tick", settings("@every 30s"))
         sites.follow()
         sites.passesOutlines = false
         sites.stalled = stalled
-        #expect(harness.eventually(within: 31) { harness.messageCount("A/mail") == 1 })
+        #expect(harness.eventually(within: 31) { harness.messageCount("A/mail") == 2 })
         harness.run(for: .seconds(2))
         sites.promote()
-        #expect(sites.count("mail") == 1)
-        #expect(sites.count("DELAYED_mail") == 1)
-        #expect(harness.eventually(within: 31) { sites.count("mail") == 2 })
+        #expect(sites.queue?.jobs.waiting == 1)
+        #expect(sites.queue?.schedules == 1)
+        #expect(harness.eventually(within: 31) { sites.count("mail") == 3 })
     }
 
-    @Test func `a promotion without the queue keeps one schedule and one delayed job`() throws {
+    @Test func `a queue that a promotion has skipped runs no replaced schedule`() throws {
         let sites = LaggingStandby()
         let harness = sites.harness
-        try addQueue(harness, sites.primary)
-        sites.publish("$JS.API.SCHEDULE.CREATE.mail.tick", settings("@yearly"))
-        sites.publish("mail.a.x", header: "Wiber-Delay: 5s")
-        sites.follow()
-        sites.passesOutlines = false
-        sites.publish("$JS.API.SCHEDULE.PAUSE.mail.tick", "")
-        harness.run(for: .seconds(3))
-        harness.tenantRequest(sites.standby, "$JS.API.STREAM.DELETE.mail")
-        #expect(sites.count("mail") == nil)
-        #expect(sites.count("DELAYED_mail") ?? 0 > 2)
-        sites.promote()
-        #expect(sites.count("DELAYED_mail") == 2)
-    }
-
-    @Test func `a delay queue that a promotion has skipped runs no replaced schedule`() throws {
-        let sites = LaggingStandby()
-        let harness = sites.harness
-        try addQueue(harness, sites.primary)
+        try sites.addQueue()
         sites.publish("$JS.API.SCHEDULE.CREATE.mail.tick", settings("@every 10s"))
-        #expect(harness.eventually(within: 12) { harness.messageCount("A/mail") == 1 })
+        #expect(harness.eventually(within: 12) { harness.messageCount("A/mail") == 2 })
         sites.follow()
         sites.passesOutlines = false
         sites.publish("$JS.API.SCHEDULE.PAUSE.mail.tick", "")
         harness.run(for: .seconds(12))
-        #expect(sites.count("DELAYED_mail") == 2)
-        // The promotion ends in the next entry, before any repair.
-        let meta = try #require(harness.machines[0].core).cluster.meta
-        var role = meta.state.role(of: .tenant("B"))
-        try role.beginPromotion(isPlanned: true, isForced: true, at: .zero)
-        meta.propose(.failover(FailoverCommand(.setRole(role), in: .tenant("B"), after: role)))
-        role.version += 1
-        role.finishPromotion(skipping: 1)
-        meta.propose(.failover(FailoverCommand(.setRole(role), in: .tenant("B"), after: role)))
-        harness.run(for: .seconds(5))
-        #expect(sites.count("DELAYED_mail") == 1)
-        #expect(sites.count("mail") == 1)
+        #expect(sites.count("mail") == 3)
+        try sites.forcePromotion()
+        #expect(sites.queue?.schedules == 1)
+        #expect(sites.queue?.jobs.waiting == 1)
         harness.tenantRequest(sites.standby, "$JS.API.SCHEDULE.RESUME.mail.tick")
-        #expect(harness.eventually(within: 12) { sites.count("mail") == 2 })
+        #expect(harness.eventually(within: 12) { sites.count("mail") == 3 })
     }
 
     @Test func `a promotion in the middle of a catch-up keeps the schedule`() throws {
         let sites = LaggingStandby()
         let harness = sites.harness
-        try addQueue(harness, sites.primary)
+        try sites.addQueue()
         sites.publish("$JS.API.SCHEDULE.CREATE.mail.tick", settings("@every 1s"))
         sites.follow()
-        sites.slowed = "DELAYED_mail"
+        sites.slowed = "mail"
         let body = String(repeating: "x", count: 20_000)
         for _ in 0..<100 {
             sites.publish("mail.a.x", body, header: "Wiber-Delay: 1h")
             // After a purge, as after a minute, a part no longer has the replaced messages.
             harness.tenantRequest(
                 sites.primary,
-                "$JS.API.STREAM.PURGE.DELAYED_mail",
-                #"{"filter":"waiting.none"}"#
+                "$JS.API.STREAM.PURGE.mail",
+                #"{"filter":"mail.none"}"#
             )
             harness.run(for: .milliseconds(400))
         }

@@ -37,7 +37,7 @@ struct JobCheckTests {
 
     private func end(by request: JobRecord.Request) {
         job.willSend(request, world)
-        checker.removed(1, from: .jobs, world)
+        checker.removed(1, world)
         pass(milliseconds: 1)
     }
 
@@ -49,33 +49,51 @@ struct JobCheckTests {
     }
 
     @Test func `a job that vanishes is reported with its history`() {
-        checker.removed(1, from: .jobs, world)
+        checker.removed(1, world)
         #expect(failedCheck == JobChecker.check)
         #expect(world.checker.violation?.text.hasSuffix("1001 ms is ended at sequence 1") == true)
     }
 
-    @Test func `a move keeps a job, and only a retry brings a dead one back`() {
-        job.willSend(.terminate, world)
-        commit(.running(attempt: 1))
+    private func die() {
+        commit(.running(attempt: PlannedQueue.attemptsMax))
         commit(.dying)
-        checker.stored(job, as: .dead, at: 1, world)
-        checker.removed(1, from: .jobs, world)
-        #expect(failedCheck == nil)
-        checker.stored(job, as: .waiting, at: 2, world)
-        #expect(failedCheck == JobChecker.check)
+        checker.stored(job, as: .dead, at: 2, world)
+        checker.removed(1, world)
     }
 
     @Test(arguments: [false, true])
-    func `a late redrive may arrive until the reply to a cancel`(isAnswered: Bool) {
-        commit(.running(attempt: PlannedQueue.attemptsMax))
-        commit(.dying)
-        checker.stored(job, as: .dead, at: 1, world)
+    func `a move keeps a job, and only a retry brings a dead one back`(isRetried: Bool) {
+        die()
+        #expect(failedCheck == nil)
+        if isRetried { job.willSend(.retry, world) }
+        checker.stored(job, as: .waiting, at: 3, world)
+        #expect(failedCheck == (isRetried ? nil : JobChecker.check))
+    }
+
+    @Test func `a retry does not bring back a job whose dead form is deleted`() {
+        die()
         job.willSend(.retry, world)
         job.willSend(.cancel, world)
-        checker.removed(1, from: .dead, world)
-        if isAnswered { replies.canceled(job, status(.canceled), world) }
-        checker.stored(job, as: .waiting, at: 2, world)
-        #expect(failedCheck == (isAnswered ? JobReplyChecker.cancelCheck : nil))
+        checker.removed(2, world)
+        #expect(failedCheck == nil)
+        checker.stored(job, as: .waiting, at: 3, world)
+        #expect(failedCheck == JobChecker.check)
+    }
+
+    @Test(arguments: [500, 1_000] as [UInt64])
+    func `a dead job is deleted only at its age limit`(milliseconds: UInt64) {
+        die()
+        job.expiresAt = world.now + 1_000_000_000
+        pass(milliseconds: milliseconds)
+        checker.removed(2, world)
+        #expect(failedCheck == (milliseconds < 1_000 ? JobChecker.check : nil))
+    }
+
+    @Test func `a retry of all dead jobs must not skip one`() {
+        die()
+        pass(milliseconds: 1)
+        replies.changed(checker.willSend(.retry, for: "a", world), in: .dead, world)
+        #expect(failedCheck == JobReplyChecker.cancelCheck)
     }
 
     @Test func `a status may be as old as its request, and no older`() {
@@ -112,8 +130,8 @@ struct JobCheckTests {
     }
 
     @Test func `a purge must remove the delayed jobs of its key`() {
-        checker.stored(checker.add(tenant: "b", id: "j1", world), as: .delayed, at: 1, world)
-        replies.purged(checker.willPurge("b", world), world)
+        checker.stored(checker.add(tenant: "b", id: "j1", world), as: .delayed, at: 2, world)
+        replies.stopped(checker.willSend(.purge, for: "b", world), world)
         #expect(failedCheck == JobReplyChecker.cancelCheck)
     }
 

@@ -159,6 +159,7 @@ struct SimulationTests {
         #expect(counts.features.jobs.retries > 10)
         #expect(counts.features.jobs.redrives > 0)
         #expect(counts.features.jobs.scheduledRuns > 20)
+        #expect(counts.features.jobs.erasures > 0)
         #expect(counts.checkpoints > 0)
     }
 

@@ -47,7 +47,7 @@ struct FrozenMetaTests {
     private static var queue: TopicConfiguration {
         var sample = topic("t", [])
         sample.allowsRollup = true
-        sample.stream.queue = JobQueue(part: .dead, keyToken: 2)
+        sample.stream.queue = JobQueue(keyToken: 2)
         sample.stream.queue?.deadMaxAge = 7
         return sample
     }
@@ -175,7 +175,23 @@ struct FrozenMetaTests {
         } decode: {
             try MetaCommand.decodeSettings(of: &target, isNested: false, &$0)
         }
-        #expect(used == known)
+        #expect(used.union([Self.formerQueueTag]) == known)
+    }
+
+    /// The tag that only the backups of commit c7260db3 have.
+    private static let formerQueueTag: UInt8 = 139
+
+    @Test(arguments: [(1, "delayed"), (2, "jobs"), (3, "dead")] as [(UInt8, String)])
+    func `a part of a former queue becomes an ordinary topic`(number: UInt8, part: String) throws {
+        var sample = topic("t", [])
+        var bytes: [UInt8] = [1, 0, 0, 0, Self.formerQueueTag]
+        bytes.appendBlob([number, 2, 7, 0, 0, 0, 0, 0, 0, 0])
+        try bytes.withUnsafeBytes { bytes in
+            var reader = ByteReader(bytes)
+            try MetaCommand.decodeSettings(of: &sample, isNested: false, &reader)
+        }
+        #expect(sample.kind == .plain)
+        #expect(sample.stream.metadata[JobQueue.formerPartKey]?.text == part)
     }
 
     @Test func `each state and flag of a role has its recorded bytes`() throws {

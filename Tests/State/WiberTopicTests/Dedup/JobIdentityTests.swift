@@ -7,9 +7,9 @@ import WiberTopic
 struct JobIdentityTests {
     private let job = JobIdentity(key: "acme".utf8, id: "one".utf8)
 
-    private func settings(_ part: JobQueue.Part) -> TopicConfiguration {
+    private var settings: TopicConfiguration {
         var topic = TopicConfiguration(name: "mail", replicas: 1)
-        topic.stream.queue = JobQueue(part: part, keyToken: 2)
+        topic.stream.queue = JobQueue(keyToken: 2)
         return topic
     }
 
@@ -21,39 +21,33 @@ struct JobIdentityTests {
             body.subject = .init(rebasing: bytes.prefix(parts[0].count))
             body.headers = .init(rebasing: bytes.dropFirst(parts[0].count).prefix(parts[1].count))
             body.id = .init(rebasing: bytes.suffix(job.id.count))
-            if subject.hasPrefix("waiting.") { body.timer = .zero }
             return use(body)
         }
     }
 
-    @Test(
-        arguments: [
-            (.jobs, "mail.acme"), (.dead, "mail.acme.a.b"), (.delayed, "waiting.mail.acme.a"),
-            (.delayed, "due.mail.acme"),
-        ] as [(JobQueue.Part, String)]
-    )
-    func `every part reads the same identity, and has one filter for it`(
-        part: JobQueue.Part,
-        subject: String
-    ) {
-        let topic = settings(part)
-        #expect(withBody(subject) { JobIdentity($0, in: topic) } == job)
-        #expect(withBody(subject) { JobIdentity($0, in: topic.parked) } == job)
+    @Test(arguments: ["mail.acme", "mail.acme.a.b", "$JOB.delayed.acme", "$JOB.dead.acme"])
+    func `every form has the same identity, also on a standby`(subject: String) {
+        #expect(withBody(subject) { JobIdentity($0, in: settings) } == job)
+        #expect(withBody(subject) { JobIdentity($0, in: settings.parked) } == job)
+    }
+
+    @Test(arguments: ["mail.acme", "mail.acme.a.b"])
+    func `exactly one filter of a key matches its job`(subject: String) {
         for (key, expected) in [("acme", 1), ("mail", 0), ("", 1)] {
-            let filters = JobQueue(part: part, keyToken: 2).filters(forKey: key.utf8)
+            let filters = JobQueue(keyToken: 2).filters(forKey: key.utf8)
             let count = filters.count { Subject.overlaps($0, Array(subject.utf8)) }
             #expect(count == expected)
         }
     }
 
-    @Test(arguments: ["schedule.mail.acme", "due.mail", "due.mail.*", "due.mail..a"])
+    @Test(arguments: ["$JOB.schedule.acme", "mail", "mail.*", "mail..a"])
     func `a schedule or a subject without a key is no job`(subject: String) {
-        #expect(withBody(subject) { JobIdentity($0, in: settings(.delayed)) } == nil)
+        #expect(withBody(subject) { JobIdentity($0, in: settings) } == nil)
     }
 
-    @Test func `a delayed publish has the digest of its stored message`() {
-        let rule = DedupRule(settings(.delayed))
-        let digests = ["mail.acme", "waiting.mail.acme", "mail.zeta"].map { subject in
+    @Test func `a delayed job has the digest of its publish`() {
+        let rule = DedupRule(settings)
+        let digests = ["mail.acme", "$JOB.delayed.acme", "mail.zeta"].map { subject in
             withBody(subject) { rule.digest(of: $0, digester) }
         }
         #expect(digests[0] == job.digest(nil, digester))

@@ -67,6 +67,55 @@ struct SequenceSetTests {
         }
     }
 
+    @Test(arguments: UInt64(1)...4)
+    func `blocks with a few gaps give the same results as a plain set`(seed: UInt64) throws {
+        var random = RandomSource(seed: seed)
+        var set = SequenceSet()
+        set.insert(Sequence(0)..<Sequence(12_288))
+        var plain = Set(UInt64(0)..<12_288)
+        // Each block then keeps crossing the limit of eight gaps.
+        let edges: [UInt64] = [0, 63, 64, 4_095, 4_096, 8_191]
+        let values = edges + (0..<42).map { _ in UInt64.random(in: 0..<12_288, using: &random) }
+        for step in 0..<200 {
+            let value = try #require(values.randomElement(using: &random))
+            if plain.remove(value) == nil {
+                plain.insert(value)
+                set.insert(Sequence(value))
+            } else {
+                set.remove(Sequence(value))
+            }
+            if step.isMultiple(of: 10) { set = try reloaded(set) }
+            let start = value - min(value, UInt64(step % 3))
+            check(set, plain, start, "seed \(seed), step \(step)")
+            let word = (0..<64 as Range<UInt64>).filter { plain.contains(value & ~63 | $0) }
+            #expect(set.bits(inWord: value >> 6) == word.reduce(UInt64(0)) { $0 | 1 << $1 })
+        }
+    }
+
+    private func reloaded(_ set: SequenceSet) throws -> SequenceSet {
+        var bytes: [UInt8] = []
+        set.encode(into: &bytes)
+        #expect(bytes.count <= 16 + set.byteCount)
+        let copy = try bytes.withUnsafeBytes { bytes in
+            var reader = ByteReader(bytes)
+            return try SequenceSet(from: &reader)
+        }
+        #expect(copy.byteCount == set.byteCount)
+        return copy
+    }
+
+    @Test(arguments: [(1, 64), (8, 64), (9, 576)] as [(UInt64, Int)])
+    func `a block with up to eight survivors has no bitmap`(survivors: UInt64, size: Int) throws {
+        var set = SequenceSet()
+        for block in UInt64(0)..<1_000 {
+            set.insert(Sequence(block << 12 + survivors)..<Sequence((block + 1) << 12))
+        }
+        #expect(try reloaded(set).byteCount == 1_000 * size)
+        #expect(MemoryLayout<(UInt64, SequenceBlock)>.stride <= 64)
+        set.drop(before: Sequence(1_000 << 12))
+        #expect(set.byteCount == 0)
+    }
+
     @Test func `a million consecutive sequences need little memory`() {
         var set = SequenceSet()
         set.insert(Removal(first: Sequence(4_096), count: 1 << 20))

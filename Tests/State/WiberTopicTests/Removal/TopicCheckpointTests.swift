@@ -10,9 +10,9 @@ struct TopicCheckpointTests {
         bytes.withUnsafeBytes { try? TopicCheckpoint(decoding: $0) }
     }
 
-    private func recorded() throws -> [UInt8] {
+    private func recorded(_ number: Int = 1) throws -> [UInt8] {
         let samples = try Recording.samples(of: "removals")
-        return try #require(samples["removals.contents.1"])
+        return try #require(samples["removals.contents.\(number)"])
     }
 
     @Test func `a checkpoint of any entry and the rest of the log equal a full replay`() throws {
@@ -67,6 +67,20 @@ struct TopicCheckpointTests {
         #expect(topic.limitSweep.logged?.limit == SweptLimit(limit: 3, heldFrom: Sequence(50)))
     }
 
+    @Test func `the recorded checkpoint of a job queue keeps its meaning`() throws {
+        let bytes = try recorded(2)
+        var settings = configuration()
+        settings.stream.queue = JobQueue()
+        var topic = TopicState(configuration: settings)
+        try #require(decode(bytes)).restore(&topic, at: LogIndex(9), start: LogIndex(1))
+        #expect(TopicCheckpoint(of: topic, at: LogIndex(9)).encoded == bytes)
+        #expect(topic.removals.committed.count == 4_091)
+        let sequences: [UInt64] = [4_097, 4_098, 4_099, 4_100, 4_103, 8_191]
+        let forms = sequences.map { topic.forms.form(of: Sequence($0)) }
+        #expect(forms == [.delayed, .delayed, .dead, nil, .dead, .schedule])
+        #expect(topic.forms.dead.bytes == 70)
+    }
+
     @Test func `entries that the log has lost since are forgotten`() throws {
         let bytes = try recorded()
         let checkpoint = try #require(decode(bytes))
@@ -76,8 +90,9 @@ struct TopicCheckpointTests {
         #expect(!topic.hasErasures)
     }
 
-    @Test func `no prefix decodes, and no flipped bit traps`() throws {
-        let intact = try recorded()
+    @Test(arguments: [1, 2])
+    func `no prefix decodes, and no flipped bit traps`(number: Int) throws {
+        let intact = try recorded(number)
         for offset in intact.indices {
             #expect(decode(Array(intact[..<offset])) == nil)
             for bit in [0, 7] {

@@ -26,15 +26,7 @@ for left in partial-*; do
 done
 partial=$(mktemp -d "$DESTINATION/partial-XXXXXX")
 trap 'rm -rf "$partial"' EXIT
-wiber backup --all --all-accounts --to "$partial" "$@" || {
-    status=$?
-    if [ "$status" = 2 ]; then
-        mv -T "$partial" "partial-$name"
-        sync -f .
-        echo "The backup may lack a job. It is kept until the next run: $DESTINATION/partial-$name"
-    fi
-    exit "$status"
-}
+wiber backup --all --all-accounts --to "$partial" "$@"
 mv -T "$partial" "$name"
 sync -f .
 echo "The backup is complete: $DESTINATION/$name"

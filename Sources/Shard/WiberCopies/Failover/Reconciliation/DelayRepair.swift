@@ -5,14 +5,9 @@ import WiberTopic
 
 /// Deletes the messages of a frozen delay queue that were replaced, or that its topic already has.
 final class DelayRepair {
-    /// The number of dead jobs before their topic's mark that are read too, as marks differ in age.
-    private static let earlierLetters: UInt64 = 256
-
     private let queue: FrozenTopic
     /// `nil` if a forced promotion lacks the topic.
     private let target: FrozenTopic?
-    /// The dead jobs, if the target is a job queue.
-    private let letters: FrozenTopic?
     private let access: FrozenAccess
     /// The first sequence of the queue that the target would copy.
     private let position: Sequence
@@ -24,15 +19,9 @@ final class DelayRepair {
     private var claims: Set<Digest128> = []
     private var obsolete: [Sequence] = []
 
-    init(
-        _ queue: FrozenTopic,
-        of target: FrozenTopic?,
-        letters: FrozenTopic?,
-        _ access: FrozenAccess
-    ) {
+    init(_ queue: FrozenTopic, of target: FrozenTopic?, _ access: FrozenAccess) {
         self.queue = queue
         self.target = target
-        self.letters = letters?.live.isEmpty == false ? letters : nil
         self.access = access
         let logged = target?.settings.delayOrigin.flatMap { target?.positions[$0.key] }
         position =
@@ -48,22 +37,13 @@ final class DelayRepair {
             }
         }
         findArrivals(in: target) { [self] arrivals in
-            let mayHaveClaims = !arrivals.isEmpty || letters != nil
-            let start = min(queue.tail.lowerBound, mayHaveClaims ? position : queue.end)
+            let start = min(queue.tail.lowerBound, arrivals.isEmpty ? queue.end : position)
             access.read([queue.suffix(from: start)], of: queue, visit: noteQueued) { [self] in
                 access.read([arrivals], of: target, visit: noteArrived) { [self] in
-                    readLetters { [self] in removeClaimed(then: next) }
+                    removeClaimed(then: next)
                 }
             }
         }
-    }
-
-    /// Finds the jobs that have died, although the standby never saw them in the target.
-    private func readLetters(then next: @escaping FrozenAccess.Completion) {
-        guard let letters else { return next() }
-        let mark = letters.tail.lowerBound.rawValue
-        let recent = letters.suffix(from: Sequence(mark - min(mark, Self.earlierLetters)))
-        access.read([recent], of: letters, visit: noteDead, then: next)
     }
 
     private func removeClaimed(then next: @escaping FrozenAccess.Completion) {
@@ -109,40 +89,12 @@ final class DelayRepair {
         )
     }
 
-    private func noteDead(_ letter: Message) {
-        guard let id = letter.body.sequence(in: .delayID),
-            case let queued = due[id] ?? id, queue.has(queued),
-            let subject = NATSHeaders.bytes(of: .deadSubject, in: letter.body.headers)
-        else { return }
-        claimed.insert(queued)
-        claims.insert(jobDigest(of: letter.body, subject: subject[...], at: queued))
-    }
-
     /// Any client can publish `Wiber-Delay-Id`, so the target must have the very same message.
     private func verify(_ message: Message) {
         let subject = queue.subject(of: message.body).drop { $0 != UInt8(ascii: ".") }.dropFirst()
-        guard
-            claims.contains(digest(of: message.body, subject: subject, at: message.sequence))
-                || claims.contains(
-                    jobDigest(of: message.body, subject: subject, at: message.sequence)
-                )
+        guard claims.contains(digest(of: message.body, subject: subject, at: message.sequence))
         else { return }
         obsolete.append(message.sequence)
-    }
-
-    /// Returns a digest of the parts of a delayed job that its dead letter keeps unchanged.
-    private func jobDigest(
-        of body: MessageBody,
-        subject: ArraySlice<UInt8>,
-        at sequence: Sequence
-    ) -> Digest128 {
-        var bytes = Array("job".utf8)
-        bytes.appendInteger(sequence.rawValue)
-        bytes.appendBlob(Array(subject))
-        bytes.appendBlob(NATSHeaders.bytes(of: .jobID, in: body.headers) ?? [])
-        bytes.appendBlob(NATSHeaders.bytes(of: .due, in: body.headers) ?? [])
-        bytes += body.payload
-        return bytes.withUnsafeBytes(access.context.shard.digester)
     }
 
     private func digest(

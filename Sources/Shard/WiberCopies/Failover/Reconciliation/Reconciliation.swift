@@ -54,7 +54,7 @@ final class Reconciliation {
                 settled[topic.name] = topic
                 done()
             }
-            // A delay queue without its topic would otherwise keep its replaced schedules for good.
+            // A delay queue without its topic would otherwise keep its replaced messages for good.
             let isOrphan = topic.settings.delayTarget.map { topics[$0] == nil } ?? false
             let target = isOrphan ? nil : topic
             guard let queue = isOrphan ? topic : topics[DelayQueue.name(for: topic.name)],
@@ -62,13 +62,7 @@ final class Reconciliation {
             else {
                 return positions.run(then: finish)
             }
-            let letters =
-                topic.settings.isJobQueue ? topics[JobQueue.Part.dead.topic(of: topic.name)] : nil
-            ScheduleRepair(queue, of: target, access).run(isPlanned: isPlanned) {
-                DelayRepair(queue, of: target, letters: letters, access).run {
-                    positions.run(then: finish)
-                }
-            }
+            DelayRepair(queue, of: target, access).run { positions.run(then: finish) }
         }
     }
 
@@ -86,7 +80,8 @@ final class Reconciliation {
 
     private func repairDeadLetters(of origins: [FrozenTopic]) -> [StepQueue.Step] {
         var senders: [ByteString: [FrozenTopic]] = [:]
-        for origin in origins {
+        // The leader of a job queue repairs it by itself.
+        for origin in origins where !origin.settings.isJobQueue {
             for name in Set(origin.consumers.compactMap(\.definition.configuration.deadLetterTopic))
             {
                 senders[name, default: []].append(origin)

@@ -19,9 +19,9 @@ final class FailoverChecker {
     }
 
     /// The topics in which a number may occur only once; a job that runs again has two results.
-    private static let withoutRepeats: Set = [
-        "orders", "mirror", "merged", "jobs", "dead", "keyed", "DEAD_keyed",
-    ]
+    ///
+    /// ``QueueForms`` checks the job queue.
+    private static let withoutRepeats: Set = ["orders", "mirror", "merged", "jobs", "dead"]
 
     let east: FailoverSite
     let west: FailoverSite
@@ -79,6 +79,15 @@ final class FailoverChecker {
         owed[identity, default: [:]][number] = world.now
     }
 
+    /// Checks a job that a worker has got from the queue.
+    func didDeliver(on subject: String, at site: FailoverSite) {
+        if JobForm.isReserved(subject.utf8) { fail("a worker of \(site.name) gets \(subject)") }
+        guard let queue = site[PlannedQueue.keyed.name], !queue.configuration.isInert,
+            let text = queue.forms.repeated
+        else { return }
+        fail("the queue of \(site.name) delivers while it \(text)")
+    }
+
     func didMake(_ change: QueueAuditor.Change, at site: FailoverSite) {
         owedChanges[site.role.identity, default: [:]][change] = world.now
     }
@@ -92,6 +101,12 @@ final class FailoverChecker {
         let site = cluster === east.world ? east : west
         guard let topic = site.topics[group] else { return }
         topic.isFenced = chunk.header.isFenced
+        if topic.name == PlannedQueue.keyed.name {
+            topic.applyToQueue(chunk)
+            if !topic.awaitsRepair, let text = topic.forms.repeated {
+                fail("after \(chunk.id), the queue of \(site.name) \(text)")
+            }
+        }
         chunk.forEachMessage { message in
             // The remnant of a deleted message has no payload.
             if let number = StandbyChecker.job(in: message.body.payload) {
@@ -138,7 +153,7 @@ final class FailoverChecker {
         guard Self.withoutRepeats.contains(topic.name) else { return true }
         if topic.isDerived { return isMixed }
         // Mixing repeats only the earlier messages that move from one topic to another.
-        let hasMoved = publishes[number].isDelayed || ["dead", "DEAD_keyed"].contains(topic.name)
+        let hasMoved = publishes[number].isDelayed || topic.name == "dead"
         return hasMoved && number < firstUnmixed
     }
 
@@ -303,9 +318,10 @@ final class FailoverChecker {
         }
         guard !isMixed else { return firstOwed(by: primary) }
         if let text = primary.runs?.missing { return text }
-        for name in ["DELAYED_orders", "jobs", "DELAYED_keyed", "keyed"] {
-            if let number = primary[name]?.live.values.min() {
-                return "\(label(number)) stays in \(name)"
+        for topic in ["DELAYED_orders", "jobs", "keyed"].compactMap({ primary[$0] }) {
+            let unfinished = topic.live.filter { topic.forms.form(of: $0.key) != .dead }
+            if let number = unfinished.values.min() {
+                return "\(label(number)) stays in \(topic.name)"
             }
         }
         for topic in sites.flatMap(\.sortedTopics) where topic.configuration.saved?.count == 0 {

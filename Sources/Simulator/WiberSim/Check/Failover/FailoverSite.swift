@@ -1,4 +1,5 @@
 import WiberBase
+import WiberConsumer
 import WiberMeta
 
 /// The account in one cluster of the scenario `failover`, as its committed entries describe it.
@@ -13,6 +14,9 @@ final class FailoverSite {
         var first = Sequence.zero
         /// Whether the last committed entry keeps a leader with outdated metadata from writing.
         var isFenced = false
+        /// The jobs and the state of the consumers; both stay empty unless the topic is a job queue.
+        var forms = QueueForms()
+        private var state = ConsumerState()
 
         init(_ configuration: TopicConfiguration) { self.configuration = configuration }
 
@@ -22,6 +26,17 @@ final class FailoverSite {
         /// Whether the topic is or was a mirror or a source, which cannot stand in for its origin.
         var isDerived: Bool {
             name.split(separator: "_").contains { $0 == "mirror" || $0 == "merged" }
+        }
+
+        /// Whether the queue may have replaced forms, because it has imported messages since its
+        /// last repair.
+        var awaitsRepair: Bool { state.positions[OutlineMark.key] != nil }
+
+        /// Follows an entry of a job queue.
+        func applyToQueue(_ chunk: Chunk) {
+            forms.apply(chunk)
+            state.positions.follow(chunk.id)
+            if chunk.header.kind == .state { _ = try? StateEntry.apply(chunk, to: &state) }
         }
 
         /// Describes the first message that `other` lacks at the same sequence, if there is one.

@@ -10,18 +10,15 @@ struct RunHistory {
 
     /// Describes the first run that has not reached the queue, if there is one.
     var missing: String? {
-        // The newest run may always be on its way.
-        recorded.sorted().dropLast().first { !arrived.contains($0) }
+        recorded.sorted().first { !arrived.contains($0) }
             .map { "the run of \($0) does not reach the queue" }
     }
 
     /// Notes a message that a topic has stored, and describes the violation if it is one.
     mutating func add(_ body: MessageBody, to topic: String) -> String? {
-        if topic == PlannedQueue.keyed.topic(.delayed), let record = ScheduleRecord(body) {
-            return replace(with: record.schedule)
-        }
-        guard topic == PlannedQueue.keyed.name,
-            body.payload.elementsEqual(ScheduleChecker.payload.utf8)
+        guard topic == PlannedQueue.keyed.name else { return nil }
+        if let record = ScheduleRecord(body) { return replace(with: record.schedule) }
+        guard body.jobOrigin == nil, body.payload.elementsEqual(ScheduleChecker.payload.utf8)
         else { return nil }
         let due = NATSHeaders.text(of: "Wiber-Due", in: body.headers) ?? ""
         let time = Self.periods(Timestamp(rfc3339: due))

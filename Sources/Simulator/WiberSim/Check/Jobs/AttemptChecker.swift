@@ -52,7 +52,9 @@ final class AttemptChecker {
         guard case .retrying(let count, let due) = phase, !job.mayBeWithdrawn else { return }
         let hasNext = count < PlannedQueue.attemptsMax
         job.require(hasNext, Self.retryCheck, "waits after its last attempt", world)
-        let latest = world.now + Self.timeError + (attempts[job.sequence]?[count]?.delayMax ?? 0)
+        let asked = job.has(.reschedule) ? PlannedQueue.delayMax : 0
+        let delayMax = max(asked, attempts[job.sequence]?[count]?.delayMax ?? 0)
+        let latest = world.now + Self.timeError + delayMax
         job.require(due <= latest, Self.retryCheck, "has too long a delay", world)
     }
 
@@ -64,7 +66,7 @@ final class AttemptChecker {
         if let last = attempts[job.sequence]?[count - 1], !job.has(.retry) {
             world.statistics.features.jobs.retries += 1
             job.require(
-                world.now + Self.timeError >= last.nextFrom,
+                job.mayStart(waitingFor: last.nextFrom, world),
                 Self.retryCheck,
                 "is retried before \(last.nextFrom / 1_000_000) ms",
                 world

@@ -2,156 +2,189 @@ import WiberBase
 import WiberConsumer
 import WiberNode
 
-/// Follows each job of a queue through the committed logs of its three topics, and checks that none
-/// vanishes or returns (docs/invariants.md, "Stored jobs").
+/// Follows each job through the committed log of its queue, and checks that none vanishes or returns
+/// (docs/invariants.md, "Stored jobs", "One form").
 final class JobChecker {
     static let check = "stored jobs"
 
     let queue: PlannedQueue
     let attempts = AttemptChecker()
     let schedule = ScheduleChecker()
+    let erasures: JobErasureChecker
     private(set) var jobs: [JobRecord] = []
-    /// The term of the last committed entry of the queue's own topic.
-    private(set) var term = Term.zero
-    /// The messages that each topic has, in order.
-    private var copies: [JobQueue.Part: [(sequence: UInt64, job: JobRecord)]] = [:]
-    private var purgedTenants: Set<String> = []
+    /// The last committed entry.
+    private(set) var last = (index: LogIndex.zero, term: Term.zero)
+    private var forms = QueueForms()
+    /// The messages that are jobs, in order.
+    private var messages: [(sequence: UInt64, job: JobRecord)] = []
+    /// The requests that were sent for all jobs of each tenant, or of the queue if it is `nil`.
+    private var bulkRequests: [(tenant: String?, request: JobRecord.Request)] = []
 
-    init(_ queue: PlannedQueue) { self.queue = queue }
-
-    /// The jobs in the queue's own topic that have not moved on, in order.
-    private var queued: [JobRecord] {
-        copies[.jobs, default: []]
-            .filter { $0.job.phase.part == .jobs && $0.job.sequence == $0.sequence }.map(\.job)
+    init(_ queue: PlannedQueue) {
+        self.queue = queue
+        erasures = JobErasureChecker(queue: queue)
     }
 
     /// Records a job that a client may publish.
     func add(tenant: String, id: String, _ world: World) -> JobRecord {
         let job = JobRecord(jobs.count, in: queue, tenant: tenant, id: id)
-        // An earlier purge may still be on its way.
-        if purgedTenants.contains(tenant) { job.willSend(.purge, world) }
+        // An earlier request may still be on its way.
+        for sent in bulkRequests where sent.tenant ?? tenant == tenant {
+            job.willSend(sent.request, world)
+        }
         jobs.append(job)
         return job
     }
 
-    /// Notes a purge that a client is about to send, and returns the jobs that it must cover.
-    func willPurge(_ tenant: String, _ world: World) -> [JobRecord] {
-        purgedTenants.insert(tenant)
-        let own = jobs.filter { $0.tenant == tenant && ($0.phase != .ended || $0.wasDead) }
-        for job in own { job.willSend(.purge, world) }
+    /// Notes a request for all jobs of a tenant or of the queue, and returns those that are stored.
+    func willSend(_ request: JobRecord.Request, for tenant: String?, _ world: World) -> [JobRecord]
+    {
+        if !bulkRequests.contains(where: { $0 == (tenant, request) }) {
+            bulkRequests.append((tenant, request))
+        }
+        let own = jobs.filter { $0.tenant == tenant ?? $0.tenant && $0.phase != .ended }
+        for job in own where !job.has(request) { job.willSend(request, world) }
         return own.filter(\.isStored)
     }
 
     // MARK: The log
 
-    /// Checks an entry of one of the topics, when the first node applies it.
+    /// Checks an entry of the queue, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        let name = view.name
-        guard let part = JobQueue.Part.allCases.first(where: { queue.topic($0) == name }) else {
-            return
-        }
-        let record = world.history.topic(name)
+        let record = world.history.topic(queue.name)
         // This checker finds the causes of deletions, also of those at the head.
         record.released = []
         record.rolledUpAll = .max
-        let problem = world.history.counted(name, chunk, limit: nil)
+        let problem = world.history.counted(queue.name, chunk, limit: nil)
         world.checker.require(problem == nil, "statistics", problem ?? "")
         chunk.forEachMessage { message in
-            let sequence = message.sequence.rawValue
-            record.texts[sequence] = Array(message.body.payload)
-            if !message.body.isRemnant { add(message, to: part, world) }
+            record.texts[message.sequence.rawValue] = Array(message.body.payload)
+            if !message.body.isRemnant, message.body.jobForm != .schedule { add(message, world) }
             return true
         }
-        let header = chunk.header
-        for copy in copies[part] ?? [] where record.live[copy.sequence] == nil {
-            removed(copy.sequence, from: part, world)
+        for message in messages where record.live[message.sequence] == nil {
+            removed(message.sequence, world)
         }
-        guard part == .jobs else { return }
-        if header.term > term { attempts.beginTerm(at: world.now) }
-        term = header.term
+        let header = chunk.header
+        if header.term > last.term { attempts.beginTerm(at: world.now) }
+        last = (header.index, header.term)
+        forms.apply(chunk)
+        if let text = forms.repeated {
+            world.checker.require(
+                false,
+                QueueForms.check,
+                "after \(chunk.id), \(queue.name) \(text)"
+            )
+        }
+        checkReplicas(world)
         world.checker.consumers.committed(chunk, view, world)
         guard header.kind == .state,
-            let consumer = world.checker.consumers.state(of: name)[JobQueue.consumerName]
+            let consumer = world.checker.consumers.state(of: queue.name)[JobQueue.consumerName]
         else { return }
         advance(to: consumer.progress, world)
     }
 
-    private func add(_ message: Message, to part: JobQueue.Part, _ world: World) {
-        let subject = message.body.subject.map { String(decoding: $0, as: UTF8.self) } ?? ""
-        guard !subject.hasPrefix("schedule.") else { return }
-        let sequence = message.sequence.rawValue
-        let id = NATSHeaders.text(of: "Wiber-Job-Id", in: message.body.headers)
-        guard let job = find(Array(message.body.payload), id: id, world) else {
-            let text = "nobody has published message \(sequence) of \(queue.topic(part))"
+    /// Compares the forms that each replica has derived with the log, if it has applied all entries.
+    func checkReplicas(_ world: World) {
+        for machine in world.machines {
+            guard let inspector = machine.core?.inspector,
+                inspector.view(of: queue.name)?.applied == last.index,
+                let derived = inspector.forms(of: queue.name),
+                let text = forms.difference(from: derived)
+            else { continue }
+            let place = "\(machine.name) at entry \(last.index) of \(queue.name)"
+            world.checker.require(false, QueueForms.check, "\(place) \(text)")
+        }
+    }
+
+    private func add(_ message: Message, _ world: World) {
+        let (body, sequence) = (message.body, message.sequence.rawValue)
+        let id = NATSHeaders.text(of: "Wiber-Job-Id", in: body.headers)
+        guard let job = find(Array(body.payload), id: id, world) else {
+            let text = "nobody has published message \(sequence) of \(queue.name)"
             return world.checker.require(false, Self.check, text)
         }
-        if job.id.isEmpty { job.id = part == .delayed ? "@d\(sequence)" : "@\(sequence)" }
+        if job.id.isEmpty { job.id = "@\(sequence)" }
         job.require(id == job.id, Self.check, "gets the ID \(id ?? "")", world)
+        if job.tenant == ScheduleChecker.tenant, body.jobOrigin == nil {
+            schedule.stored(job, world)
+        }
         let phase: JobPhase =
-            switch part {
-            case .delayed: subject.hasPrefix(DelayQueue.duePrefix) ? .due : .delayed
-            case .jobs: .waiting
+            switch body.jobForm {
+            case .delayed: .delayed
             case .dead: .dead
+            case .schedule, nil: .waiting
             }
-        if phase == .due, job.tenant == ScheduleChecker.tenant { schedule.stored(job, world) }
         stored(job, as: phase, at: sequence, world)
+        let origin = body.jobOrigin?.rawValue ?? sequence
+        job.require(origin == job.origin, Self.check, "names \(origin) as its origin", world)
+        if phase == .dead, let age = queue.deadMaxAge {
+            job.expiresAt = MachineClock.trueTime(of: message.time) + age
+        }
+        guard phase == .delayed else { return }
+        job.dueAt = MachineClock.trueTime(of: body.timer ?? .zero)
+        let isLateEnough =
+            job.dueAt + AttemptChecker.timeError >= min(job.notBefore, job.rescheduledFor)
+        job.require(isLateEnough, "delayed messages", "gets too early a timer", world)
     }
 
     private func find(_ payload: [UInt8], id: String?, _ world: World) -> JobRecord? {
-        let text = String(decoding: payload, as: UTF8.self)
-        if let number = Int(text), jobs.indices.contains(number) { return jobs[number] }
-        guard text == ScheduleChecker.payload, let id else { return nil }
+        if let number = StandbyChecker.job(in: payload), jobs.indices.contains(number) {
+            return jobs[number].payload == payload ? jobs[number] : nil
+        }
+        guard payload.elementsEqual(ScheduleChecker.payload.utf8), let id else { return nil }
         return jobs.last { $0.id == id } ?? add(tenant: ScheduleChecker.tenant, id: id, world)
     }
 
-    /// Checks a new copy of a job.
+    /// Checks the first message of a job, or its new form.
     func stored(_ job: JobRecord, as phase: JobPhase, at sequence: UInt64, _ world: World) {
         let old = job.phase
-        let isRedrive = job.mayBeRedriven && phase == .waiting
-        guard let part = phase.part else { return }
-        if let left = old.part, left != part { job.leftovers[left] = .max }
-        copies[part, default: []].append((sequence, job))
+        messages.append((sequence, job))
+        if old == .absent { job.origin = sequence }
         job.sequence = sequence
+        job.expiresAt = .max
         job.enter(phase, world)
 
-        let isMove = [(.delayed, .due), (.due, .waiting), (JobPhase.dying, JobPhase.dead)]
-            .contains { $0 == (old, phase) }
-        job.require(old == .absent || isMove || isRedrive, Self.check, "is stored again", world)
+        let isAllowed =
+            switch (old, phase) {
+            case (.absent, .waiting), (.absent, .delayed), (.delayed, .waiting), (.dying, .dead):
+                true
+            case (.dead, .waiting): job.has(.retry) || job.has(.reschedule)
+            case (.waiting, .delayed), (.delayed, .delayed), (.dead, .delayed): job.has(.reschedule)
+            case _: false
+            }
+        job.require(isAllowed, Self.check, "is stored again", world)
         job.require(!job.isStopped, JobReplyChecker.cancelCheck, "moves after its cancel", world)
-        let isDue = job.has(.retry) || world.now + AttemptChecker.timeError >= job.notBefore
-        job.require(phase == .delayed || isDue, "delayed messages", "is due early", world)
+        let due = old == .absent ? job.notBefore : old == .delayed ? job.dueAt : .max
+        let isDue = phase != .waiting || job.mayStart(waitingFor: due, world)
+        job.require(isDue, "delayed messages", "is due early", world)
         if phase == .dead { world.statistics.deadLetters += 1 }
-        if isRedrive { world.statistics.features.jobs.redrives += 1 }
+        if old == .dead { world.statistics.features.jobs.redrives += 1 }
     }
 
-    /// Checks the deletion of a copy.
-    func removed(_ sequence: UInt64, from part: JobQueue.Part, _ world: World) {
-        guard let index = copies[part]?.firstIndex(where: { $0.sequence == sequence }),
-            let job = copies[part]?.remove(at: index).job
-        else { return }
-        if job.leftovers[part] != nil, copies[part]?.contains(where: { $0.job === job }) == false {
-            job.leftovers[part] = world.now
-        }
-        guard job.phase.part == part, job.sequence == sequence else {
-            return job.note("loses its old copy \(sequence) in \(queue.topic(part))", world)
-        }
+    /// Checks the deletion of a job's message.
+    func removed(_ sequence: UInt64, _ world: World) {
+        guard let index = messages.firstIndex(where: { $0.sequence == sequence }) else { return }
+        let job = messages.remove(at: index).job
+        guard job.sequence == sequence else { return }  // The job has moved.
+        let hasCause =
+            job.mayBeWithdrawn || job.mayExpire(world) || job.phase.isReady && job.has(.ack)
         job.enter(.ended, world)
-        let hasCause = job.mayBeWithdrawn || part == .jobs && job.has(.ack)
-        job.require(hasCause, Self.check, "vanishes from \(queue.topic(part))", world)
+        job.require(hasCause, Self.check, "vanishes", world)
     }
 
     private func advance(to progress: ConsumerProgress, _ world: World) {
-        let queued = queued
-        for job in queued {
+        let ready = messages.map(\.job).filter(\.phase.isReady)
+        for job in ready {
             let sequence = Sequence(job.sequence)
             guard !progress.isFinished(sequence) else {
                 job.require(false, Self.check, "is finished for the workers, but stays", world)
                 continue
             }
             let phase = JobPhase(sequence, in: progress)
-            if phase != job.phase { attempts.advance(job, to: phase, among: queued, world) }
+            if phase != job.phase { attempts.advance(job, to: phase, among: ready, world) }
         }
         // The counts follow the last record of a state, which may take several entries.
-        if progress.outcomeCounts?.isCurrent == true { attempts.checkLimits(of: queued, world) }
+        if progress.outcomeCounts?.isCurrent == true { attempts.checkLimits(of: ready, world) }
     }
 }

@@ -1,29 +1,27 @@
 import WiberBase
 import WiberConsumer
 
-/// The place of a job in the committed logs of its queue.
+/// The place of a job in the committed log of its queue.
 enum JobPhase: Equatable {
-    /// No topic has stored the job yet.
+    /// The queue has not stored the job yet.
     case absent
     case delayed
-    /// The job is due, and still in the delay queue.
-    case due
     case waiting
     /// The attempt is reserved or delivered.
     case running(attempt: UInt64)
     /// The attempt has failed, and the next one is due at a true time in nanoseconds.
     case retrying(attempt: UInt64, due: UInt64)
-    /// The job waits for its copy in the dead letters.
+    /// The consumer has given the job up, and its dead form is not stored yet.
     case dying
     case dead
     case ended
 
-    /// Finds the phase of a message that the queue's own topic has.
+    /// Finds the phase of a ready job.
     init(_ sequence: Sequence, in progress: ConsumerProgress) {
         if progress.deadLetter(sequence) != nil {
             self = .dying
         } else if let timer = progress.timer(of: sequence) {
-            let due = max(timer.dueAt.rawValue, MachineClock.epoch) - MachineClock.epoch
+            let due = MachineClock.trueTime(of: timer.dueAt)
             switch timer.wait {
             case .ack, .progress: self = .running(attempt: timer.deliveries)
             case .send: self = .running(attempt: timer.deliveries + 1)
@@ -38,19 +36,17 @@ enum JobPhase: Equatable {
     var attempts: UInt64 {
         switch self {
         case .running(let attempt), .retrying(let attempt, _): attempt
-        case .absent, .delayed, .due, .waiting, .dying, .dead, .ended: 0
+        case .absent, .delayed, .waiting, .dying, .dead, .ended: 0
         }
     }
 
     var isRunning: Bool { self == .running(attempt: attempts) }
 
-    /// The topic that has the job, if any.
-    var part: JobQueue.Part? {
+    /// Whether the job is stored under its own subject, where the consumer sees it.
+    var isReady: Bool {
         switch self {
-        case .absent, .ended: nil
-        case .delayed, .due: .delayed
-        case .waiting, .running, .retrying, .dying: .jobs
-        case .dead: .dead
+        case .waiting, .running, .retrying, .dying: true
+        case .absent, .delayed, .dead, .ended: false
         }
     }
 }

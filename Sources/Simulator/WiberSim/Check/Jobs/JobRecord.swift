@@ -6,17 +6,24 @@ import WiberJetStream
 /// All times are true times in nanoseconds.
 final class JobRecord {
     /// A kind of request that permits a change.
-    enum Request { case ack, terminate, cancel, purge, retry }
+    enum Request { case ack, terminate, cancel, erase, purge, retry, reschedule }
 
     let queue: PlannedQueue
     let tenant: String
     /// Empty until the job is stored, if the server chooses it.
     var id: String
-    /// The job's position among those of its queue, which is the payload of its publish.
+    /// The job's position among those of its queue, with which its payload starts.
     let number: Int
-    /// The time before which a delayed job must not reach the workers' topic.
+    /// The earliest time that the job's publish has asked for.
     var notBefore: UInt64 = 0
-    /// The sequence of the newest copy, in the topic of the ``phase``.
+    /// The earliest time that any request to reschedule the job has asked for.
+    var rescheduledFor = UInt64.max
+    /// The time that the job's delayed form states.
+    var dueAt: UInt64 = 0
+    /// The time from which the queue may delete the job's dead form.
+    var expiresAt = UInt64.max
+    /// The sequences of the job's first message and of its newest one.
+    var origin: UInt64 = 0
     var sequence: UInt64 = 0
     /// The highest attempt that the log has reserved, and the number of deliveries that have arrived.
     private(set) var attemptsMax: UInt64 = 0
@@ -27,8 +34,6 @@ final class JobRecord {
     var isWithheld = false
     /// The first final state that a reply has reported.
     var outcome: JobState?
-    /// The time until which each topic has kept a copy from before a move.
-    var leftovers: [JobQueue.Part: UInt64] = [:]
 
     /// A request counts from the moment it is sent, because it may take effect without a reply.
     private var requests: Set<Request> = []
@@ -43,12 +48,26 @@ final class JobRecord {
     }
 
     var phase: JobPhase { timeline[timeline.count - 1].phase }
-    var isStored: Bool { phase.part != nil }
-    var mayBeWithdrawn: Bool { has(.cancel) || has(.purge) }
+    var isStored: Bool { phase != .absent && phase != .ended }
+    var mayBeWithdrawn: Bool { has(.cancel) || has(.erase) || has(.purge) }
     var wasDead: Bool { timeline.contains { $0.phase == .dead } }
 
-    /// Whether the copy from a redrive may arrive, even after the deletion of its dead letter.
-    var mayBeRedriven: Bool { has(.retry) && timeline.last { $0.phase != .ended }?.phase == .dead }
+    /// A text that only this job's payload and errors have.
+    var marker: String { "secret-\(queue.name)-\(number)-end" }
+    var payload: [UInt8] {
+        Array(
+            (tenant == ScheduleChecker.tenant ? ScheduleChecker.payload : "\(number) \(marker)")
+                .utf8
+        )
+    }
+
+    /// Whether a job that waits for `time` may get to a worker now.
+    func mayStart(waitingFor time: UInt64, _ world: World) -> Bool {
+        has(.retry) || world.now + AttemptChecker.timeError >= min(time, rescheduledFor)
+    }
+
+    /// Whether the job's dead form is old enough to be deleted.
+    func mayExpire(_ world: World) -> Bool { world.now + AttemptChecker.timeError >= expiresAt }
 
     func has(_ request: Request) -> Bool { requests.contains(request) }
 
@@ -70,23 +89,22 @@ final class JobRecord {
 
     /// Whether the reply to a request from `start` may report a state.
     func mayReport(_ state: JobState, since start: UInt64, _ world: World) -> Bool {
-        // A failover can interrupt a redrive before it deletes the dead letter.
-        if state == .dead, leftovers[.dead] ?? 0 >= start { return true }
-        return phases(since: start).contains { mayReport(state, in: $0, now: world.now) }
+        phases(since: start).contains { mayReport(state, in: $0, world) }
     }
 
-    /// The leader may be one step ahead of the log, except for the end of a job.
-    private func mayReport(_ state: JobState, in phase: JobPhase, now: UInt64) -> Bool {
+    /// The leader's consumer may be one step ahead of the log.
+    ///
+    /// Moves and ends of jobs never are.
+    private func mayReport(_ state: JobState, in phase: JobPhase, _ world: World) -> Bool {
         switch state {
-        case .unknown: return phase == .absent || phase == .ended && has(.purge)
-        case .delayed: return phase == .delayed || phase == .due
+        case .unknown:
+            return phase == .absent || phase == .ended && (has(.purge) || mayExpire(world))
+        case .delayed: return phase == .delayed
         case .waiting, .running:
-            if case .retrying(_, let due) = phase {
-                return has(.retry) || due <= now + AttemptChecker.timeError
-            }
-            return phase == .waiting || phase.isRunning || phase == .due && state == .waiting
+            if case .retrying(_, let due) = phase { return mayStart(waitingFor: due, world) }
+            return phase == .waiting || phase.isRunning
         case .retrying: return phase.attempts > 0
-        case .canceling: return phase.part == .jobs && mayBeWithdrawn
+        case .canceling: return phase.isReady && mayBeWithdrawn
         case .dead: return phase == .dead || phase == .dying || mayDie(in: phase)
         case .done: return phase == .ended && has(.ack)
         case .canceled: return phase == .ended && mayBeWithdrawn

@@ -29,8 +29,7 @@ struct JobReplyChecker {
         )
         let attempts = status.attempts ?? 0
         require(attempts <= job.attemptsMax + 1, "has not had \(attempts) attempts")
-        // A dead letter that a redrive has left behind can end differently from the job.
-        guard state == .done || state == .canceled, !job.wasDead else { return }
+        guard state == .done || state == .canceled else { return }
         require(job.outcome ?? state == state, "has two outcomes")
         job.outcome = state
     }
@@ -49,18 +48,45 @@ struct JobReplyChecker {
         }
     }
 
-    /// Checks the jobs that were stored when a purge of their key was sent.
-    func purged(_ jobs: [JobRecord], _ world: World) {
+    func erased(_ job: JobRecord, _ status: JobStatus, _ world: World) {
+        canceled(job, status, world)
+        let isClean = status.state != .canceling && status.lastError.isEmpty
+        job.require(isClean, Self.cancelCheck, "is \(status) after its erasure", world)
+    }
+
+    /// Checks the response to `JOB.GET`, which is `nil` if the queue has found no job.
+    func got(_ message: (subject: String?, payload: [UInt8]?)?, for job: JobRecord, _ world: World)
+    {
+        let isStored = job.phases(since: start).map { $0 != .absent && $0 != .ended }
+        let isRight =
+            message.map {
+                $0 == (job.queue.subject(job.tenant), job.payload) && isStored.contains(true)
+            }
+            ?? isStored.contains(false)
+        let problem = "has the message \(String(describing: message)) at \(start / 1_000_000) ms"
+        job.require(isRight, Self.statusCheck, problem, world)
+    }
+
+    /// Checks the jobs that were stored when a purge or a cancel of all of them was sent.
+    func stopped(_ jobs: [JobRecord], _ world: World) {
         for job in jobs {
-            job.note("the purge from \(start / 1_000_000) ms succeeds", world)
+            job.note("the request for all jobs from \(start / 1_000_000) ms succeeds", world)
             stop(job, world)
+        }
+    }
+
+    /// Checks that a cancel or a retry of all jobs in a form has skipped none.
+    func changed(_ jobs: [JobRecord], in phase: JobPhase, _ world: World) {
+        for job in jobs {
+            let problem = "is skipped by the request for all jobs from \(start / 1_000_000) ms"
+            job.require(job.phases(since: start) != [phase], Self.cancelCheck, problem, world)
         }
     }
 
     private func stop(_ job: JobRecord, _ world: World) {
         world.statistics.features.jobs.cancels += 1
         job.isStopped = true
-        let mayBeCanceling = job.phase.part == .jobs && job.attemptsMax > 0
+        let mayBeCanceling = job.phase.isReady && job.attemptsMax > 0
         job.require(!job.isStored || mayBeCanceling, Self.cancelCheck, "is not removed", world)
     }
 
@@ -70,19 +96,13 @@ struct JobReplyChecker {
             guard let job = jobs.last(where: { $0.id == status.id }) else {
                 return world.checker.require(false, Self.statusCheck, "a list has \(status)")
             }
-            // A list reads one topic, which may still have a job that has moved on.
-            if !job.leftovers.values.contains(where: { $0 >= start }) {
-                reported(status, of: job, world)
-            }
+            reported(status, of: job, world)
         }
         guard page.next == 0, state == .delayed || state == .dead else { return }
         let phase: JobPhase = state == .dead ? .dead : .delayed
         for job in jobs where job.phase == phase && job.phases(since: start) == [phase] {
-            // A list omits a job whose move has begun, and is not committed yet.
-            let isDue = job.has(.retry) || job.notBefore <= world.now + AttemptChecker.timeError
-            if phase == .delayed, isDue { continue }
             job.require(
-                job.mayBeWithdrawn || page.jobs.contains { $0.id == job.id },
+                page.jobs.contains { $0.id == job.id },
                 Self.statusCheck,
                 "is missing from the list that was requested at \(start / 1_000_000) ms",
                 world

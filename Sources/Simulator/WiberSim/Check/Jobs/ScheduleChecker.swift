@@ -17,7 +17,7 @@ final class ScheduleChecker {
     private var firstRun = Int.min...Int.max
     private var lastReport = "nothing"
 
-    /// Checks a run that the delay queue is about to have.
+    /// Checks a run that the queue is about to have.
     func stored(_ run: JobRecord, _ world: World) {
         run.require(run.phase == .absent, Self.check, "is stored twice", world)
         storedCount += 1

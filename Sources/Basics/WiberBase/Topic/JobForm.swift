@@ -1,0 +1,87 @@
+/// A kind of message in a job queue's topic that no worker gets (decision 146).
+///
+/// A job that workers may get is *ready*. It is stored under its own subject, and has no form.
+///
+///     form      subject               timer         header Wiber-Job-Subject
+///     delayed   $JOB.delayed[.<key>]  the due time  the job's own subject
+///     dead      $JOB.dead[.<key>]     none          the job's own subject
+///     schedule  $JOB.schedule.<name>  the next run  none
+///
+/// Chunks store the raw values.
+public enum JobForm: UInt8, CaseIterable, Sendable {
+    /// A job that is not due yet.
+    case delayed = 1
+    /// A job that gets no further attempt, unless it is sent back.
+    case dead = 2
+    /// A named schedule (decision 128).
+    case schedule = 3
+
+    /// The start of the subjects of all forms, to which no client of a queue may publish.
+    public static let subjectRoot: ByteString = "$JOB."
+
+    /// Returns the form that a stored subject stands for, or `nil` for that of a ready job.
+    public init?(subject: some Collection<UInt8>) {
+        guard Self.isReserved(subject) else { return nil }
+        let word = subject.dropFirst(Self.subjectRoot.utf8.count).prefix { $0 != Self.dot }
+        guard let form = Self.allCases.first(where: { word.elementsEqual($0.word.utf8) }) else {
+            return nil
+        }
+        self = form
+    }
+
+    /// Returns whether a subject starts with ``subjectRoot``.
+    public static func isReserved(_ subject: some Collection<UInt8>) -> Bool {
+        subject.first == UInt8(ascii: "$") && subject.starts(with: subjectRoot.utf8)
+    }
+
+    /// Returns the subject of this form for a key, which may be empty, or for a schedule's name.
+    public func subject(_ name: some Collection<UInt8>) -> [UInt8] {
+        var subject = Self.subjectRoot.utf8
+        subject += word.utf8
+        if !name.isEmpty { subject.append(Self.dot) }
+        subject += name
+        return subject
+    }
+
+    /// Returns the key or the name in a subject of this form.
+    public func name<Subject: Collection<UInt8>>(in subject: Subject) -> Subject.SubSequence {
+        subject.dropFirst(Self.subjectRoot.utf8.count + word.utf8.count + 1)
+    }
+
+    /// Returns the timer of a form, which is less than 132 microseconds after `due`.
+    ///
+    /// Its low 16 bits are a hash of the stored subject. The leader thereby lets the keys take turns
+    /// without reading their messages, and without more memory for each timer.
+    public static func timer(at due: Timestamp, subject: [UInt8]) -> Timestamp {
+        let rounded = (min(due.rawValue, UInt64.max / 4) + 0xffff) & ~0xffff
+        return Timestamp(rounded | UInt64(CRC32C.checksum(subject) & 0xffff))
+    }
+
+    /// Returns the hash in a ``timer(at:subject:)``.
+    public static func lane(ofTimer time: Timestamp) -> UInt16 {
+        UInt16(truncatingIfNeeded: time.rawValue)
+    }
+
+    private static let dot = UInt8(ascii: ".")
+
+    private var word: String {
+        switch self {
+        case .delayed: "delayed"
+        case .dead: "dead"
+        case .schedule: "schedule"
+        }
+    }
+}
+
+extension MessageBody {
+    /// The form of the message, if its topic is a job queue; `nil` for a ready job or a remnant.
+    public var jobForm: JobForm? { subject.flatMap { JobForm(subject: $0) } }
+
+    /// The sequence at which a job that has moved since was first stored.
+    ///
+    /// A move writes it as the ``internalID``, which no client can set.
+    public var jobOrigin: Sequence? {
+        guard let internalID, internalID.count == 8 else { return nil }
+        return Sequence(UInt64(littleEndian: internalID.loadUnaligned(as: UInt64.self)))
+    }
+}

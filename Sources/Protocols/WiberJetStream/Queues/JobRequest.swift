@@ -1,0 +1,63 @@
+/// The payload of all `JOB.*` requests but `JOB.LIST`, whose subject has the key.
+///
+/// A cancel or a retry that has no ID changes many jobs, and needs ``state`` or ``isForAll``. Its
+/// response is a ``JobChanges``.
+public struct JobRequest: Equatable, Sendable {
+    /// The job's ID.
+    public var id = ""
+    /// For `JOB.RESCHEDULE`, a duration or an RFC 3339 time, as in the header `Wiber-Delay`.
+    public var delay = ""
+    /// The state of the jobs to change.
+    public var state: JobState?
+    /// Whether a cancel ends the jobs in any state, or a retry takes the dead and the retrying ones.
+    public var isForAll = false
+    /// The ``JobChanges/next`` of the previous page, or 0.
+    public var from: UInt64 = 0
+    /// The ``JobChanges/before`` of the previous page, or 0.
+    public var before: UInt64 = 0
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        JobRequest(),
+        [
+            Field("id", \.id, .text),
+            Field("delay", \.delay, .text),
+            Field("state", \.state, .optional(JobState.kind)),
+            Field("all", \.isForAll, .flag),
+            Field("from", \.from, .unsigned),
+            Field("before", \.before, .unsigned),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+
+    /// Whether the request selects jobs by their state or their key.
+    public var isForMany: Bool { state != nil || isForAll }
+}
+
+/// One page of the response to a cancel or a retry of many jobs.
+public struct JobChanges: Equatable, Sendable {
+    /// The number of jobs that were canceled, or were made due.
+    public var changed: UInt64 = 0
+    /// The number of running jobs that get no further attempt, in addition to ``changed``.
+    public var canceling: UInt64 = 0
+    /// The position with which the request must be repeated; 0 if it is complete.
+    public var next: UInt64 = 0
+    /// The end of the jobs that existed at the first page.
+    public var before: UInt64 = 0
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        JobChanges(),
+        [
+            Field("changed", \.changed, .unsigned, .always),
+            Field("canceling", \.canceling, .unsigned, .always),
+            Field("next", \.next, .unsigned),
+            Field("before", \.before, .unsigned),
+        ]
+    )
+
+    /// Creates a value with the defaults.
+    public init() {}
+}

@@ -1,0 +1,90 @@
+import WiberAppProtocol
+import WiberBase
+import WiberJetStream
+import WiberReplica
+
+/// A request about a queue, which needs the same permission as that of a NATS client.
+struct QueueRequest {
+    typealias Handler = ([UInt8]) throws(APIError) -> Void
+
+    private let exchange: Exchange
+    private let endpoint: Endpoint
+    private let queue: [UInt8]
+    private let subject: [UInt8]
+    /// A sentence that every failure of the request ends with.
+    var remark = ""
+
+    init(_ endpoint: Endpoint, _ call: Call, _ exchange: Exchange) throws(Problem) {
+        self.exchange = exchange
+        self.endpoint = endpoint
+        queue = call.arguments[0]
+        try Problem.check(name: queue, of: "queue")
+        let keys = call.values(of: .key)
+        guard keys.allSatisfy({ JobIdentity.isValid(key: $0) }) else {
+            throw .malformed(
+                "Invalid `key`: use one token of a subject, without dots, blanks or wildcards."
+            )
+        }
+        let rest = endpoint.isConsumerRequest ? [JobQueue.consumerName.utf8] : keys
+        subject = endpoint.subject(bytes: [queue] + rest)
+    }
+
+    /// Sends a payload, and calls `handler` with a successful response.
+    ///
+    /// Any other outcome ends the exchange.
+    func send(_ payload: [UInt8], then handler: @escaping Handler) throws(Problem) {
+        guard !exchange.needsNoTopic(subject) else { return try ask(payload, handler) }
+        exchange.withTopic(queue) { slot throws(Problem) in
+            guard let slot else { throw .noTopic(queue) }
+            if let problem = exchange.inertRefusal(ofConsumersIn: queue) { throw problem }
+            guard exchange.context.groups[slot].configuration.isJobQueue else {
+                throw .malformed("Topic \(queue[...].shown) is not a job queue.")
+            }
+            try ask(payload, handler)
+        }
+    }
+
+    private func ask(_ payload: [UInt8], _ handler: @escaping Handler) throws(Problem) {
+        exchange.setDeadline(in: Exchange.replyTime) {
+            exchange.abandonRequest()
+            exchange.fail(interruption(Exchange.silence.detail + remark))
+        }
+        exchange.hasSentChange = endpoint.isAdministrative
+        try exchange.ask(subject, payload) { reply in
+            if let status = reply.status { return exchange.fail(problem(status.code, status.text)) }
+            do throws(APIError) {
+                if let error = APIError(response: reply.payload) { throw error }
+                try handler(reply.payload)
+            } catch  where error.code == APIError.messageNotFound.code {
+                exchange.fail(Problem(404, "no_job", error.text))
+            } catch {
+                exchange.fail(problem(error.status, error.text))
+            }
+        }
+    }
+
+    private func problem(_ status: UInt64, _ text: String) -> Problem {
+        switch status {
+        case 400: .malformed(text + remark)
+        case 403: Problem(.forbidden, text + remark)
+        case 404:
+            Problem(
+                .noTopic,
+                "Queue \(queue[...].shown) is missing or incomplete: \(text).\(remark)"
+            )
+        case 409: Problem(.badState, text + remark)
+        case 429:
+            Problem(
+                .overloaded,
+                "Too many requests are in progress. Try again in a moment.\(remark)"
+            )
+        case 507: Problem(.diskFull, text + remark)
+        case _: interruption("The queue has not answered (\(status) \(text)). Try again.\(remark)")
+        }
+    }
+
+    /// On this port, only the status 504 means that a change may still take effect.
+    private func interruption(_ text: String) -> Problem {
+        endpoint.isAdministrative ? Problem(.unknown, text) : .unavailable(text)
+    }
+}

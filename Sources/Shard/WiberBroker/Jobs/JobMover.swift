@@ -1,0 +1,243 @@
+package import WiberBase
+import WiberCluster
+package import WiberConsumer
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Moves jobs between their forms, as their queue's leader (decision 146).
+///
+/// A move is one log entry that appends the new form and deletes the old one. It is the server's own
+/// write, so no limit of the publisher applies to it again.
+package final class JobMover {
+    /// The form that a job gets.
+    package enum Target {
+        case ready
+        case delayed(until: Timestamp)
+        case dead(DeadLetter)
+    }
+
+    /// The result of an attempt to move a job.
+    package enum Outcome {
+        /// The move is in the open chunk.
+        case moved
+        /// The message is already deleted, or is not a job.
+        case gone
+        /// The message is being loaded, or the log takes no messages now.
+        case later
+    }
+
+    /// Follows the jobs that a request has to reach in whichever form they have.
+    package final class Watch {
+        fileprivate let key: [UInt8]
+        fileprivate let before: Sequence
+        /// The sequence after the last form to which a watched job has moved.
+        package fileprivate(set) var end = Sequence.zero
+
+        fileprivate init(key: [UInt8], before: Sequence) {
+            self.key = key
+            self.before = before
+        }
+    }
+
+    private struct WeakWatch { weak var watch: Watch? }
+
+    private let shard: ShardContext
+    private let disk: DiskHealth
+    private let groups: GroupTable
+    private let clocks: TopicClocks
+    private let consumerLog: ConsumerLog
+    private let admission: PublishAdmission
+    private let purger: Purger
+    private var watches: [GroupSlot: [WeakWatch]] = [:]
+
+    init(
+        _ lower: BrokerDependencies,
+        _ consumerLog: ConsumerLog,
+        _ admission: PublishAdmission,
+        _ purger: Purger
+    ) {
+        shard = lower.shard
+        disk = lower.storage.disk
+        groups = lower.replicas.groups
+        clocks = lower.replicas.clocks
+        self.consumerLog = consumerLog
+        self.admission = admission
+        self.purger = purger
+    }
+
+    private var recent: RecentMessages { admission.rewriter.recent }
+
+    /// Returns the time that a value of `Wiber-Delay` stands for, or `nil` if it is invalid.
+    package func dueTime(after delay: String) -> Timestamp? {
+        DelayRules.due(after: delay, now: shard.clock.estimate)
+    }
+
+    /// Returns why a move must wait for an operator, or `nil` if it need not.
+    package func obstacle(isDeath: Bool, _ slot: GroupSlot) -> String? {
+        if disk.fullDisk != nil || groups.needsExhaustedReplica(slot) {
+            return "A disk of the queue is full. Run `wiber doctor`."
+        }
+        // An error can be much larger than its job, so a death has the limit of a dead letter.
+        guard isDeath, let allowance = admission.quotas.allowance(slot),
+            !admission.hasSpace(length: 0, isPrivileged: true, within: allowance, slot)
+        else { return nil }
+        return "The account has no space for more dead jobs. Cancel some with `wiber job cancel`."
+    }
+
+    /// Starts to load messages that are about to move, so that they share their disk reads.
+    package func prefetch(_ sequences: some Collection<Sequence>, _ slot: GroupSlot) {
+        recent.prefetch(sequences, slot)
+    }
+
+    /// Returns whether a move would not have to wait, and otherwise starts to load its message.
+    package func isReady(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        !isLive(sequence, slot) || mayMove(sequence, slot) && recent.message(sequence, slot) != nil
+    }
+
+    /// Replaces a job with another form of it, in the open chunk.
+    ///
+    /// - Precondition: A death has no ``obstacle(isDeath:_:)``.
+    package func move(_ sequence: Sequence, to target: Target, _ slot: GroupSlot) -> Outcome {
+        guard isLive(sequence, slot) else { return .gone }
+        guard mayMove(sequence, slot), let old = recent.message(sequence, slot)?.body else {
+            groups.retryLater(slot)
+            return .later
+        }
+        shard.work.charge(steps: 32)
+        shard.work.charge(bytes: 2 * old.length)
+        return old.withBody { body in
+            guard let reader = groups.withSettings(slot, { JobReader($0) }),
+                let subject = reader.subject(of: body)
+            else { return .gone }
+            let key = subject.withUnsafeBytes { reader.key(in: $0).map { Array($0) } } ?? []
+            var rewrite = rewrite(body, subject: subject, key: key, to: target)
+            rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
+            let origin = body.jobOrigin ?? sequence
+            guard let new = append(body, rewrite, origin: origin, slot) else { return .later }
+            if Mutant.moveInTwoEntries.isOn {
+                admission.commits.finishChunk(slot)
+                purger.remove(sequence, length: UInt32(clamping: old.length), slot)
+            }
+            recent.forget(sequence, slot)
+            for watch in activeWatches(slot)
+            where origin < watch.before && (watch.key.isEmpty || watch.key == key) {
+                watch.end = new.next
+            }
+            return .moved
+        }
+    }
+
+    /// Watches the jobs that were published before a sequence, for as long as the result is kept.
+    ///
+    /// An empty key stands for all keys.
+    package func watch(key: [UInt8], before: Sequence, _ slot: GroupSlot) -> Watch {
+        let watch = Watch(key: key, before: before)
+        watches[slot] = (activeWatches(slot) + [watch]).map { WeakWatch(watch: $0) }
+        return watch
+    }
+
+    private func activeWatches(_ slot: GroupSlot) -> [Watch] {
+        guard !watches.isEmpty else { return [] }
+        let active = watches[slot]?.compactMap(\.watch) ?? []
+        if active.isEmpty { watches[slot] = nil }
+        return active
+    }
+
+    private func isLive(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        groups.withTopic(slot) { $0.isLive(sequence) }
+    }
+
+    private func mayMove(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        admission.mayAdmit(slot, isUrgent: true) && consumerLog.mayAppend(slot)
+            && !groups[slot].configuration.isInert && groups.withTopic(slot) { $0.mayReplace }
+            && !shard.clock.refusesPublishes(as: shard.selfID)
+            && !admission.subjects.awaitsWrite(slot)
+            && !purger.isDeleting(sequence, slot)  // An accepted deletion ends the job.
+    }
+
+    // MARK: The new form
+
+    private func rewrite(
+        _ old: MessageBody,
+        subject: [UInt8],
+        key: [UInt8],
+        to target: Target
+    ) -> Rewrite {
+        var rewrite = Rewrite(subject: subject)
+        var dropped: [Header] = [.jobSubject, .deadLetter]
+        var fields: [(name: Header, value: [UInt8])] = []
+        if old.jobForm == .dead {
+            let count = NATSHeaders.text(of: .redriveCount, in: old.headers).flatMap { UInt32($0) }
+            dropped.append(.redriveCount)
+            fields.append((.redriveCount, Array("\(UInt64(count ?? 0) + 1)".utf8)))
+        }
+        switch target {
+        case .ready:
+            let now = shard.clock.estimate
+            guard let timer = old.timer, timer > now else { break }
+            dropped.append(.due)
+            fields.append((.due, Array(now.rfc3339.utf8)))
+        case .delayed(let due):
+            let stored = JobForm.delayed.subject(key)
+            rewrite.subject = stored
+            rewrite.timer = JobForm.timer(at: due, subject: stored)
+            dropped.append(.due)
+            fields += [(.due, Array(due.rfc3339.utf8)), (.jobSubject, subject)]
+        case .dead(let letter):
+            rewrite.subject = JobForm.dead.subject(key)
+            fields += [(.jobSubject, subject)] + facts(of: letter)
+        }
+        rewrite.headers = NATSHeaders.rewritten(
+            old.headers,
+            dropping: { $0.isHeader(among: dropped) },
+            adding: fields
+        )
+        return rewrite
+    }
+
+    private func facts(of letter: DeadLetter) -> [(name: Header, value: [UInt8])] {
+        let error = letter.cause.text
+        let reason = letter.cause.isExhaustion ? "max_deliver" : "terminated"
+        var fields: [(name: Header, value: [UInt8])] = [
+            (.deadReason, Array(reason.utf8)),
+            (.deadDeliveries, Array("\(letter.deliveries)".utf8)),
+        ]
+        // A line break in a worker's text would start a header of its choice.
+        if !error.isEmpty { fields.append((.deadDetail, error.utf8.map { max($0, 0x20) })) }
+        return fields
+    }
+
+    /// Adds the new form to the open chunk, and returns its sequence.
+    private func append(
+        _ old: MessageBody,
+        _ rewrite: Rewrite,
+        origin: Sequence,
+        _ slot: GroupSlot
+    ) -> Sequence? {
+        var conditions = PublishConditions()
+        conditions.isExempt = true
+        conditions.replaced = rewrite.replaced
+        if Mutant.moveInTwoEntries.isOn { conditions.replaced = nil }
+        let time = clocks.messageTime(slot)
+        let result = withUnsafeBytes(of: origin.rawValue.littleEndian) { originBytes in
+            var new = old
+            new.id = nil  // Only the first form is in the deduplication window.
+            new.internalID = originBytes
+            new.timer = rewrite.timer
+            return rewrite.apply(to: new) { body in
+                if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: time) }) {
+                    admission.commits.finishChunk(slot)
+                }
+                return admission.append(body, conditions, at: time, slot)
+            }
+        }
+        guard case .accepted(let sequence, _) = result else {
+            groups.retryLater(slot)
+            return nil
+        }
+        groups.markDirty(slot)
+        return sequence
+    }
+}

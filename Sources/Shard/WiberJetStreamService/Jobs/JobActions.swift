@@ -1,0 +1,89 @@
+import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberShardContext
+import WiberTopic
+
+/// The changes to single jobs, which the requests for one ID and for many jobs share.
+///
+/// Each one needs a status from the present step.
+struct JobActions {
+    /// The result of an attempt to set the time of a job's next attempt.
+    enum Outcome {
+        case changed
+        /// The job is running, or is waiting and should not be delayed.
+        case unchanged
+        /// The attempt must be repeated with a new status, once the condition holds.
+        case blocked(until: () -> Bool)
+        /// The job cannot move for this reason.
+        case refused(String)
+    }
+
+    let task: QueueTask
+
+    /// Logs the cancellation of jobs, and returns how many of the first ones are handled.
+    ///
+    /// The consumer may still reserve such a job, but that entry follows the removal in the log.
+    func remove(_ jobs: [StoredJob]) -> Int {
+        let ended = jobs.map { job in
+            EndedJob(
+                job.identity.digest(.canceled, task.shard.digester),
+                sequence: job.sequence,
+                length: job.length,
+                outcome: .canceled
+            )
+        }
+        return task.broker.jobs.store.remove(ended, task.slot)
+    }
+
+    /// Makes a job due at a time, which is now if it is `nil`.
+    func schedule(_ job: StoredJob, in state: JobState, at time: Timestamp?) -> Outcome {
+        let now = task.shard.clock.estimate
+        let due = time.flatMap { $0 > now ? $0 : nil }
+        switch state {
+        case .retrying: return retry(job, after: (due ?? now).rawValue - now.rawValue)
+        case .dead where job.form == nil: return awaitDeadForm(of: job)
+        case .waiting where due == nil: return .unchanged
+        case .waiting, .delayed, .dead:
+            return move(job, to: due.map { .delayed(until: $0) } ?? .ready)
+        case .running, .canceling, .done, .canceled, .unknown: return .unchanged
+        }
+    }
+
+    private func retry(_ job: StoredJob, after delay: UInt64) -> Outcome {
+        do {
+            try task.workers?.intervene(.retry, in: job.sequence, after: delay)
+            return .changed
+        } catch {
+            // The job is about to die.
+            let time = task.shard.now + .milliseconds(20)
+            return .blocked { [shard = task.shard] in shard.now >= time }
+        }
+    }
+
+    private func awaitDeadForm(of job: StoredJob) -> Outcome {
+        if let text = task.broker.jobs.mover.obstacle(isDeath: true, task.slot) {
+            return .refused(text)
+        }
+        return .blocked { StoredJobs(task: task).isRemoved(job.sequence) }
+    }
+
+    private func move(_ job: StoredJob, to target: JobMover.Target) -> Outcome {
+        let (mover, slot) = (task.broker.jobs.mover, task.slot)
+        if let text = mover.obstacle(isDeath: false, slot) { return .refused(text) }
+        switch mover.move(job.sequence, to: target, slot) {
+        case .moved: return .changed
+        case .gone: return .unchanged
+        case .later: return .blocked { mover.isReady(job.sequence, slot) }
+        }
+    }
+
+    /// Runs a step once the jobs that were removed or moved are gone from the committed log.
+    func awaitRemoval(of sequences: [Sequence], then step: @escaping QueueTask.Step) {
+        let topic = StoredJobs(task: task)
+        let leaving = sequences.filter { !topic.isLive($0) }
+        task.wait(until: { leaving.allSatisfy(topic.isRemoved) }, then: step)
+    }
+}

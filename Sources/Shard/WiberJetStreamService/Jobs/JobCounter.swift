@@ -1,0 +1,83 @@
+import WiberBase
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Counts the jobs in each state.
+///
+/// Only the count for one key visits jobs, in the subject index.
+final class JobCounter {
+    private let task: QueueTask
+    private let topic: StoredJobs
+    private let completion: (QueueInfo) -> Void
+    private var info = QueueInfo()
+
+    init(_ task: QueueTask, completion: @escaping (QueueInfo) -> Void) {
+        self.task = task
+        self.completion = completion
+        topic = StoredJobs(task: task)
+        info.name = task.name.text
+        info.keyToken = UInt64(task.reader.queue.keyToken)
+    }
+
+    func start() { if task.key.isEmpty { countAll() } else { countKey([.delayed, nil, .dead]) } }
+
+    private func countAll() {
+        let (live, forms) = task.groups.withTopic(task.slot) { ($0.liveMessages, $0.forms) }
+        info.schedules = forms.schedules.count
+        info.jobs.delayed = forms.delayed.count
+        info.jobs.dead = forms.dead.count
+        info.jobs.retrying = UInt64(task.progress?.retryingCount ?? 0)
+        var known = forms.count + info.jobs.retrying
+        task.progress?.forEachOpenPhase { phase in
+            add(phase)
+            known += 1
+        }
+        task.shard.work.charge(bytes: 8 * Int(info.jobs.running))
+        info.jobs.waiting += live - min(live, known)
+        readOldest()
+    }
+
+    private func readOldest() {
+        let first =
+            task.workers?.oldestJob
+            ?? task.groups.withTopic(task.slot) { $0.firstReady(from: .zero) }
+        guard first < topic.end else { return completion(info) }
+        topic.read(first) { [self] job in
+            guard job != nil || !topic.isRemoved(first) else { return readOldest() }
+            info.oldest = job?.status.stored
+            completion(info)
+        }
+    }
+
+    /// Counts the forms in the order of the usual moves, so that a moving job is not missed.
+    private func countKey(_ forms: ArraySlice<JobForm?>) {
+        guard let form = forms.first else { return completion(info) }
+        topic.scan([topic.list(of: form)], in: .zero..<topic.end) { [self] messages in
+            if form == .delayed {
+                info.jobs.delayed += UInt64(messages.count)
+            } else if form == .dead {
+                info.jobs.dead += UInt64(messages.count)
+            } else {
+                let progress = task.progress
+                messages.forEachSequence { add(progress?.job($0).phase ?? .waiting) }
+            }
+            return true
+        } then: { [self] in
+            countKey(forms.dropFirst())
+        }
+    }
+
+    private func add(_ phase: JobProgress.Phase) {
+        switch phase {
+        case .waiting: info.jobs.waiting += 1
+        case .running, .canceling: info.jobs.running += 1
+        case .retrying: info.jobs.retrying += 1
+        case .dead: info.jobs.dead += 1
+        case .finished: break
+        }
+    }
+}

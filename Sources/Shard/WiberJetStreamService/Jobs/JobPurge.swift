@@ -1,0 +1,159 @@
+import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Removes the jobs of a key or of a whole queue, in all forms and without leaving outcomes.
+///
+/// Unlike the purge of a topic, it leaves the running jobs their places. Each small batch waits for
+/// its commit, so that the jobs of other keys go on.
+final class JobPurge {
+    private typealias Row = (sequence: Sequence, length: UInt32)
+
+    /// The most jobs of one pass, which limits its memory and its time.
+    private static let rowsMax = 32_768
+    private static let batchMax = 2_048
+
+    private let task: QueueTask
+    private let topic: StoredJobs
+    private let completion: (QueuePurge) -> Void
+    private var total = QueuePurge()
+    /// The messages that are being purged, which later are those that have moved meanwhile.
+    private var range = Sequence.zero..<Sequence.zero
+    private var watch: JobMover.Watch?
+    private var rows: ArraySlice<Row> = []
+    private var isLastPass = false
+    /// The running jobs of this pass, which a further pass over the range would count again.
+    private var cancelingCount: UInt64 = 0
+
+    init(_ task: QueueTask, completion: @escaping (QueuePurge) -> Void) {
+        self.task = task
+        self.completion = completion
+        topic = StoredJobs(task: task)
+    }
+
+    func start() {
+        let end = task.groups.withTopic(task.slot) { $0.admittedNextSequence }
+        watch = task.broker.jobs.mover.watch(key: task.key.utf8, before: end, task.slot)
+        purge(.zero..<end)
+    }
+
+    private func purge(_ sequences: Range<Sequence>) {
+        range = sequences
+        task.extendDeadline()
+        task.wait(until: { [topic] in topic.end >= sequences.upperBound }, then: beginPass)
+    }
+
+    private func beginPass() {
+        let walks =
+            task.key.isEmpty
+            ? [SubjectScan(pattern: Array(">".utf8), for: .all)]
+            : [.delayed, nil, .dead].map(topic.list)
+        cancelingCount = 0
+        topic.scan(walks, in: range) { [self] messages in
+            let form = JobForm(subject: messages.subject)
+            if Mutant.keyPurgeSkipsDelayed.isOn, form == .delayed { return true }
+            if form != .schedule { collect(messages) }
+            return rows.count < Self.rowsMax
+        } then: { [self] in
+            isLastPass = rows.count < Self.rowsMax
+            rows.sort { $0.sequence < $1.sequence }
+            task.shard.work.charge(steps: rows.count)
+            removeBatch()
+        }
+    }
+
+    private func collect(_ messages: SubjectMessages) {
+        let progress = task.progress
+        messages.forEachRow { sequence, length in
+            guard rows.count < Self.rowsMax else { return }
+            if progress?.job(sequence).phase == .canceling {
+                cancelingCount += 1
+            } else {
+                rows.append((sequence, length))
+            }
+        }
+    }
+
+    private func removeBatch() {
+        guard !rows.isEmpty else { return finishPass() }
+        if let error = task.refusalOfChanges { return task.fail(error) }
+        let broker = task.broker
+        guard broker.consumerLog.mayAppend(task.slot) else { return task.later(removeBatch) }
+        let batch = rows.prefix(Self.batchMax)
+        rows = rows.dropFirst(batch.count)
+        task.extendDeadline()
+        task.shard.work.charge(steps: 4 * batch.count)
+        broker.backups.finishedJobs.willPerform(.purge(before: range.upperBound), task.slot)
+        var leaving: [Sequence] = []
+        for (row, phase) in zip(batch, phases(of: batch)) {
+            switch phase {
+            case .running, .canceling:
+                task.workers?.cancel(running: row.sequence)
+                cancelingCount += 1
+                continue
+            case .waiting, .retrying, .dead:
+                broker.purger.remove(row.sequence, length: row.length, task.slot)
+                total.removed += 1
+            case .finished: break
+            }
+            leaving.append(row.sequence)
+        }
+        broker.retention.logRemovals(task.slot)
+        task.wait(
+            until: { [topic, leaving] in leaving.allSatisfy(topic.isRemoved) },
+            then: removeBatch
+        )
+    }
+
+    /// Returns the phases of jobs, where a form counts as waiting and a leaving one as finished.
+    private func phases(of batch: ArraySlice<Row>) -> [JobProgress.Phase] {
+        let progress = task.progress
+        return task.groups.withTopic(task.slot) { topic in
+            batch.map { row in
+                guard topic.isLive(row.sequence) else { return .finished }
+                guard topic.forms.form(of: row.sequence) == nil else { return .waiting }
+                return progress?.job(row.sequence).phase ?? .waiting
+            }
+        }
+    }
+
+    private func finishPass() {
+        guard isLastPass else { return purge(range) }
+        total.canceling += cancelingCount
+        if let end = watch?.end, end > range.upperBound { return purge(range.upperBound..<end) }
+        listSchedules(after: "")
+    }
+
+    // MARK: Schedules
+
+    private func listSchedules(after name: String) {
+        do {
+            try task.broker.schedules.submit(.list(after: name), task.slot) { [self] result in
+                task.then { [self] in
+                    guard case .success(let page) = result else { return task.abandon() }
+                    total.schedules += page.schedules.filter(publishesToKey).map(\.name)
+                    if page.next.isEmpty {
+                        completion(total)
+                    } else {
+                        listSchedules(after: page.next)
+                    }
+                }
+            }
+        } catch {
+            task.later { [self] in listSchedules(after: name) }
+        }
+    }
+
+    private func publishesToKey(_ schedule: ScheduleInfo) -> Bool {
+        guard !schedule.isPaused else { return false }
+        return task.key.isEmpty
+            || Array(schedule.settings.subject.utf8).withUnsafeBytes {
+                task.reader.key(in: $0)?.elementsEqual(task.key.utf8) == true
+            }
+    }
+}

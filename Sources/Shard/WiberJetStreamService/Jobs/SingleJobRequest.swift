@@ -1,0 +1,202 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Performs a request about the jobs with one ID, as their queue's leader (decision 126).
+final class SingleJobRequest {
+    /// The number of jobs among which the newest is sought, if an ID was used more often.
+    private static let jobsMax = 16
+
+    private let id: String
+    private let task: QueueTask
+    private let actions: JobActions
+    /// Receives the job's status after the request, or the reason for a refusal.
+    private let completion: (Result<JobStatus, APIError>) -> Void
+    /// The jobs that this request has removed.
+    private var removed: [JobSearch.Match] = []
+
+    init(id: String, _ task: QueueTask, completion: @escaping (Result<JobStatus, APIError>) -> Void)
+    {
+        self.id = id
+        self.task = task
+        self.completion = completion
+        actions = JobActions(task: task)
+    }
+
+    func describe() { find { self.completion(.success($0.status)) } }
+
+    private func find(limit: Int = jobsMax, then next: @escaping (JobSearch.Result) -> Void) {
+        JobSearch(id: id, limit: limit, task, completion: next).start()
+    }
+
+    // MARK: Reading the message
+
+    /// Calls `respond` with the newest job's message, as a worker would get it.
+    ///
+    /// `respond` returns `false` if the message is too large to send now.
+    func get(respond: @escaping (Message) -> Bool) {
+        find { [self] found in
+            guard let job = found.matches.last?.job else {
+                return completion(.failure(.jobNotStored(found.status.state)))
+            }
+            StoredJobs(task: task).read(job.sequence) { [self] stored -> Bool? in
+                let subject = task.reader.subject(of: stored.body) ?? []
+                let headers = NATSHeaders.rewritten(
+                    stored.body.headers,
+                    dropping: { $0.isHeader(.jobSubject) },
+                    adding: []
+                )
+                return (subject + headers).withUnsafeBytes { bytes in
+                    var message = stored
+                    message.body.subject = UnsafeRawBufferPointer(rebasing: bytes[..<subject.count])
+                    message.body.headers = UnsafeRawBufferPointer(rebasing: bytes[subject.count...])
+                    guard respond(message) else { return nil }
+                    task.end()
+                    return true
+                }
+            } then: { [self] _ in
+                task.later { [self] in get(respond: respond) }
+            }
+        }
+    }
+
+    // MARK: Retrying and rescheduling
+
+    /// Makes the newest job due at a time, which is now if it is `nil`.
+    func schedule(at time: Timestamp?) {
+        find { [self] found in
+            guard let (job, status) = found.matches.last else {
+                return finish(unchanged: found.status, isRetry: time == nil)
+            }
+            switch actions.schedule(job, in: status.state, at: time) {
+            case .changed: actions.awaitRemoval(of: [job.sequence], then: describe)
+            case .unchanged: finish(unchanged: status, isRetry: time == nil)
+            case .blocked(let condition):
+                task.wait(until: condition) { [self] in schedule(at: time) }
+            case .refused(let text): task.fail(.noSpaceForJob(text))
+            }
+        }
+    }
+
+    private func finish(unchanged status: JobStatus, isRetry: Bool) {
+        let (verb, state) = (isRetry ? "retry" : "reschedule", status.state.rawValue)
+        switch status.state {
+        case .running, .canceling:
+            completion(.failure(.cannot(verb, "it is \(state). Wait for its worker.")))
+        case .done, .canceled:
+            let reason = "it is \(state), and its payload is deleted. Publish it with a new ID."
+            completion(.failure(.cannot(verb, reason)))
+        case .delayed, .waiting, .retrying, .dead, .unknown: completion(.success(status))
+        }
+    }
+
+    // MARK: Canceling
+
+    /// Removes the jobs that no worker has, and makes the attempts of the others their last ones.
+    func cancel() {
+        find(limit: .max) { [self] found in
+            var running = found.matches.filter(\.status.state.isRunning)
+            for index in running.indices {
+                task.workers?.cancel(running: running[index].job.sequence)
+                running[index].status.state = .canceling
+            }
+            remove(found.matches.filter { !$0.status.state.isRunning }, orElse: cancel) { [self] in
+                completion(.success(running.last?.status ?? status(after: found)))
+            }
+        }
+    }
+
+    private func remove(
+        _ matches: [JobSearch.Match],
+        orElse retry: @escaping QueueTask.Step,
+        then next: @escaping QueueTask.Step
+    ) {
+        let count = actions.remove(matches.map(\.job))
+        removed += matches.prefix(count)
+        guard count == matches.count else { return task.later(retry) }
+        if Mutant.cancelBeforeCommit.isOn { return next() }
+        actions.awaitRemoval(of: removed.map(\.job.sequence), then: next)
+    }
+
+    private func status(after found: JobSearch.Result) -> JobStatus {
+        guard let newest = removed.last?.status else { return found.status }
+        var status = JobStatus()
+        status.id = newest.id
+        status.key = newest.key
+        status.state = .canceled
+        status.lastError = newest.lastError
+        status.isErrorDropped = newest.isErrorDropped
+        // No attempts must mean that none of the jobs has reached a worker since it was last sent back.
+        status.attempts = removed.map {
+            max($0.status.attempts ?? 1, $0.status.state.isRunning ? 1 : 0)
+        }.max()
+        return status
+    }
+
+    // MARK: Erasing
+
+    /// Removes the jobs even if they run, and then erases all deleted messages of the queue.
+    ///
+    /// Nothing leads to a job's earlier forms, or to a job that has already ended.
+    func erase() {
+        task.extendDeadline()
+        find(limit: .max) { [self] found in
+            remove(found.matches, orElse: erase) { [self] in
+                var status = status(after: found)
+                status.lastError = ""
+                status.isErrorDropped = false
+                status.warning = erasureWarning
+                task.workers?.dropUnusedErrors()
+                task.commit { [self, status] in eraseDeleted(reporting: status) }
+            }
+        }
+    }
+
+    private func eraseDeleted(reporting status: JobStatus) {
+        let (commands, group) = (task.services.lower.cluster.commands, task.groups[task.slot].id)
+        let command = TopicCommand.erasureStep(ErasureStep(.deleted, Sequence(1)))
+        task.services.throttle.submit(for: task.account) { token in
+            commands.beginDeletion(token, command.encoded, group)
+        } completion: { [self] outcome in
+            task.then { [self] in
+                switch outcome {
+                case .done: completion(.success(status))
+                case .refused(let text):
+                    task.fail(.cannot("erase", "\(text) Then repeat the request."))
+                case .failed(let error): task.fail(error)
+                }
+            }
+        }
+    }
+
+    /// Names the copies outside the job's forms; empty if there can be none.
+    private var erasureWarning: String {
+        var places: [String] = []
+        // The ID of a run is `@<schedule>-<time>`.
+        if id.utf8.first == UInt8(ascii: "@"), id.utf8.contains(UInt8(ascii: "-")) {
+            places.append("the schedule that has added the job, and its other runs")
+        }
+        let stores = ["msgs", "rmsgs"].map { TopicKind.mqtt.topic($0) }.filter {
+            task.groups.slot(named: $0.utf8, in: task.account) != nil
+        }
+        if !stores.isEmpty, removed.isEmpty || removed.contains(where: \.job.isFromMQTT) {
+            let names = stores.map(\.text).joined(separator: " and ")
+            places.append("the copies of an MQTT publish in \(names)")
+        }
+        task.shard.work.charge(steps: task.groups.count)
+        let saved = task.groups.first { group in
+            group.account == task.account && group.configuration.saved?.name == task.name
+        }
+        if let name = saved?.configuration.name {
+            places.append("the jobs that a failover has saved, as in topic \(name)")
+        }
+        guard !places.isEmpty else { return "" }
+        return
+            "The erasure does not reach these possible copies: \(places.joined(separator: "; "))."
+    }
+}

@@ -1,0 +1,110 @@
+public import WiberBase
+
+/// The delayed jobs, the dead jobs and the schedules in a job queue's committed log (decision 146).
+///
+/// Every replica derives them from the tables of chunks, as it does with the deleted messages. A new
+/// leader therefore knows at once which messages its workers must not get.
+public struct StoredForms: Sendable {
+    /// The delayed jobs, whose sizes are not kept.
+    public private(set) var delayed = SequenceRuns()
+    /// The dead jobs.
+    public private(set) var dead = SequenceRuns()
+    /// The schedules.
+    public private(set) var schedules = SequenceRuns()
+
+    init() {}
+
+    /// The number of all forms.
+    public var count: UInt64 { delayed.count + dead.count + schedules.count }
+
+    /// The approximate memory in use, and an upper bound of the encoding, in bytes.
+    var byteCount: Int { 12 + delayed.byteCount + dead.byteCount + schedules.byteCount }
+
+    /// Returns the form of a message, or `nil` if it is ready or deleted.
+    public func form(of sequence: Sequence) -> JobForm? {
+        if delayed.contains(sequence) { return .delayed }
+        return dead.contains(sequence) ? .dead : schedules.contains(sequence) ? .schedule : nil
+    }
+
+    /// Returns the number of forms in `start..<end`.
+    public func count(from start: Sequence, to end: Sequence) -> UInt64 {
+        guard count > 0 else { return 0 }
+        return delayed.count(from: start, to: end) + dead.count(from: start, to: end)
+            + schedules.count(from: start, to: end)
+    }
+
+    /// Returns the first message from `start` on that can have a timer.
+    public func firstTimed(from start: Sequence) -> Sequence? {
+        [delayed.first(from: start), schedules.first(from: start)].compactMap { $0 }.min()
+    }
+
+    /// Returns the first sequence from `start` on that is neither a form nor in `deleted`.
+    func firstReady(from start: Sequence, besides deleted: SequenceSet) -> Sequence {
+        var first = deleted.firstAbsent(from: start)
+        while count > 0 {
+            let next = schedules.firstAbsent(
+                from: dead.firstAbsent(from: delayed.firstAbsent(from: first))
+            )
+            guard next > first else { break }
+            first = deleted.firstAbsent(from: next)
+        }
+        return first
+    }
+
+    /// Returns a topic's usage without the dead jobs and the schedules, which no quota counts.
+    func counted(_ usage: Usage) -> Usage {
+        Usage(
+            messages: usage.messages - min(usage.messages, dead.count + schedules.count),
+            bytes: usage.bytes - min(usage.bytes, dead.bytes &+ schedules.bytes)
+        )
+    }
+
+    /// Follows a committed chunk, whose removals `deleted` already has.
+    mutating func apply(_ chunk: Chunk, deleted: SequenceSet) {
+        chunk.forEachForm { sequence, form, length in
+            guard !deleted.contains(sequence) else { return }
+            switch form {
+            case .delayed: delayed.insert(sequence, length: 0)
+            case .dead: dead.insert(sequence, length: length)
+            case .schedule: schedules.insert(sequence, length: length)
+            }
+        }
+        guard count > 0 else { return }
+        for removal in chunk.removals { remove(removal.first..<removal.end) }
+        for gap in Relocation(chunk)?.gaps ?? [] { remove(gap) }
+        remove(.zero..<chunk.header.firstSequence)
+    }
+
+    private mutating func remove(_ range: Range<Sequence>) {
+        delayed.remove(range)
+        dead.remove(range)
+        schedules.remove(range)
+    }
+}
+
+/// The encoding in a ``TopicCheckpoint``.
+extension StoredForms {
+    init(from reader: inout ByteReader) throws(CodecError) {
+        delayed = try SequenceRuns(from: &reader)
+        dead = try SequenceRuns(from: &reader)
+        schedules = try SequenceRuns(from: &reader)
+    }
+
+    func encode(into bytes: inout [UInt8]) {
+        for runs in [delayed, dead, schedules] { runs.encode(into: &bytes) }
+    }
+}
+
+extension TopicState {
+    /// The first sequence from `start` on that the committed log has neither deleted nor set aside.
+    public func firstReady(from start: Sequence) -> Sequence {
+        forms.firstReady(from: max(start, committed.firstSequence), besides: removals.committed)
+    }
+
+    /// The sequence at which the newest `count` committed messages without a form begin.
+    public func start(ofNewestReady count: UInt64) -> Sequence {
+        committed.start(ofNewest: count) {
+            goneCount(from: $0, to: $1) + forms.count(from: $0, to: $1)
+        }
+    }
+}

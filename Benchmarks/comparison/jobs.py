@@ -2,11 +2,14 @@
 
 The part `rate` publishes and runs 200,000 jobs with IDs and 100 keys. It compares a queue with a work-queue topic whose
 keyed consumer has the same limits. The part `backlog` stores a million jobs, and asks for the status of random ones.
-It then fails every job once, and kills the leader. A single node is restarted. The tables are printed in Markdown.
+It then fails every job once, and kills the leader. A single node is restarted. The part `forms` compares an empty queue
+with one that stores a million delayed jobs and 100,000 scattered dead ones. The tables are printed in Markdown.
 """
 
 import argparse
+import json
 import random
+import re
 import statistics
 import time
 from pathlib import Path
@@ -29,7 +32,7 @@ WORKERS = {"workers": 4, "consumer": "workers", "keys": KEYS}
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev bench jobs", description=__doc__)
     add = parser.add_argument
-    add("--part", choices=("rate", "backlog"), help="run only this part")
+    add("--part", choices=("rate", "backlog", "forms"), help="run only this part")
     add("--nodes", type=int, choices=SIZES, default=3, help="the size of the cluster (default: 3)")
     add("--rounds", type=int, default=3, help="measure each rate this often (default: 3)")
     add("--scale", type=float, default=1, help="multiply the numbers of jobs by this factor")
@@ -37,10 +40,22 @@ def parse_options():
     return parser.parse_args()
 
 
-def add_queue(bench):
+def add_queue(bench, *settings):
     cluster = bench.cluster("wiber")
     name = f"q{next(cluster.numbers)}"
-    run(BINARY, "queue", "add", name, "--key", "subject:3", "--retry", "24h", "--server", cluster.nodes[0].url)
+    run(
+        BINARY,
+        "queue",
+        "add",
+        name,
+        "--key",
+        "subject:3",
+        "--retry",
+        "24h",
+        *settings,
+        "--server",
+        cluster.nodes[0].url,
+    )
     return Target(cluster, name, [name], cluster.leader_port(name))
 
 
@@ -106,15 +121,72 @@ def measure_retries(bench, target, total):
     count = cluster.ask([(f"$JS.API.QUEUE.INFO.{queue}", None)])[0]["jobs"]["retrying"]
     rows = [["Waiting retries", f"{count:,}"]]
     port = cluster.leader_port(queue)
-    leader, *followers = sorted(cluster.nodes, key=lambda node: node.port != port)
     for node, old, new in zip(cluster.nodes, before, cluster.resident_bytes()):
-        role = "the leader" if node is leader else "a follower"
+        role = "the leader" if node.port == port else "a follower"
         rows.append([f"Added resident memory of {role}, with caches", number((new - old) / 2**20, " MiB")])
-    leader.kill()
+    return [*rows, measure_failover(target)]
+
+
+def measure_failover(target):
+    cluster, queue = target.cluster, target.prefix
+    port = cluster.leader_port(queue)
+    leader, *followers = sorted(cluster.nodes, key=lambda node: node.port != port)
     start = time.monotonic()
+    leader.kill()
     survivor = followers[0] if followers else leader.start()
     retry(lambda: run_new_job(queue, survivor.port), patience=120)
-    return [*rows, ["From the leader's death until a new job runs", number(time.monotonic() - start, " s")]]
+    return ["From the leader's death until a new job runs", number(time.monotonic() - start, " s")]
+
+
+def add_jobs(client, queue, count, headers=None):
+    for job in range(count):
+        client.publish(f"{queue}.000.{job % KEYS:02}", "x" * 128, client.inbox, headers)
+    for _ in range(count):
+        client.reply()
+
+
+def add_forms(bench, target):
+    """Stores delayed and dead jobs in a thousand portions, with finished jobs between them."""
+    queue, count = target.prefix, 2 * bench.scaled(100)
+    with Requester(target.port) as client:
+        for _ in range(1_000):
+            add_jobs(client, queue, bench.scaled(1_000), {"Wiber-Delay": "24h"})
+            add_jobs(client, queue, count)
+            client.publish(f"$JS.API.CONSUMER.MSG.NEXT.{queue}.workers", {"batch": count}, client.inbox)
+            for job in range(count):
+                client.publish(client.next().reply, "+TERM" if job % 2 else "+ACK")
+
+
+def written_bytes(cluster):
+    texts = [Path(f"/proc/{process.pid}/io").read_text() for process in cluster.processes]
+    return sum(int(re.search(r"^write_bytes: (\d+)", text, re.MULTILINE)[1]) for text in texts)
+
+
+def measure_forms(bench):
+    empty, full = (add_queue(bench, "--attempts", "1", "--dedup-window", "1s") for _ in range(2))
+    add_forms(bench, full)
+    cluster = full.cluster
+    rates, writes = {empty.prefix: [], full.prefix: []}, {empty.prefix: 0, full.prefix: 0}
+    for target in bench.turns((empty, full)):
+        time.sleep(2)  # The IDs of the last round must leave the deduplication window.
+        before = written_bytes(cluster)
+        sample = bench.publish(target, SECONDS_MAX, messages=bench.scaled(500_000), ids=1, **WORKERS)
+        rates[target.prefix].append(sample["processed"])
+        writes[target.prefix] += written_bytes(cluster) - before
+    jobs = cluster.ask([(f"$JS.API.QUEUE.INFO.{full.prefix}", None)])[0]["jobs"]
+    without, beside = map(statistics.median, rates.values())
+    time.sleep(60 * min(1, bench.scale))  # The bound on disk use holds a minute after the last write.
+    topics = json.loads(run(BINARY, "topic", "ls", "--json", "--server", cluster.nodes[0].url))
+    topic = next(topic for topic in topics if topic["name"] == full.prefix)
+    return [
+        ["Delayed jobs", f"{jobs['delayed']:,}"],
+        ["Dead jobs", f"{jobs['dead']:,}"],
+        ["Rate of an empty queue", number(without, "/s")],
+        ["Rate beside them, as a ratio", number(beside / without)],
+        ["Bytes written beside them, as a ratio", number(writes[full.prefix] / max(1, writes[empty.prefix]))],
+        ["Size on disk, as a ratio to the live data", number(topic["disk"]["total_bytes"] / topic["bytes"])],
+        measure_failover(full),
+    ]
 
 
 def main():
@@ -126,16 +198,19 @@ def main():
         print(table([SIZES[options.nodes], "Result"], rows), end="\n\n", flush=True)
 
     try:
-        if options.part != "backlog":
+        if options.part in (None, "rate"):
             show(measure_rates(bench))
             # Memory that the first part has freed would hide that of the retries.
             bench.stop()
-        if options.part != "rate":
+        if options.part in (None, "backlog"):
             target = add_queue(bench)
             total = bench.publish(target, SECONDS_MAX, messages=bench.scaled(1_000_000), keys=KEYS, ids=1)["messages"]
             bench.settle()
             show(measure_status(target, total))
             show(measure_retries(bench, target, total))
+            bench.stop()
+        if options.part in (None, "forms"):
+            show(measure_forms(bench))
     finally:
         bench.stop()
 

@@ -2,6 +2,9 @@
 
 from collections import namedtuple
 
+# SPDX has no identifier for it, so the document defines this one.
+PUBLIC_DOMAIN = "LicenseRef-public-domain"
+
 # By Debian source package.
 DEBIAN = {
     "busybox": "GPL-2.0-only",
@@ -13,6 +16,7 @@ DEBIAN = {
     "libxcrypt": "LGPL-2.1-or-later",
     "libzstd": "BSD-3-Clause",
     "node-react": "MIT",
+    "tzdata": PUBLIC_DOMAIN,
     "zlib": "Zlib",
 }
 

@@ -8,6 +8,7 @@ from pathlib import Path
 BUSYBOX = "/bin/busybox"
 # Not the machine's bundle, which may contain private authorities.
 AUTHORITIES = "/usr/share/ca-certificates/mozilla"
+ZONES = Path("/usr/share/zoneinfo")
 
 
 def run(*command):
@@ -29,3 +30,11 @@ def certificates():
     if not files:
         sys.exit("The image needs CA certificates. Run: sudo apt-get install ca-certificates")
     return b"".join(file.read_bytes().rstrip() + b"\n" for file in files)
+
+
+def time_zones():
+    """Returns the paths of the zone files that a node reads, and of the file that names their version."""
+    version = ZONES / "tzdata.zi"
+    if not version.exists():
+        sys.exit("The image needs time zone files. Run: sudo apt-get install tzdata")
+    return [version, *sorted(x for x in ZONES.rglob("*") if x.is_file() and x.relative_to(ZONES).parts[0][0].isupper())]

@@ -8,6 +8,7 @@ needed='/usr/bin/git|git
 /usr/include/stdlib.h|libc6-dev
 /usr/include/c++|g++
 /etc/ssl/certs/ca-certificates.crt|ca-certificates
+/usr/share/zoneinfo/tzdata.zi|tzdata
 /usr/include/zstd.h|libzstd-dev
 /usr/include/crypt.h|libcrypt-dev
 /usr/include/sodium.h|libsodium-dev

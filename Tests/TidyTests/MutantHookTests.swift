@@ -9,16 +9,16 @@ struct MutantHookTests {
         for file in try Project.swiftFiles(under: "Sources") where file.text.contains(".isOn") {
             for (index, line) in SwiftCode(file.text).lines.enumerated()
             where line.contains(".isOn") && line.contains(hook) {
-                if line.drop(while: \.isWhitespace).hasPrefix("if Mutant.") { continue }
+                let code = line.drop(while: \.isWhitespace)
+                if code.hasPrefix("if Mutant.") || code.hasPrefix("if JobMutant.") { continue }
                 Issue.record("\(file):\(index + 1): write the hook as `if Mutant.name.isOn { … }`")
             }
         }
     }
 
-    @Test func `every mutant has a recorded seed`() throws {
-        let source = try #require(
-            Project.swiftFiles(of: "WiberBase").first { $0.name == "Mutant.swift" }
-        )
+    @Test(arguments: ["Mutant.swift", "JobMutant.swift"])
+    func `every mutant has a recorded seed`(name: String) throws {
+        let source = try #require(Project.swiftFiles(of: "WiberBase").first { $0.name == name })
         let file = Project.root.appending(path: "Tests/Simulator/mutant-seeds.txt")
         let recorded = try String(contentsOf: file, encoding: .utf8).matches(of: /(\w+) \d+\n/)
         let missing = Set(source.text.matches(of: /\n    case (\w+)/).map(\.output.1))

@@ -101,6 +101,8 @@ public struct RoutedMessage {
     public var hop: UnsafeRawBufferPointer?
     /// The cluster from which the message came over a leaf node connection.
     public var origin: LeafOrigin?
+    /// The place of a job in a channel of the receiver, which then routes the message itself.
+    public var position: ChannelPosition?
     /// Whether the receiver delivers the message to all its plain subscriptions.
     public var isPlain: Bool
     /// The queue groups in which the receiver delivers the message to one member.
@@ -119,6 +121,7 @@ public struct RoutedMessage {
         queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count + (target?.count ?? 0)
             + (message.reply?.count ?? 0) + (message.headers?.count ?? 0) + message.payload.count
             + (hop?.count ?? 0) + account.encodedLength + (origin?.encodedLength ?? 0)
+            + (position == nil ? 0 : 24)
     }
 
     /// Appends the message to a frame's body.
@@ -128,7 +131,8 @@ public struct RoutedMessage {
         let isGlobal = account.isGlobal
         let routing: UInt8 =
             (target == nil ? 0 : 8) | (hop == nil ? 0 : 16) | (origin == nil ? 0 : 64)
-        bytes.append(flags | routing | (isGlobal ? 0 : 32))
+        bytes.append(flags | routing | (isGlobal ? 0 : 32) | (position == nil ? 0 : 128))
+        position?.encode(into: &bytes)
         if !isGlobal { bytes.appendString(account) }
         origin?.encode(into: &bytes)
         Self.append(message.subject, &bytes)
@@ -149,7 +153,7 @@ public struct RoutedMessage {
     /// Decodes the next message of a frame's body; the result borrows from that body.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> RoutedMessage {
         let flags = try reader.integer(UInt8.self)
-        guard flags < 128 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        let position = flags & 128 != 0 ? try ChannelPosition(from: &reader) : nil
         let account = flags & 32 != 0 ? try AccountName.decode(&reader) : .global
         let origin = flags & 64 != 0 ? try LeafOrigin(from: &reader) : nil
         let subject = try slice(&reader)
@@ -179,6 +183,7 @@ public struct RoutedMessage {
             queues: queues
         )
         (routed.target, routed.hop, routed.origin) = (target, hop, origin)
+        routed.position = position
         return routed
     }
 

@@ -7,6 +7,8 @@ public struct TopicChanges: Equatable, Sendable {
     public var sources: [TopicConfiguration.Origin]?
     /// The time for which a job queue keeps dead jobs, as in `JobQueue`; `nil` keeps the current one.
     public var deadMaxAge: UInt64?
+    /// The time after which a queue's jobs expire, as in `JobQueue`; `nil` keeps the current one.
+    public var expireAfter: UInt64?
     private var values: [String: TopicValue] = [:]
 
     /// Creates an empty set of changes.
@@ -45,6 +47,7 @@ public struct TopicChanges: Equatable, Sendable {
             new.stream.copying.inheritModes(of: configuration.stream.copying)
         }
         if let deadMaxAge { new.stream.queue?.deadMaxAge = deadMaxAge }
+        if let expireAfter { new.stream.queue?.expireAfter = expireAfter }
         new.inheritSubjects(of: configuration)
         return new
     }
@@ -72,7 +75,9 @@ public struct TopicChanges: Equatable, Sendable {
 
     /// Returns the reason why an existing topic does not accept the changes, if it does not.
     public func refusal(for topic: TopicConfiguration) -> String? {
-        if deadMaxAge != nil, !topic.isJobQueue { return "Topic \(topic.name) is not a job queue." }
+        if deadMaxAge != nil || expireAfter != nil, !topic.isJobQueue {
+            return "Topic \(topic.name) is not a job queue."
+        }
         return entries.lazy.compactMap { setting, value in
             // A restore may turn a work queue into a topic that keeps its messages.
             let isExempt = topic.isRestoring && setting.group == .retention

@@ -4,6 +4,7 @@ import WiberClientProtocols
 import WiberCluster
 import WiberCopies
 import WiberFrontend
+import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
 
@@ -16,6 +17,7 @@ final class AppContext {
     let lookups: TopicLookups
     let copies: CopyService
     let frontend: Frontend
+    let requests: RequestRouter
     let steps: StepQueue
     let writer: ResponseWriter
     let feeds = FeedTable()
@@ -31,6 +33,7 @@ final class AppContext {
         (self.settings, self.copies, self.frontend) = (settings, copies, frontend)
         (shard, groups) = (lower.shard, lower.replicas.groups)
         (meta, lookups) = (lower.cluster.meta, lower.cluster.lookups)
+        requests = lower.jetStream.router
         steps = StepQueue(shard)
         writer = ResponseWriter(settings, shard)
         let node = String(shard.random.next(), radix: 36)

@@ -95,7 +95,7 @@ package final class Broker {
             admission,
             purger,
             jobs.mover,
-            NamedSchedules(lower, consumerLog, admission)
+            NamedSchedules(lower, consumerLog, admission, retention)
         )
         validator = ImportValidator(lower, consumerLog)
         restorer = Restorer(lower, commits, consumerLog, purger, archiver, validator)
@@ -137,7 +137,7 @@ package final class Broker {
     package var privateComponents: [any TopicComponent] {
         [
             admission, restorer, outlines, timers, schedules, indexFlags, retention.policy,
-            jobs.repair, jobs.expiry,
+            jobs.repair, jobs.expiry, jobs.resultExpiry,
         ]
     }
 

@@ -94,6 +94,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     package func endTurn(of slot: GroupSlot) {
         let group = groups[slot]
         guard group.isLeader else { return }
+        defer { topics[slot]?.followDeadlines() }
         if let topic = topics[slot] { return topic.followPolicy() }
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
             !group.configuration.isRestoring, !group.awaitsReopening,
@@ -112,6 +113,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     package func didUpdate(_ slot: GroupSlot) {
         guard let topic = topics[slot] else { return }
         guard topic.isStandby != groups[slot].configuration.isInert else {
+            topic.followDeadlines()
             return topic.followPolicy()
         }
         // A closed topic logs its acknowledgements. A promoted one takes over the origin's consumers,
@@ -132,6 +134,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         if chunk.header.isErasing { context.cache.drop(groups[slot].id) }
         topics[slot]?.didApply(chunk)
+        if chunk.header.kind == .messages { topics[slot]?.followDeadlines() }
     }
 
     package func didCommit(in slot: GroupSlot) { topics[slot]?.didCommit() }
@@ -143,6 +146,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     package func stopLeading(_ slot: GroupSlot) {
         guard let topic = topics[slot] else { return }
         topics[slot] = nil
+        topic.expirer?.close()
         context.cache.drop(groups[slot].id)
         // This node may be elected again before another leader sends its copies.
         if topic.isTakingOver, let copied = topic.takeover?.copied {
@@ -217,7 +221,10 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         let offset = context.shard.clock.estimate.rawValue &- context.shard.now.nanoseconds
         guard Int64(bitPattern: offset &- clockOffset).magnitude > Self.clockStepMin else { return }
         clockOffset = offset
-        for topic in topics { topic?.clockDidStep() }
+        for case let topic? in topics {
+            topic.clockDidStep()
+            if let expirer = topic.expirer { scheduler.wake(expirer) }
+        }
     }
 
     /// Whether ``run()`` has work in this turn.

@@ -28,6 +28,7 @@ package final class DeliveryContext {
     let pushTargets: PushTargets
     /// An estimate of the memory that all consumers use, in bytes.
     var memory: SharedBudget
+    var jobNotes: JobNotes.Budgets
     var counters = Counters()
 
     struct Counters {
@@ -52,6 +53,7 @@ package final class DeliveryContext {
             limit: lower.shard.configuration.memory.consumers,
             lower.shard.tenancy
         )
+        jobNotes = JobNotes.Budgets(lower.shard.tenancy)
         scheduler = Scheduler(lower.shard)
         cache = ChunkCache(lower, scheduler)
         rangeIndexes = RangeIndexCache(limit: lower.shard.configuration.memory.consumers / 2)

@@ -13,7 +13,14 @@ package protocol MessageOutlet: AnyObject {
     /// Sends a message to the subscribers of `target`. They see the message's own subject.
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer, in account: AccountName)
     /// Sends a consumer's message, and may reuse the lookup of `target` until ``endDeliveries()``.
-    func deliver(_ message: NATSPublish, to target: [UInt8], in account: AccountName)
+    ///
+    /// A job with a `position` goes through the node of that channel.
+    func deliver(
+        _ message: NATSPublish,
+        to target: [UInt8],
+        at position: ChannelPosition?,
+        in account: AccountName
+    )
 
     /// Ends a run of deliveries. Call it before any more input from clients is handled.
     func endDeliveries()

@@ -18,6 +18,10 @@ package final class APIGateway {
 
     /// The commands that wait for a response, by the token in their reply subject.
     private var requests: [UInt64: (command: UInt64, deadline: Instant)] = [:]
+    /// The commands that ``JobWaitRelay`` will answer, by the token in their reply subject.
+    private var handedOver: [UInt64: UInt64] = [:]
+    /// Gets the responses to the tokens that belong to no command.
+    var onOtherResponse: (_ token: UInt64, _ json: [UInt8]) -> Void = { _, _ in }
 
     init(_ lower: JetStreamDependencies) {
         shard = lower.shard
@@ -37,7 +41,16 @@ package final class APIGateway {
         return reply(for: token)
     }
 
-    private func reply(for token: UInt64) -> [UInt8] {
+    /// Frees the command with this reply subject from its deadline and its place, if there is one.
+    func handOver(_ reply: [UInt8]) {
+        guard let (node, token) = Self.address(in: reply), NodeID(node) == shard.selfID else {
+            return
+        }
+        if let request = requests.removeValue(forKey: token) { handedOver[token] = request.command }
+    }
+
+    /// Returns the reply subject whose responses go straight to this node.
+    func reply(for token: UInt64) -> [UInt8] {
         Self.prefix + "\(shard.selfID).\(token)".utf8
     }
 
@@ -70,8 +83,12 @@ package final class APIGateway {
 
     /// Ends the admin command that waits for this response.
     package func receive(_ response: GatewayResponse) {
-        guard let request = requests.removeValue(forKey: response.token) else { return }
-        shard.finishCommand(request.command, .message(response.json))
+        let token = response.token
+        guard
+            let command = requests.removeValue(forKey: token)?.command
+                ?? handedOver.removeValue(forKey: token)
+        else { return onOtherResponse(token, response.json) }
+        shard.finishCommand(command, .message(response.json))
     }
 
     /// Ends the commands whose response is overdue.

@@ -16,6 +16,7 @@ package final class JetStreamService {
 
     package let gateway: APIGateway
     package let pulls: RememberedPulls
+    package let jobWaits: JobWaitRelay
     package let leader: LeaderRequests
     package let router: RequestRouter
     package let commands: CommandGuard
@@ -58,7 +59,8 @@ package final class JetStreamService {
             streams,
             ConsumerAPI(lower, responder, streams.jobs)
         )
-        router = RequestRouter(lower, responder, gateway, streams, pulls)
+        jobWaits = JobWaitRelay(lower, responder, gateway)
+        router = RequestRouter(lower, responder, gateway, jobWaits, streams, pulls)
         commands = CommandGuard(lower, router)
         plans = PlanChecker(lower)
         broker.publisher.requestHandler = leader
@@ -93,7 +95,7 @@ package final class JetStreamService {
     }
 
     /// Whether a request waits for the next sweep.
-    package var isBusy: Bool { streams.isBusy }
+    package var isBusy: Bool { streams.isBusy || jobWaits.isBusy }
 
     /// Continues the requests that wait, and ends those that have waited too long.
     package func sweep() {
@@ -101,13 +103,14 @@ package final class JetStreamService {
         streams.sweep()
         leader.sweep()
         pulls.sweep()
+        jobWaits.sweep()
         gateway.sweep()
     }
 
     /// The current length and the limit of each bounded queue.
     package var queueLimits: [QueueLimit] {
         streams.queueLimits + leader.queueLimits + router.queueLimits
-            + responder.scheduler.queueLimits
+            + responder.scheduler.queueLimits + jobWaits.queueLimits
     }
 
     package var metrics: [Metric] {

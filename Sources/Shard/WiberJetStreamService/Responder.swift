@@ -147,6 +147,13 @@ final class Responder {
         output[account].publish(json, to: Array(subject.utf8))
     }
 
+    /// Passes on a response that its leader has already counted.
+    func forward(_ json: [UInt8], to reply: [UInt8], in account: AccountName) {
+        if !gateway.takeResponse(json, to: reply) {
+            output[account].send(headers: nil, payload: json, to: reply)
+        }
+    }
+
     private func send(
         _ json: [UInt8],
         headers: [UInt8]? = nil,

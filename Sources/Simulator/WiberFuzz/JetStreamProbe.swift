@@ -72,7 +72,9 @@ struct JetStreamProbe {
         case .scheduleList: try check(ScheduleQuery.table)
         case .queueInfo, .queuePurge, .schedulePause, .scheduleResume, .scheduleDelete: break
         case .pull: checkPull()
-        case .acknowledge: checkAcknowledgement()
+        case .acknowledge:
+            checkAcknowledgement()
+            checkJobAnswer()
         case .flowControl: _ = FlowControlSubject.parse(subject.rest)
         case .streamSnapshot: _ = try SnapshotRequest.decode(payload)
         case .streamRestore: _ = try RestoreRequest(payload, for: stream, defaultReplicas: 1)
@@ -136,6 +138,21 @@ struct JetStreamProbe {
         case .failure(let error):
             let headers = error.status.headers(stream: stream, consumer: consumer)
             invariant(headers.count { $0 < 32 } == 4, "a status has one line")
+        }
+    }
+
+    private func checkJobAnswer() {
+        switch Self.answer(in: payload) {
+        case .success(let answer):
+            invariant(Self.answer(in: answer.payload) == .success(answer), "an answer reads back")
+        case .failure(let error):
+            invariant(APIError(response: error.answerPayload) == error, "a refusal reads back")
+        }
+    }
+
+    private static func answer(in payload: [UInt8]) -> Result<JobAnswer, APIError> {
+        payload.withUnsafeBytes { bytes in
+            Result { () throws(APIError) in try JobAnswer(payload: bytes) }
         }
     }
 

@@ -135,16 +135,6 @@ extension Mutant {
             "invariant: Lookups by subject"
         case .excessMarkedSwept: "invariant: Limits per subject"
         case .checkpointSkipsRemovals: "invariant: Local checkpoints"
-        case .retryIgnoresDelay: "invariant: Job retries"
-        case .retryHoldsPlace: "invariant: Job liveness"
-        case .retryReleasesOrderedKey: "invariant: Key order"
-        case .retriesNotCheckpointed, .jobIDIgnoresKey: "invariant: Stored jobs"
-        case .moveInTwoEntries, .replacedFormsKept: "invariant: One form"
-        case .missingJobIsDone: "invariant: Job status"
-        case .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed:
-            "invariant: Canceled jobs"
-        case .keyRecordsForgotten: "invariant: Paused and limited keys"
-        case .scheduleRunRepeated, .scheduleRunSkipped: "invariant: Scheduled runs"
         case .usersAdmittedBeforeCatchUp, .silentNodeConfirmsRemoval, .removedUserStaysConnected,
             .checkpointWithoutUsers, .oldPrimaryConfirmsRemoval:
             "invariant: Stored users"

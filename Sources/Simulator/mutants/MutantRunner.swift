@@ -1,5 +1,4 @@
 import Glibc
-import WiberBase
 import WiberProcess
 
 /// Tests all mutants, with several child processes in parallel.
@@ -7,7 +6,7 @@ struct MutantRunner {
     /// A child process that has not been started yet.
     private struct Task: Equatable {
         /// `nil` for a control run, which has no mutant.
-        var mutant: Mutant?
+        var mutant: AnyMutant?
         var testbed: MutantTrial.Testbed
         var seeds: ClosedRange<UInt64>
     }
@@ -23,7 +22,7 @@ struct MutantRunner {
     private var running: [Child] = []
     /// The seeds that have detected a mutant, each of which must pass without it.
     private var controls: [Task] = []
-    private var missed: [Mutant]
+    private var missed: [AnyMutant]
     /// When the search must end; `nil` outside the search.
     private var searchEnd: ContinuousClock.Instant?
     private var movedCount = 0
@@ -51,7 +50,7 @@ struct MutantRunner {
         Mutants.say("\nDetected \(count - missed.count) of \(count) mutants.\n")
         if !missed.isEmpty {
             hasFailed = true
-            let names = missed.map(\.rawValue).joined(separator: " ")
+            let names = missed.map(\.name).joined(separator: " ")
             Mutants.say(
                 "To search longer for the rest, run:\n    ./dev mutants --minutes 60 \(names)\n"
             )
@@ -74,7 +73,7 @@ struct MutantRunner {
         searchEnd = nil
     }
 
-    private mutating func enqueue(_ mutant: Mutant, from first: UInt64) {
+    private mutating func enqueue(_ mutant: AnyMutant, from first: UInt64) {
         let last = options.seeds * mutant.testbed.seedFactor
         guard first <= last else { return }
         waiting.append(Task(mutant: mutant, testbed: mutant.testbed, seeds: first...last))
@@ -112,7 +111,7 @@ struct MutantRunner {
 
     private mutating func finished(_ child: Child) {
         let outcome = child.outcome()
-        let name = child.mutant?.rawValue ?? MutantTrial.control
+        let name = child.mutant?.name ?? MutantTrial.control
         let isCaught = outcome.caughtBy != nil
         if let mutant = child.mutant {
             guard isCaught else {
@@ -132,7 +131,7 @@ struct MutantRunner {
         if let text = outcome.text { Mutants.say("\(name): \(text)\n", to: 2) }
     }
 
-    private mutating func detected(_ mutant: Mutant, by seed: UInt64) {
+    private mutating func detected(_ mutant: AnyMutant, by seed: UInt64) {
         missed.removeAll { $0 == mutant }
         let control = Task(mutant: nil, testbed: mutant.testbed, seeds: seed...seed)
         if !controls.contains(control) { controls.append(control) }

@@ -69,6 +69,7 @@ enum MutantTrial {
         else { return }
         #if Mutants
         Mutant.active = Mutant(rawValue: arguments[0])
+        JobMutant.active = JobMutant(rawValue: arguments[0])
         #endif
         _ = stride(from: first, through: last, by: 1).contains { fails($0, in: testbed) }
     }
@@ -166,18 +167,12 @@ extension Mutant {
             .standbyAppliesAtOnce, .standbyLagTooLow:
             .nodes(.regions)
         case .switchoverSkipsLastData, .closedTopicsStayActive, .divergedMessagesDropped,
-            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin, .fenceNotLogged,
-            .replacedFormsKept:
+            .divergedLogContinued, .promotionSkipsRepairs, .copyAheadOfOrigin, .fenceNotLogged:
             .nodes(.failover)
         case .eventGapHidden, .laggingStreamSkips, .requestKeepsLogin: .nodes(.http)
         case .indexGapIsEmpty, .pinnedSubjectEvicted, .uncommittedRemovalUnindexed,
             .staleBacklogCount, .excessMarkedSwept, .erasedSubjectIndexed, .checkpointSkipsRemovals:
             .nodes(.index)
-        case .retryIgnoresDelay, .retryHoldsPlace, .retryReleasesOrderedKey,
-            .retriesNotCheckpointed, .jobIDIgnoresKey, .moveInTwoEntries, .missingJobIsDone,
-            .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed, .keyRecordsForgotten,
-            .scheduleRunRepeated, .scheduleRunSkipped:
-            .nodes(.jobs)
         case .usersAdmittedBeforeCatchUp, .silentNodeConfirmsRemoval, .removedUserStaysConnected,
             .checkpointWithoutUsers, .oldPrimaryConfirmsRemoval:
             .nodes(.users)

@@ -23,6 +23,7 @@ struct QueuePlanTests {
     @Test(arguments: [
         ["key": "header:Tenant"], ["ordered": "true"], ["attempts": "many"], ["max_age": "1h"],
         ["key": "subject:2", "ordered": "true", "key_in_flight": "5"], ["dead_max_age": "1ms"],
+        ["expire_after": "soon"],
     ])
     func `an invalid setting is refused`(settings: [String: String]) {
         #expect(throws: QueuePlan.Invalid.self) { try QueuePlan("mail", settings) }
@@ -45,6 +46,8 @@ struct QueuePlanTests {
     @Test(arguments: [
         "", "key: 'subject:2', ordered: true, ack_wait: 30s, attempts: none, max_running: 1000",
         "key: 'subject:3', key_in_flight: 5, key_rate: 10/s, retry: 1s..1m, dead_max_age: none",
+        "max_waiting: 512", "max_waiting: 20000",
+        "expire_after: 90m",
         "subjects: [a.>, b], quota_bytes: 1GiB, tags: [ssd], message_priorities: true",
         "topic: { compression: zstd, metadata: { team: a }, jetstream: { storage: memory } }",
         "key: 'subject:2', attempts: 3, consumer: { max_batch: 5, metadata: { team: a } }",
@@ -97,8 +100,9 @@ struct QueuePlanTests {
         #expect(plan.steps.first?.refusal != nil)
     }
 
-    @Test func `keeping dead jobs for less time shrinks a queue`() throws {
-        let declared = try entries("queues: [{ name: mail, dead_max_age: 1d }]")
+    @Test(arguments: ["dead_max_age", "expire_after"])
+    func `keeping jobs for less time shrinks a queue`(setting: String) throws {
+        let declared = try entries("queues: [{ name: mail, \(setting): 1d }]")
         let plan = Plan(declared, try state("queues: [{ name: mail }]"))
         #expect(plan.steps.map(\.shrinks) == [true])
     }

@@ -26,6 +26,7 @@ extension EndToEnd {
                 prints: "wiber user add worker --preset worker:mail"
             )
             try expect("pub mail.acme.send x --id a", prints: "Stored job a in queue mail.")
+            try cluster.succeed("wiber consumer next mail workers --release --timeout 45s")
             try cluster.succeed("wiber consumer next mail workers --nak --timeout 45s")
             try wait(for: "job info mail a --key acme --json", toPrint: #""state":"dead""#)
             try wait(for: "job ls mail --state dead", toPrint: "nak")
@@ -60,7 +61,8 @@ extension EndToEnd {
             try expect("consumer keys mail workers", prints: "initech")
             try expect("queue keys mail", prints: "initech")
             try wait(for: "export 2>&1", toPrint: "lacks the pauses")
-            try expect("queue key limit mail initech --in-flight 5", prints: "in flight 5.")
+            try expect("queue key limit mail initech --in-flight 5", prints: "in flight 5,")
+            try expect("queue key limit mail initech --weight 3", prints: "in flight 5, weight 3.")
             try expect("queue key resume mail initech --json", prints: #""paused":false"#)
             try cluster.succeed("wiber pub mail.initech.send x --count 2")
             try expect("job ls mail --limit 1", prints: "Continue with --from")
@@ -124,6 +126,9 @@ extension EndToEnd {
             try expect("job info mail p --key acme", prints: "(in 2h)")
             try expect("job erase mail p --key acme", prints: "Job p is deleted.")
             try expect("job cancel mail --key acme --yes", prints: "Canceled 0 jobs of key acme")
+            try cluster.succeed("wiber job add mail x --key acme --id stale --expires 1ms")
+            try wait(for: "job info mail stale --key acme", toPrint: "expired")
+            try expect("job cancel mail stale --key acme", prints: "stale")
         }
 
         @Test func `a restore says that a queue is incomplete, and adding it completes it`() throws

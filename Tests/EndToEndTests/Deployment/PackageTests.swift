@@ -39,6 +39,7 @@ extension EndToEnd {
             #expect(!version.contains("-"), "\(version) would sort after its release")
             let depends = try Tool.run(["dpkg-deb", "--field", package, "Depends"])
             #expect(!depends.contains("zlib") && !depends.contains("zstd"), "\(depends)")
+            #expect(depends.contains("tzdata"), "\(depends)")
         }
 
         @Test func `the tarball serves with its configuration, and the symbols match it`() throws {
@@ -84,6 +85,7 @@ extension EndToEnd {
                 "ICU (in swift)": "Unicode-3.0", "libyaml (in Yams)": "MIT",
                 "libcrypt-dev": "LGPL-2.1-or-later", "node-scheduler": "MIT",
                 "busybox": "GPL-2.0-only", "libc6": "LGPL-2.1-or-later",
+                "tzdata": "LicenseRef-public-domain",
             ]
             for (name, license) in expected {
                 #expect(packages.first { $0.name == name }?.licenseDeclared == license, "\(name)")

@@ -144,6 +144,17 @@ struct FindingKindTests {
                 (expiry, kind == .certificateExpired ? .expired : .expiring)
         }
 
+        private mutating func reportOtherTimeZones() throws {
+            try report(#""time_zone_rules":"2025b","#)
+            usage["n2"] = usage["n1"]
+            try report(#""time_zone_rules":"2026a","#)
+        }
+
+        private mutating func reportUnreachableProvider() throws {
+            let provider = #"{"issuer":"https://a","reason":"it is down","has_keys":true}"#
+            try report(#""unreachable_providers":[\#(provider)],"#)
+        }
+
         /// The switch is exhaustive, so a new kind needs a case here.
         mutating func cause(_ kind: Finding.Kind) throws {
             switch kind {
@@ -198,11 +209,10 @@ struct FindingKindTests {
                 orders.lateArchive = ArchiveStatus(objects: 0, bytes: 0, end: .zero)
             case .hubDisconnected: try report(hubsDisconnected: 1)
             case .leafOversized: try report(#""leaf_oversized":2,"#)
-            case .providerUnreachable:
-                let provider = #"{"issuer":"https://a","reason":"it is down","has_keys":true}"#
-                try report(#""unreachable_providers":[\#(provider)],"#)
+            case .providerUnreachable: try reportUnreachableProvider()
             case .usersBehind, .usersDisabled, .usersOrphaned, .usersShadowed, .usersNearLimit:
                 try causeUserProblem(kind)
+            case .timeZonesDiffer: try reportOtherTimeZones()
             case .topicsAhead: try report(topicsAhead: 1)
             case .clockWrong: state.cluster.nodes[1].clock = .outlier
             case .diskSlow: try report(disk: #""sync_ms":700,"#)
@@ -221,6 +231,14 @@ struct FindingKindTests {
         diagnosis.metrics.first {
             $0.name == "wiber_finding_severity" && $0.labels[0].1 == kind.rawValue
         }?.value
+    }
+
+    @Test func `the report has the versions of the time zone rules, and their nodes`() throws {
+        var situation = Situation()
+        try situation.cause(.timeZonesDiffer)
+        let report = situation.diagnosis.report
+        #expect(report.timeZoneRules == ["2026a", "2025b"])
+        #expect(report.findings.first?.cause.hasSuffix("2026a on n1; 2025b on n2.") == true)
     }
 
     @Test(arguments: Finding.Kind.allCases)

@@ -673,6 +673,7 @@ export interface DoctorReport {
   silenced: DoctorReportFinding[];
   silences: DoctorReportSilence[];
   counts: Record<string, number>;
+  time_zone_rules?: string[];
   checklist?: DoctorReportCheck[];
 }
 
@@ -741,6 +742,7 @@ export interface GuideListEntry {
 export interface JobChangeCounts {
   changed: number;
   canceling: number;
+  skipped?: number;
 }
 
 export interface JobCountsDocument {
@@ -760,7 +762,13 @@ export interface JobDocument {
   next?: string;
   last_error?: string;
   attempts?: number;
+  releases?: number;
+  created?: string;
+  finished?: string;
+  progress?: unknown;
+  result?: unknown;
   error_dropped?: boolean;
+  result_dropped?: boolean;
   removed?: boolean;
   warning?: string;
 }
@@ -822,6 +830,7 @@ export interface KeyListBacklog {
   limit: KeyListLimit;
   own_rate?: string;
   own_in_flight?: string;
+  own_weight?: number;
 }
 
 export type KeyListLimit = "none" | "rate" | "paused" | "key_in_flight" | "key_rate" | "max_ack_pending";
@@ -977,6 +986,7 @@ export interface NewJob {
   key?: string;
   id?: string;
   delay?: string;
+  unique_id?: string;
   subject?: string;
   data?: string;
   data_base64?: string;
@@ -1122,10 +1132,12 @@ export interface QueueCreation {
   attempts?: QueueValue;
   retry?: QueueValue;
   max_running?: QueueValue;
+  max_waiting?: QueueValue;
   key_in_flight?: QueueValue;
   key_rate?: QueueValue;
   rate?: QueueValue;
   message_priorities?: QueueValue;
+  expire_after?: QueueValue;
   dead_max_age?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
@@ -1157,6 +1169,7 @@ export interface QueueKeyDocument {
   key: string;
   rate: string;
   in_flight: string;
+  weight: number;
   paused: boolean;
   own_limits: boolean;
   jobs?: JobCountsDocument;
@@ -1165,6 +1178,7 @@ export interface QueueKeyDocument {
 export interface QueueKeyLimits {
   rate?: string;
   in_flight?: string;
+  weight?: string;
 }
 
 export interface QueueList {
@@ -1281,6 +1295,7 @@ export interface ScheduleConfig {
   zone?: string;
   payload?: string;
   missed?: string;
+  overlap?: string;
 }
 
 export interface ScheduleDocument {
@@ -1290,7 +1305,9 @@ export interface ScheduleDocument {
   last_run?: string;
   next_run?: string;
   last_missed?: string;
+  last_skipped?: string;
   missed_runs: number;
+  skipped_runs: number;
 }
 
 export interface ScheduleListDocument {
@@ -1518,7 +1535,7 @@ export interface TopicCreation {
   replicas?: number;
   mirror?: NewOrigin;
   sources?: NewOrigin[];
-  queue?: { key?: string; dead_max_age?: string; };
+  queue?: { key?: string; dead_max_age?: string; expire_after?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1549,7 +1566,7 @@ export interface TopicCreation {
 }
 
 export interface TopicEdit {
-  queue?: { dead_max_age?: string; };
+  queue?: { dead_max_age?: string; expire_after?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1592,6 +1609,7 @@ export interface TopicPurge {
 export interface TopicQueueSettings {
   key_token: number;
   dead_max_age_ms: number;
+  expire_after_ms?: number;
 }
 
 export interface TopicReplicaCount {
@@ -1762,6 +1780,7 @@ export interface UsageReport {
   topics_ahead: number;
   hubs_disconnected: number;
   leaf_oversized?: number;
+  time_zone_rules?: string;
   unreachable_providers?: UsageReportProvider[];
   users_revision?: number;
 }

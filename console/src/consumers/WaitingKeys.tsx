@@ -21,8 +21,8 @@ const limits = {
 const keyName = ({ key }: KeyListBacklog) =>
   (key ? <span className="clipped mono" title={key}>{key}</span> : <span className="muted">No key</span>);
 const age = (row: KeyListBacklog) => formatSpan(Math.max(1000, row.oldest_age_s * 1000));
-const ownLimits = ({ own_rate: rate, own_in_flight: inFlight }: KeyListBacklog) =>
-  [rate && `rate ${rate}`, inFlight && `${inFlight} in flight`].filter(Boolean).join(", ");
+const ownLimits = ({ own_rate: rate, own_in_flight: inFlight, own_weight: weight }: KeyListBacklog) =>
+  [rate && `rate ${rate}`, inFlight && `${inFlight} in flight`, weight && `weight ${weight}`].filter(Boolean).join(", ");
 
 export const keyColumns: Column<KeyListBacklog>[] = [
   { title: "Key", sortKey: (row) => row.key, cell: (row) => <>{keyName(row)}<small>{ownLimits(row)}</small></> },

@@ -15,8 +15,8 @@ interface Props {
   onClose: () => void;
 }
 
-/** A job's payload and headers, and the button that erases them. */
-export function JobDetails({ queue, job: { id, key }, onClose }: Props) {
+/** A job's error, payload and headers, and the button that erases them. */
+export function JobDetails({ queue, job: { id, key, last_error: error }, onClose }: Props) {
   const { canChange } = useSession();
   const url = (action: "message" | "erase") => endpoint(["queues", queue, "jobs", id, action], { key });
   const load = async (signal: AbortSignal) => prepare(await get<StoredMessage>(url("message"), signal));
@@ -40,6 +40,7 @@ export function JobDetails({ queue, job: { id, key }, onClose }: Props) {
   );
   return (
     <Panel title={`Job ${id}`} actions={actions}>
+      {error && <div className="flush-section"><h3>Last error</h3><pre className="job-trace">{error}</pre></div>}
       {hasStatus(polled.error, 404) ? <Empty title="The job has ended">Its payload is deleted.</Empty> : (
         <Loaded polled={polled} noun="the payload">
           {(message) => (

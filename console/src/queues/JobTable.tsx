@@ -74,7 +74,11 @@ const tones: Partial<Record<JobDocumentState, Tone>> = {
   running: "accent", retrying: "warn", canceling: "warn", dead: "bad", done: "ok",
 };
 
-const errorOf = (job: JobDocument) => (job.error_dropped ? "Dropped to save memory" : job.last_error);
+/** The last line that is not indented, which names the exception in a stack trace. */
+function errorOf({ error_dropped: isDropped, last_error: error }: JobDocument) {
+  if (isDropped) return "Dropped to save memory";
+  return error?.split("\n").filter((line) => /^\S/.test(line)).pop() ?? error;
+}
 
 const idColumn = (open: (job: JobDocument) => void): Column<JobDocument> => ({
   title: "ID",
@@ -90,7 +94,12 @@ const idColumn = (open: (job: JobDocument) => void): Column<JobDocument> => ({
 const factColumns: Column<JobDocument>[] = [
   { title: "Key", isSecondary: true, cell: ({ key }) => <span className="clipped mono" title={key}>{key}</span> },
   { title: "State", cell: ({ state }) => <Badge tone={tones[state] ?? "neutral"} label={capitalize(state)} /> },
-  { title: "Attempts", isNumeric: true, isSecondary: true, cell: (job) => formatCount(job.attempts) },
+  {
+    title: "Attempts",
+    isNumeric: true,
+    isSecondary: true,
+    cell: (job) => formatCount(job.attempts) + (job.releases ? ` (+${formatCount(job.releases)} released)` : ""),
+  },
   {
     title: "Time",
     isSecondary: true,

@@ -17,6 +17,7 @@ const settings: (FormSetting & { key: keyof QueueCreation })[] = [
   { key: "attempts", label: "Attempts", placeholder: "20", hint: "A job is dead after its last attempt." },
   { key: "retry", label: "Retry delay", placeholder: "5s..1h", hint: "It doubles after each failed attempt." },
   { key: "ack_wait", label: "Ack wait", placeholder: "1m", hint: "The time that a worker has for one attempt." },
+  { key: "expire_after", label: "Expire after", placeholder: "Never", hint: "A job that waits longer is dead." },
   { key: "dead_max_age", label: "Keep dead jobs for", placeholder: "30d" },
   { key: "replicas", label: "Replicas", placeholder: "Up to 3" },
   { key: "quota_messages", label: "Maximum jobs", placeholder: "No limit", hint: "Further jobs are refused." },

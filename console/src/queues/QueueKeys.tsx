@@ -28,10 +28,10 @@ export function QueueKeys({ queue }: { queue: string }) {
 const detailColumns: Column<QueueKeyDocument>[] = [
   {
     title: "Key",
-    cell: ({ key, paused, rate, in_flight }) => (
+    cell: ({ key, paused, rate, in_flight, weight }) => (
       <>
         <span className="clipped mono">{key} {paused && <Badge tone="warn" label="Paused" />}</span>
-        <small>rate {rate}, {in_flight} in flight</small>
+        <small>rate {rate}, {in_flight} in flight{weight > 1 && `, weight ${weight}`}</small>
       </>
     ),
   },
@@ -94,6 +94,7 @@ function KeyActions({ queue, name, isPaused }: Props & { isPaused: boolean }) {
 const limits: FormSetting[] = [
   { key: "rate", label: "Rate", hint: "For example, 10/s, unlimited or default." },
   { key: "in_flight", label: "Running at once", hint: "A number, unlimited or default." },
+  { key: "weight", label: "Weight", hint: "The key's turns in each round, from 1 to 100." },
 ].map((setting) => ({ ...setting, placeholder: "Unchanged" }));
 
 function LimitDialog({ queue, name, onClose }: Props & { onClose: () => void }) {

@@ -33,6 +33,7 @@ const factColumns: Column<ScheduleDocument>[] = [
   },
   { title: "Last run", isSecondary: true, cell: (row) => <When time={row.last_run} /> },
   { title: "Missed runs", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.missed_runs) },
+  { title: "Skipped runs", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.skipped_runs) },
 ];
 
 export function Schedules({ queue }: { queue: string }) {
@@ -96,6 +97,7 @@ const settings: FormSetting[] = [
   { key: "cron", label: "Cron", hint: "For example, 0 3 * * * or @every 15m.", isRequired: true },
   { key: "zone", label: "Time zone", placeholder: "UTC", hint: "For example, Europe/Berlin." },
   { key: "missed", label: "After an outage", choices: [["once", "Run once"], ["skip", "Skip the late runs"]] },
+  { key: "overlap", label: "While a run is unfinished", choices: [["allow", "Add another"], ["skip", "Skip"]] },
   { key: "payload", label: "Payload", isMultiline: true, isWide: true },
 ];
 

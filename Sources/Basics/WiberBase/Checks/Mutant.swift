@@ -453,36 +453,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A new leader takes over all consumers of a topic in one turn.
     case takeoverInOneTurn
 
-    // MARK: Job queues
+    // MARK: Stored users
 
-    /// A failed job is due at once, whatever the retry policy says.
-    case retryIgnoresDelay
-    /// A job that waits for a retry counts toward `max_ack_pending`.
-    case retryHoldsPlace
-    /// An ordered key continues while one of its jobs waits for a retry.
-    case retryReleasesOrderedKey
-    /// A checkpoint omits the jobs that wait for a retry.
-    case retriesNotCheckpointed
-    /// A move deletes a job's old form in a later entry than the one with its new form.
-    case moveInTwoEntries
-    /// A promoted queue keeps the forms that later messages have replaced.
-    case replacedFormsKept
-    /// A job that is not found is reported as done.
-    case missingJobIsDone
-    /// A job's identity omits its key, so that tenants share their IDs.
-    case jobIDIgnoresKey
-    /// The reply to a cancel precedes its commit.
-    case cancelBeforeCommit
-    /// A job that was canceled while it ran gets another attempt.
-    case canceledJobRetried
-    /// The purge of a key leaves its delayed jobs.
-    case keyPurgeSkipsDelayed
-    /// A new leader ignores the pauses and limits of single keys.
-    case keyRecordsForgotten
-    /// A schedule stores a run without advancing to the next one.
-    case scheduleRunRepeated
-    /// A schedule drops a late run without counting it as missed.
-    case scheduleRunSkipped
     /// A restarted node admits stored users before it has caught up with the metadata.
     case usersAdmittedBeforeCatchUp
     /// The removal of a user counts as confirmed by a node that did not reply.

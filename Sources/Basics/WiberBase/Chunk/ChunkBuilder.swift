@@ -54,10 +54,11 @@ public struct ChunkBuilder: Sendable {
         _ message: MessageBody,
         time: Timestamp,
         digest: Digest128? = nil,
-        form: JobForm? = nil
+        form: JobForm? = nil,
+        statesDeadline: Bool = false
     ) -> Int {
         if let digest { add(digest) }
-        if let form { add(form) }
+        if form != nil || statesDeadline { add(form, statesDeadline: statesDeadline) }
         let start = beginBody()
         message.encode(into: &bodies)
         hasIDs = hasIDs || message.hasID
@@ -68,17 +69,18 @@ public struct ChunkBuilder: Sendable {
 
     /// Adds a message whose body is already encoded, as forwarding nodes send it.
     ///
-    /// - Precondition: as ``append(_:time:digest:form:)``, and `body` decodes.
+    /// - Precondition: as ``append(_:time:digest:form:statesDeadline:)``, and `body` decodes.
     public mutating func append(
         encoded body: UnsafeRawBufferPointer,
         hasID: Bool,
         hasTimeToLive: Bool,
         time: Timestamp,
         digest: Digest128? = nil,
-        form: JobForm? = nil
+        form: JobForm? = nil,
+        statesDeadline: Bool = false
     ) {
         if let digest { add(digest) }
-        if let form { add(form) }
+        if form != nil || statesDeadline { add(form, statesDeadline: statesDeadline) }
         let start = beginBody()
         bodies.append(contentsOf: body)
         hasIDs = hasIDs || hasID
@@ -93,9 +95,9 @@ public struct ChunkBuilder: Sendable {
     }
 
     /// Stores the form of the next row.
-    private mutating func add(_ form: JobForm) {
+    private mutating func add(_ form: JobForm?, statesDeadline: Bool) {
         forms.append(contentsOf: repeatElement(0, count: count - forms.count))
-        forms.append(form.rawValue)
+        forms.append((form?.rawValue ?? 0) | (statesDeadline ? ChunkHeader.deadlineMark : 0))
     }
 
     /// Marks the rows since the last digest as having none.

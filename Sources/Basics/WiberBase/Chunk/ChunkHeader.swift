@@ -58,8 +58,8 @@ public enum ChunkKind: UInt16, Sendable {
 ///     …     12·m  removals          see ``Removal``; the checksum covers them
 ///     …     16·n  digests           with flag 1024, a ``Digest128`` or zeros for each row; the
 ///                                   checksum covers them
-///     …     n     forms             with flag 4096, a ``JobForm`` or 0 for each row; the checksum
-///                                   covers them
+///     …     n     forms             with flag 4096, a ``JobForm`` or 0 for each row, plus 128 if
+///                                   the job states a ``JobDeadline``; the checksum covers them
 ///     …           bodies            see ``MessageBody``
 ///
 /// The leader computes the topic's statistics and puts them in the header. A follower therefore
@@ -95,6 +95,8 @@ public struct ChunkHeader: Equatable, Sendable {
     static let hasDigestsFlag: UInt16 = 1_024
     static let followsDigestsFlag: UInt16 = 2_048
     static let hasFormsFlag: UInt16 = 4_096
+    /// The bit in a row's form that marks a job whose headers state a deadline.
+    static let deadlineMark: UInt8 = 128
 
     /// The checksum of the header and table, which identifies the chunk's content.
     public var checksum: UInt32 = 0

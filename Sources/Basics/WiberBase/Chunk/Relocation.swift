@@ -19,7 +19,8 @@ public struct Relocation {
         fileprivate let time: Timestamp
         fileprivate let lamport: UInt64
         fileprivate let digest: Digest128?
-        fileprivate var form: JobForm?
+        /// The row's byte in the column of forms.
+        fileprivate var form: UInt8
         fileprivate var body: [UInt8]
 
         /// Copies a row, with its digest only if that is not before the time `windowStart`.
@@ -28,7 +29,8 @@ public struct Relocation {
             time = row.time
             lamport = row.lamport
             digest = row.time >= windowStart ? row.digest : nil
-            form = keepsBody ? row.form : nil
+            let mark = row.statesDeadline ? ChunkHeader.deadlineMark : 0
+            form = keepsBody ? (row.form?.rawValue ?? 0) | mark : 0
             body = keepsBody ? row.body.map { [UInt8]($0) } ?? [] : []
         }
 
@@ -40,13 +42,13 @@ public struct Relocation {
 
         /// The most bytes that the row adds to a chunk.
         public var byteCount: Int {
-            Relocation.rowSize + Digest128.size + (form == nil ? 0 : 1) + body.count
+            Relocation.rowSize + Digest128.size + (form == 0 ? 0 : 1) + body.count
         }
 
         /// Leaves only the digest, because the message has been deleted.
         public mutating func dropBody() {
             body = []
-            form = nil
+            form = 0
         }
     }
 
@@ -139,8 +141,8 @@ public struct Relocation {
         }
         header.hasDigests = rows.contains { $0.digest != nil }
         for row in rows where header.hasDigests { (row.digest ?? .absent).encode(into: &checked) }
-        header.hasForms = rows.contains { $0.form != nil }
-        if header.hasForms { checked += rows.map { $0.form?.rawValue ?? 0 } }
+        header.hasForms = rows.contains { $0.form != 0 }
+        if header.hasForms { checked += rows.map(\.form) }
         return Chunk.finish(header, checked: checked, bodies: bodies)
     }
 

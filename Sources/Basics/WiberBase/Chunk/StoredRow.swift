@@ -17,6 +17,9 @@ public struct StoredRow {
     /// The form of the message, if it is one in a job queue.
     public let form: JobForm?
 
+    /// Whether the message is a job whose headers state a ``JobDeadline``.
+    public let statesDeadline: Bool
+
     /// The encoded body, unless the chunk lacks it.
     public let body: UnsafeRawBufferPointer?
 
@@ -77,6 +80,7 @@ extension Chunk {
                         ?? header.baseLamport &+ UInt64(index),
                     digest: digest(ofRow: index, in: raw),
                     form: form(ofRow: index),
+                    statesDeadline: statesDeadline(row: index),
                     body: length > 0 ? body : nil
                 )
                 guard try visit(stored) else { return }
@@ -103,8 +107,25 @@ extension Chunk {
         }
     }
 
+    /// Calls `visit` with each job whose headers state a ``JobDeadline``, without reading bodies.
+    public func forEachStatedDeadline(_ visit: (Sequence) -> Void) {
+        guard header.hasForms else { return }
+        let relocation = Relocation(self)
+        for index in 0..<header.rowCount where statesDeadline(row: index) {
+            visit(
+                relocation?.sequence(ofRow: index)
+                    ?? Sequence(header.baseSequence.rawValue &+ UInt64(index))
+            )
+        }
+    }
+
     private func form(ofRow index: Int) -> JobForm? {
-        header.hasForms ? JobForm(rawValue: bytes[header.formsOffset + index]) : nil
+        guard header.hasForms else { return nil }
+        return JobForm(rawValue: bytes[header.formsOffset + index] & ~ChunkHeader.deadlineMark)
+    }
+
+    private func statesDeadline(row index: Int) -> Bool {
+        header.hasForms && bytes[header.formsOffset + index] & ChunkHeader.deadlineMark != 0
     }
 
     private func digest(ofRow index: Int, in raw: UnsafeRawBufferPointer) -> Digest128? {

@@ -126,10 +126,22 @@ extension Header {
     package static let scheduleNext = Self("Nats-Schedule-Next", .client,
         "purge: cancels the schedule. In a run, the time of the next one, or purge.",
         [.refusedInJob])
+    package static let uniqueID = Self("Wiber-Unique-Id", .client,
+        "The ID of a job that is added only if no unfinished job of its key has that ID.",
+        [.allowedOverHTTP])
     package static let jobID = Self("Wiber-Job-Id", .server,
         "The ID of a job in a queue.", [.refusedInJob])
     package static let jobSubject = Self("Wiber-Job-Subject", .server,
         "The subject of a delayed or dead job, which its queue stores under another one.",
+        [.refusedInJob])
+    package static let attempt = Self("Wiber-Attempt", .server,
+        "The number of a job's attempt, if releases have made it lower than that of its delivery.",
+        [.refusedInJob])
+    package static let expires = Self("Wiber-Expires", .client,
+        "The deadline of a job in a queue: a duration such as 10m, or an RFC 3339 time.",
+        [.allowedOverHTTP])
+    package static let expiresFrom = Self("Wiber-Expires-From", .server,
+        "The time at which a job first became due, if it was delayed or has moved later.",
         [.refusedInJob])
     package static let jobSchedule = Self("Wiber-Schedule", .server,
         "The name of the queue's schedule that has added the job.", [.refusedInJob])
@@ -140,19 +152,22 @@ extension Header {
             + "\n[schedules of job queues](schedules.md).",
         [
             .schedules, .schedule, .scheduleTarget, .scheduleSource, .scheduleTimeToLive,
-            .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .jobID, .jobSubject,
-            .jobSchedule,
+            .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .uniqueID, .jobID,
+            .jobSubject, .attempt, .jobSchedule, .expires, .expiresFrom,
         ])
 
     // MARK: Dead letters
 
     package static let deadLetter = Self(family: "Wiber-Dead-", .server,
         "A fact about a dead letter.", [.refusedInJob])
-    package static let deadReason = Self("Wiber-Dead-Reason", .server, "terminated or max_deliver.")
+    package static let deadReason = Self("Wiber-Dead-Reason", .server,
+        "terminated, max_deliver, or for a job also expired.")
     package static let deadDetail = Self("Wiber-Dead-Detail", .server,
-        "The text after +TERM, if any, or the error of the last attempt, up to 1,024 bytes.")
+        "The text after +TERM, if any, or the error of the last attempt. A job's text is escaped.")
     package static let deadDeliveries = Self("Wiber-Dead-Deliveries", .server,
         "The number of deliveries. A failover can make it too low.")
+    package static let deadReceipt = Self("Wiber-Dead-Receipt", .server,
+        "The last delivery of a dead job, by which a late answer finds it.")
     package static let deadTopic = Self("Wiber-Dead-Topic", .server,
         "The topic of the original message.")
     package static let deadConsumer = Self("Wiber-Dead-Consumer", .server,
@@ -173,7 +188,7 @@ extension Header {
         "See [dead letters](../concepts/dead-letters.md).",
         [
             .deadLetter, .deadReason, .deadDetail, .deadDeliveries, .deadTopic, .deadConsumer,
-            .deadSequence, .deadSubject, .deadTime, .deadOriginal, .redriveCount,
+            .deadSequence, .deadSubject, .deadTime, .deadOriginal, .deadReceipt, .redriveCount,
         ])
 
     // MARK: Direct gets and copies

@@ -6,6 +6,7 @@
 ///     delayed   $JOB.delayed[.<key>]  the due time  the job's own subject
 ///     dead      $JOB.dead[.<key>]     none          the job's own subject
 ///     schedule  $JOB.schedule.<name>  the next run  none
+///     result    $JOB.result[.<key>]   none          none
 ///
 /// Chunks store the raw values.
 public enum JobForm: UInt8, CaseIterable, Sendable {
@@ -15,6 +16,8 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
     case dead = 2
     /// A named schedule (decision 128).
     case schedule = 3
+    /// The ``JobResult`` of a job that is done (decision 149).
+    case result = 4
 
     /// The start of the subjects of all forms, to which no client of a queue may publish.
     public static let subjectRoot: ByteString = "$JOB."
@@ -69,6 +72,7 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
         case .delayed: "delayed"
         case .dead: "dead"
         case .schedule: "schedule"
+        case .result: "result"
         }
     }
 }
@@ -78,10 +82,30 @@ extension MessageBody {
     public var jobForm: JobForm? { subject.flatMap { JobForm(subject: $0) } }
 
     /// The sequence at which a job that has moved since was first stored.
+    public var jobOrigin: Sequence? { firstForm(at: 0).map { Sequence($0) } }
+
+    /// The time at which a job that has moved since was first stored.
     ///
-    /// A move writes it as the ``internalID``, which no client can set.
-    public var jobOrigin: Sequence? {
-        guard let internalID, internalID.count == 8 else { return nil }
-        return Sequence(UInt64(littleEndian: internalID.loadUnaligned(as: UInt64.self)))
+    /// If it is `nil`, that time is the message's own.
+    public var jobCreated: Timestamp? { firstForm(at: 8).map { Timestamp($0) } }
+
+    /// Lends the ``internalID`` with which a move names a job's first form; no client can set it.
+    ///
+    ///     byte  size  field
+    ///     0     8     origin   the sequence, little-endian
+    ///     8     8     created  the timestamp, little-endian
+    public static func withMoveID<Value>(
+        origin: Sequence,
+        created: Timestamp,
+        _ use: (UnsafeRawBufferPointer) -> Value
+    ) -> Value {
+        withUnsafeBytes(of: (origin.rawValue.littleEndian, created.rawValue.littleEndian), use)
+    }
+
+    private func firstForm(at offset: Int) -> UInt64? {
+        guard let internalID, internalID.count == 16, !isRemnant else { return nil }
+        return UInt64(
+            littleEndian: internalID.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+        )
     }
 }

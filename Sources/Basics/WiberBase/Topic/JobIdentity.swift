@@ -52,13 +52,24 @@ public struct JobIdentity: Hashable, Sendable {
             && (key.count > 1 || key.first != UInt8(ascii: "*") && key.first != UInt8(ascii: ">"))
     }
 
+    /// Whether the server has chosen the ID, so that no other job can have it.
+    public var isGenerated: Bool { id.first == UInt8(ascii: "@") }
+
     /// The name under which the subject index lists the job: a dot, the key, a space and the ID.
     ///
-    /// No subject has a space, and no pattern matches the empty first token.
-    public var indexName: [UInt8] {
+    /// No subject has a space, and no pattern matches the empty first token. A dead job has
+    /// ``deadIndexName`` instead, so that one row shows whether an ID is in use (decision 148).
+    public var indexName: [UInt8] { name(isDead: false) }
+
+    /// The same as ``indexName``, with a tab in place of the space.
+    public var deadIndexName: [UInt8] { name(isDead: true) }
+
+    private func name(isDead: Bool) -> [UInt8] {
         var name: [UInt8] = []
         key.withUnsafeBytes { key in
-            id.withUnsafeBytes { id in Self.withName(key: key, id: id, nil) { name = Array($0) } }
+            id.withUnsafeBytes { id in
+                Self.withName(key: key, id: id, nil, isDead: isDead) { name = Array($0) }
+            }
         }
         return name
     }
@@ -68,15 +79,16 @@ public struct JobIdentity: Hashable, Sendable {
         key: UnsafeRawBufferPointer,
         id: UnsafeRawBufferPointer,
         _ outcome: JobOutcome?,
+        isDead: Bool = false,
         _ use: (UnsafeRawBufferPointer) -> Void
     ) {
         var key = key
-        if Mutant.jobIDIgnoresKey.isOn { key = UnsafeRawBufferPointer(start: nil, count: 0) }
+        if JobMutant.jobIDIgnoresKey.isOn { key = UnsafeRawBufferPointer(start: nil, count: 0) }
         let length = key.count + id.count + 2
         withUnsafeTemporaryAllocation(byteCount: length, alignment: 1) { name in
             name[0] = outcome?.rawValue ?? UInt8(ascii: ".")
             UnsafeMutableRawBufferPointer(rebasing: name[1...]).copyMemory(from: key)
-            name[key.count + 1] = UInt8(ascii: " ")
+            name[key.count + 1] = UInt8(ascii: isDead ? "\t" : " ")
             UnsafeMutableRawBufferPointer(rebasing: name[(key.count + 2)...]).copyMemory(from: id)
             use(UnsafeRawBufferPointer(rebasing: name[..<length]))
         }

@@ -11,6 +11,8 @@ public struct JobQueue: Equatable, Sendable {
     public var keyToken: UInt8
     /// The time for which dead jobs are kept, in nanoseconds; 0 for no limit.
     public var deadMaxAge: UInt64 = 30 * 86_400 * 1_000_000_000
+    /// The time from a job's first due time to its ``JobDeadline``, in nanoseconds; 0 for none.
+    public var expireAfter: UInt64 = 0
 
     /// Creates the settings of a queue.
     public init(keyToken: UInt8 = 0) { self.keyToken = keyToken }

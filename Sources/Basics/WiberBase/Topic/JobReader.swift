@@ -48,12 +48,19 @@ public struct JobReader: Sendable {
 
     /// Lends the further names under which the subject index lists a stored message.
     ///
-    /// These are the job's ``JobIdentity/indexName``, and for a ready job with a key its
-    /// ``listName(of:key:)``.
+    /// These are the job's ``JobIdentity/indexName`` or ``JobIdentity/deadIndexName``, and for a
+    /// ready job with a key its ``listName(of:key:)``.
+    /// A dead job also has the alias of its ``DeadReceipt``.
+    /// An unfinished run has its schedule's ``ScheduledRun/listName(of:)``.
+    /// A result has only its ``JobIdentity/resultName``.
     public func forEachAlias(of body: MessageBody, _ use: (UnsafeRawBufferPointer) -> Void) {
-        guard let id = Self.id(of: body) else { return }
+        guard let id = Self.id(of: body) else {
+            return JobResult.job(of: body)?.resultName.withUnsafeBytes(use) ?? ()
+        }
         withKey(of: body) { key in
-            JobIdentity.withName(key: key, id: id, nil, use)
+            JobIdentity.withName(key: key, id: id, nil, isDead: body.jobForm == .dead, use)
+            if body.jobForm == .dead { DeadReceipt.withAlias(of: body, use) }
+            ScheduledRun.withListName(of: body, id: id, use)
             guard !key.isEmpty, body.jobForm == nil else { return }
             withUnsafeTemporaryAllocation(byteCount: key.count + 1, alignment: 1) { name in
                 name[0] = Self.dot
@@ -75,7 +82,7 @@ public struct JobReader: Sendable {
         switch body.jobForm {
         case nil: body.subject.map { Array($0) } ?? ownSubject
         case .delayed, .dead: NATSHeaders.bytes(of: .jobSubject, in: body.headers)
-        case .schedule: nil
+        case .schedule, .result: nil
         }
     }
 

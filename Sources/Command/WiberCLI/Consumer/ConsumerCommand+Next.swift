@@ -12,12 +12,13 @@ extension ConsumerCommand {
     struct Next: AsyncParsableCommand {
         /// The reply to a message after it has been printed.
         enum Action: EnumerableFlag {
-            case ack, nak, term, noAck
+            case ack, nak, release, term, noAck
 
             static func help(for action: Action) -> ArgumentHelp? {
                 switch action {
                 case .ack: "Acknowledge each message."
-                case .nak: "Ask for each message to be delivered again at once."
+                case .nak: "Report a failure, so that each message is delivered again."
+                case .release: "Hand each job back to its queue, without using up an attempt."
                 case .term: "Give up on each message, so that it is not delivered again."
                 case .noAck: "Send no answer, so that the message returns after the ack wait."
                 }
@@ -95,12 +96,14 @@ extension ConsumerCommand {
         }
 
         @MainActor private func answer(_ message: TopicMessage) async throws {
+            let outcome: TopicMessage.Outcome?
             do {
                 switch action {
-                case .ack: try await message.ack(confirmed: true)
-                case .nak: try await message.nak(confirmed: true)
-                case .term: try await message.term(confirmed: true)
-                case .noAck: break
+                case .ack: outcome = try await message.ack(confirmed: true)
+                case .nak: outcome = try await message.nak(confirmed: true)
+                case .release: outcome = try await message.release()
+                case .term: outcome = try await message.term(confirmed: true)
+                case .noAck: outcome = nil
                 }
             } catch let error as WiberError {
                 throw ClientError.unavailable(
@@ -108,6 +111,13 @@ extension ConsumerCommand {
                         + " \(error.message) The message may be delivered again."
                 )
             }
+            guard let outcome, outcome != .applied else { return }
+            let cause = outcome == .canceled ? "the job is canceled" : "its lease has ended"
+            throw ClientError.failed(
+                .badState,
+                "The answer to message \(message.sequence) came too late: \(cause)."
+                    + " Check the job with `wiber job info`."
+            )
         }
 
         private var wait: String {
@@ -135,6 +145,13 @@ extension ConsumerCommand {
                     "Cannot use --\(action) with \(names): it takes no acknowledgements."
                 )
             }
+            // Only a queue is its own dead-letter topic.
+            guard action != .release || settings.deadLetterTopic?.text == names.topic else {
+                throw ClientError.failed(
+                    .badState,
+                    "Cannot use --release with \(names): the topic is not a job queue. Use --nak."
+                )
+            }
         }
 
         private func print(_ next: TopicMessage) {
@@ -154,6 +171,7 @@ extension ConsumerCommand {
                 switch action {
                 case .ack: takesAcks ? "Acknowledged" : "Received"
                 case .nak: "Requested a redelivery of"
+                case .release: "Released"
                 case .term: "Terminated"
                 case .noAck: takesAcks ? "Did not acknowledge" : "Received"
                 }

@@ -87,6 +87,7 @@ extension ConsumerCommand {
             let source = redrive.source
             guard !redrive.isQueue else {
                 return "Retried \(Units.count(total.redriven, "dead job")) in queue \(source)."
+                    + JobText.skipped(total.skipped)
             }
             let sent = Units.count(total.redriven, "dead letter")
             let matching = sequence != nil || subject != nil ? " matching" : ""

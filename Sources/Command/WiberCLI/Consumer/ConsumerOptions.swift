@@ -120,6 +120,7 @@ extension ConsumerSetting {
         guard group != .general else { return "Move the consumer with `wiber consumer reset`." }
         return "Create another consumer with `wiber consumer add`, and use --from to continue where"
             + " this one is. On a work queue, delete this one first and omit --from. The jobs stay."
+            + (name == "max_waiting" ? " For a job queue, use `wiber queue edit`." : "")
     }
 
     /// Checks that the options which this one needs were passed.

@@ -82,13 +82,15 @@ struct KeyReportText {
     private func printOverrides() {
         guard !report.overrides.isEmpty else { return }
         let rows = report.overrides.map { key -> [String] in
-            let limits = [key.ownRate, key.ownInFlight].map { $0.isEmpty ? "-" : $0 }
+            let limits =
+                [key.ownRate, key.ownInFlight].map { $0.isEmpty ? "-" : $0 }
+                + ["\(max(1, key.ownWeight))"]
             return [Self.name(key), key.limit == .paused ? "yes" : "no"] + limits
         }
         Terminal.say("")
         Table(
-            columns: [.text, .label, .label, .label],
-            rows: [["KEY", "PAUSED", "OWN RATE", "OWN IN FLIGHT"]] + rows
+            columns: [.text, .label, .label, .label, .number],
+            rows: [["KEY", "PAUSED", "OWN RATE", "OWN IN FLIGHT", "WEIGHT"]] + rows
         ).print()
         guard report.overrideCount > rows.count else { return }
         Terminal.say("Listed \(rows.count) of \(Units.count(report.overrideCount)) such keys.")

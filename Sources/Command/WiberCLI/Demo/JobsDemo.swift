@@ -123,7 +123,7 @@ struct JobsDemo: AsyncParsableCommand {
         let fails = job.payload.text == failing
         if fails { try await job.nak(confirmed: true) } else { try await job.ack(confirmed: true) }
         let outcome = fails ? "failed" : "done"
-        try DemoCommand.say("  \(job.payload.text), attempt \(job.deliveryCount): \(outcome)")
+        try DemoCommand.say("  \(job.payload.text), attempt \(job.attempt): \(outcome)")
     }
 
     private static func withWorkers(

@@ -18,6 +18,7 @@ extension JobCommand {
                 Examples:
                   wiber job add reports "monthly"
                   wiber job add mail "Ada" --key acme --id welcome-42
+                  wiber job add sync "user 7" --unique-id user-7
                   wiber job add mail --file mail.json --subject mail.acme.invoice --delay 2h
                 """,
             aliases: ["create", "new"]
@@ -34,8 +35,21 @@ extension JobCommand {
         )
         var file: String?
         @Option(help: "The job's key, if the queue has keys.") var key: String?
-        @Option(help: "Set the job's ID. A repeat within the deduplication window adds no job.")
+        @Option(
+            help: """
+                Set the job's ID. A repeat adds no job within the deduplication window, or while \
+                the job is unfinished.
+                """
+        )
         var id: ProtocolToken?
+        @Option(
+            name: .customLong("unique-id"),
+            help: ArgumentHelp(
+                "Set the job's ID. A repeat adds no job only while the job is unfinished.",
+                valueName: "id"
+            )
+        )
+        var uniqueID: ProtocolToken?
         @Option(help: "Use this subject of the queue, which includes the key.")
         var subject: ProtocolToken?
         @Option(
@@ -46,6 +60,14 @@ extension JobCommand {
             transform: DelayedCommand.delay
         )
         var delay: Delay?
+        @Option(
+            help: ArgumentHelp(
+                "Give the job up unless it runs within this duration, or by this RFC 3339 time.",
+                valueName: "duration-or-time"
+            ),
+            transform: DelayedCommand.delay
+        )
+        var expires: Delay?
         @Option(
             help: ArgumentHelp(
                 "Set the priority, in a queue with --message-priorities.",
@@ -59,6 +81,14 @@ extension JobCommand {
         func validate() throws {
             guard id == nil || payload != nil || file != nil else {
                 throw ValidationError("--id identifies one job. Pass a payload or --file.")
+            }
+            guard uniqueID == nil || payload != nil || file != nil else {
+                throw ValidationError("--unique-id identifies one job. Pass a payload or --file.")
+            }
+            guard expires == nil || message.headers[Header.expires.description] == nil else {
+                throw ValidationError(
+                    "Use either --expires or the \(Header.expires) header, not both."
+                )
             }
             // The real subject is known only once the queue's settings are.
             try publication(to: "job").validate()
@@ -89,9 +119,14 @@ extension JobCommand {
             command.payload = payload
             command.file = file
             command.id = id
+            command.uniqueID = uniqueID
             command.delay = delay
             command.priority = priority
             command.message = message
+            let deadline = expires.flatMap {
+                HeaderArgument(argument: "\(Header.expires):\($0.text)")
+            }
+            if let deadline { command.message.header.append(deadline) }
             command.client = client
             return command
         }

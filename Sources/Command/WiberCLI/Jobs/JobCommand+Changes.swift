@@ -147,6 +147,7 @@ extension JobCommand {
             guard let name = selection.job else {
                 return try await selection.change(with: .jobRetry, client) { total in
                     "Retried \(Units.count(total.changed, selection.noun)) \(selection.owner)."
+                        + JobText.skipped(total.skipped)
                 }
             }
             try await client.show(name.call(.jobRetry), check: name.requireKnown) { _ in

@@ -136,7 +136,7 @@ struct JobCommand: ParsableCommand {
     struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "info",
-            abstract: "Show a job's state, attempts and last error.",
+            abstract: "Show a job's state, attempts, last error and result.",
             discussion: """
                 The state is delayed, waiting, running, retrying, canceling, dead, done or canceled. \
                 It is unknown if the queue never had the job, or no longer remembers it. A job \
@@ -145,13 +145,20 @@ struct JobCommand: ParsableCommand {
                 Examples:
                   wiber job info mail welcome-42 --key acme
                   wiber job info mail welcome-42 --key acme --payload
-                  wiber job info reports @17 --json
+                  wiber job info reports @17 --wait 5m --json
                 """,
             aliases: ["status"]
         )
 
         @OptionGroup var names: Names
         @Flag(help: "Also show the job's headers and payload.") var payload = false
+        @Option(
+            help: ArgumentHelp(
+                "Wait up to this long until the job is done, canceled or dead.",
+                valueName: "duration"
+            )
+        )
+        var wait: TimeArgument?
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
@@ -166,6 +173,9 @@ struct JobCommand: ParsableCommand {
 
         private func read(with server: WiberClient) async throws -> (JobStatus, StoredMessage?) {
             let call = try names.job.call(.jobInfo)
+            if let status = try await awaitEnd(with: server), !payload || status.state == .done {
+                return (status, nil)
+            }
             // The job may end between the requests, and the later status then explains that.
             let message =
                 payload
@@ -177,6 +187,24 @@ struct JobCommand: ParsableCommand {
                 )
                 : nil
             return (try await call.send(with: server), message)
+        }
+
+        /// Returns the status at the end of `--wait`, or `nil` without that option.
+        private func awaitEnd(with server: WiberClient) async throws -> JobStatus? {
+            guard let end = wait.map({ ContinuousClock.now + $0.duration }) else { return nil }
+            while true {
+                // One request must end before the timeout of the command's client.
+                let time = min(max(end - .now, .zero), .seconds(30))
+                let call = try QueueCall.job(
+                    .jobInfo,
+                    names.id,
+                    key: names.key,
+                    in: names.queue,
+                    wait: UInt64(time / .nanoseconds(1))
+                )
+                let status = try await call.send(with: server)
+                if status.state.isFinal || .now >= end { return status }
+            }
         }
 
         private func print(_ job: JobStatus, _ message: StoredMessage?) {

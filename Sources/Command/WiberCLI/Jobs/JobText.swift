@@ -14,12 +14,31 @@ enum JobText {
         return "in \(Units.age(seconds: UInt64((seconds / unit).rounded() * unit)))"
     }
 
+    /// Returns a further sentence about the dead jobs that a retry has skipped, if there are any.
+    static func skipped(_ count: UInt64) -> String {
+        guard count > 0 else { return "" }
+        return " Skipped \(Units.count(count, "dead job")) whose ID an unfinished job has."
+    }
+
     static func exact(_ time: Timestamp) -> String {
         "\(time.rfc3339.prefix(19))Z (\(relative(time)))"
     }
 
+    /// One line of the job's last error.
     static func error(of job: JobStatus) -> String? {
-        job.isErrorDropped ? "(dropped to save memory)" : given(job.lastError)
+        job.isErrorDropped
+            ? "(dropped to save memory)" : given(JobErrorText.summary(of: job.lastError))
+    }
+
+    /// A row for each line of the job's last error.
+    private static func errorRows(of job: JobStatus) -> [DetailSection.Row] {
+        let lines = JobErrorText.lines(of: job.lastError)
+        guard !lines.isEmpty else { return [("Last error", error(of: job))] }
+        return lines.enumerated().map { ($0 == 0 ? "Last error" : "", Terminal.safe($1)) }
+    }
+
+    private static func json(_ value: [UInt8]?) -> String? {
+        value.flatMap { given(String(decoding: $0, as: UTF8.self)) }
     }
 
     /// A client's text that is safe to print; `nil` if it is empty.
@@ -42,10 +61,17 @@ enum JobText {
             ("Key", given(job.key)),
             ("Subject", given(job.subject)),
             ("Attempts", job.attempts.map { Units.count($0) }),
+            ("Releases", job.releases == 0 ? nil : Units.count(job.releases)),
+            ("Created", job.created == job.stored ? nil : job.created.map(exact)),
+            ("Finished", job.finished.map(exact)),
             (job.state == .dead ? "Died" : "Stored", job.stored.map(exact)),
             (isLeased ? "Lease ends" : "Due", job.next.map(exact)),
-            ("Last error", error(of: job)),
-        ]
+            ("Progress", json(job.progress)),
+            (
+                "Result",
+                job.isResultDropped ? "(erased, or dropped for lack of space)" : json(job.result)
+            ),
+        ] + errorRows(of: job)
     }
 
     /// The headers and the payload, which is in Base64 if it is not UTF-8.
@@ -68,7 +94,7 @@ enum JobText {
             return cells.map { $0 ?? "-" }
         }
         return Table(
-            columns: [.label, .text, .label, .number, .label, .text],
+            columns: [.label, .text, .label, .number, .label, .summary],
             rows: [["ID", "KEY", "STATE", "ATTEMPTS", "NEXT", "LAST ERROR"]] + rows
         )
     }

@@ -142,6 +142,7 @@ extension QueueCommand.Key {
                     ("Paused", key.isPaused ? "yes" : "no"),
                     ("Rate", key.rate),
                     ("Running at once", key.inFlight),
+                    ("Weight", "\(key.weight)"),
                     ("Limits", key.hasOwnLimits ? "its own" : "the queue's"),
                 ]
                 let jobs = key.jobs.map { [DetailSection.lines("Jobs", JobText.rows(of: $0))] }
@@ -195,13 +196,15 @@ extension QueueCommand.Key {
     struct Limit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "limit",
-            abstract: "Give a key its own rate, or its own number of running jobs.",
+            abstract: "Give a key its own rate, number of running jobs, or weight.",
             discussion: """
                 Each limit may also be `unlimited`, or `default` for the queue's value. An omitted \
-                limit stays as it is.
+                limit stays as it is. A key with the weight 3 gets three turns for each turn of a \
+                key with the default weight of 1, as far as its limits allow.
 
                 Examples:
                   wiber queue key limit mail acme --rate 10/s --in-flight 5
+                  wiber queue key limit mail acme --weight 3
                   wiber queue key limit mail acme --rate default
                 """
         )
@@ -210,19 +213,30 @@ extension QueueCommand.Key {
         @Option(help: "Start at most this many jobs, such as 10/s.") var rate: String?
         @Option(help: ArgumentHelp("Run at most n jobs at once.", valueName: "n"))
         var inFlight: String?
+        @Option(help: ArgumentHelp("Give it n turns in each round, from 1 to 100.", valueName: "n"))
+        var weight: String?
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
-            guard rate != nil || inFlight != nil, rate != "", inFlight != "" else {
-                throw ValidationError("Give a value for --rate, for --in-flight, or for both.")
+            let given = [rate, inFlight, weight].compactMap(\.self)
+            guard !given.isEmpty, !given.contains("") else {
+                throw ValidationError("Give a value for --rate, --in-flight or --weight.")
             }
         }
 
         func run() async throws {
             try await client.show(
-                .key(.keyLimit, names.key, in: names.queue, rate: rate, inFlight: inFlight)
+                .key(
+                    .keyLimit,
+                    names.key,
+                    in: names.queue,
+                    rate: rate,
+                    inFlight: inFlight,
+                    weight: weight
+                )
             ) { key in
-                Terminal.say("Limits of key \(names): rate \(key.rate), in flight \(key.inFlight).")
+                let limits = "rate \(key.rate), in flight \(key.inFlight), weight \(key.weight)"
+                Terminal.say("Limits of key \(names): \(limits).")
             }
         }
     }

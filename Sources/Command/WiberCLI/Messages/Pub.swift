@@ -58,6 +58,14 @@ struct Pub: AsyncParsableCommand {
     @Option(help: "Set a message ID. A repeat within the deduplication window is not stored again.")
     var id: ProtocolToken?
     @Option(
+        name: .customLong("unique-id"),
+        help: ArgumentHelp(
+            "In a job queue, add the job only if no unfinished job has this ID.",
+            valueName: "id"
+        )
+    )
+    var uniqueID: ProtocolToken?
+    @Option(
         help: ArgumentHelp(
             "Set when the event happened: an RFC 3339 time, nanoseconds since 1970, or `now`.",
             valueName: "time"
@@ -109,6 +117,15 @@ struct Pub: AsyncParsableCommand {
                 priority == nil || message.headers[Header.priority.description] == nil,
                 "Use either --priority or the \(Header.priority) header, not both."
             ),
+            (
+                uniqueID == nil || !core && !readsLines && count == 1,
+                "--unique-id identifies one job. Pass a payload or --file, without --count or"
+                    + " --core."
+            ),
+            (
+                uniqueID == nil || message.headers[Header.uniqueID.description] == nil,
+                "Use either --unique-id or the \(Header.uniqueID) header, not both."
+            ),
             (payload == nil || file == nil, "Use either a payload or --file, not both."),
             (!readsLines || count == 1, "--count requires a payload or --file."),
             (
@@ -133,10 +150,16 @@ struct Pub: AsyncParsableCommand {
             let body = try payload.map { Array($0.utf8) } ?? file.map(PayloadFile.read)
             if core { return try await publishLive(body, isStorageExpected: false) }
             let node = try TopicClient(servers: client.server)
+            let found = node.management.isWiber ? try node.findTopic(storing: topic.text) : nil
+            guard uniqueID == nil || found?.kind == TopicKind.queue.rawValue else {
+                throw ClientError.failed(
+                    .noTopic,
+                    "Nothing was published: --unique-id needs a job queue that captures '\(topic)'."
+                )
+            }
             guard node.management.isWiber else {
                 return try await publishLive(body, isStorageExpected: false)
             }
-            let found = try node.findTopic(storing: topic.text)
             guard found != nil || topic.isPlainName else {
                 return try await publishLive(body, isStorageExpected: true)
             }
@@ -147,9 +170,7 @@ struct Pub: AsyncParsableCommand {
             )
             report.isQueue = found?.kind == TopicKind.queue.rawValue
             report.messageID = headers[Header.id.description].flatMap { $0.isEmpty ? nil : $0 }
-            if let found, let id = report.messageID {
-                report.earlierState = await state(ofJob: id, in: found, at: node.management.servers)
-            }
+            report.uniqueID = headers[Header.uniqueID.description]
             if !fitsTextProtocol(body) {
                 try await prepareSubject(found, on: node)
                 try await storeOverNATS(body, at: node.management.servers, report)
@@ -162,23 +183,10 @@ struct Pub: AsyncParsableCommand {
         }
     }
 
-    /// Returns the state of the job that already has an ID, if there is one that the user may see.
-    private func state(ofJob id: String, in found: TopicReport, at node: Servers) async -> String? {
-        guard let queue = found.queue else { return nil }
-        let place = Int(clamping: queue.keyToken)
-        let key = topic.text.split(separator: ".").prefix(max(0, place)).last.map(String.init)
-        guard let call = try? QueueCall<JobStatus>.job(.jobInfo, id, key: key, in: found.name)
-        else { return nil }
-        let job = try? await WiberClient.withCommandConnection(node, name: "wiber pub") {
-            try await call.send(with: $0)
-        }
-        return job?.state == .unknown ? nil : job?.state.rawValue
-    }
-
     /// The text protocol has no headers, and its payload is one non-empty line of text.
     private func fitsTextProtocol(_ body: [UInt8]?) -> Bool {
         guard topic.fitsTextProtocol, count == 1, message.header.isEmpty, !message.templates,
-            delay == nil, priority == nil
+            delay == nil, priority == nil, uniqueID == nil
         else { return false }
         // No command takes both an ID and an event time.
         guard id == nil || eventTime == nil else { return false }
@@ -308,6 +316,7 @@ struct Pub: AsyncParsableCommand {
     private var headers: Headers {
         var headers = message.headers
         if let id { headers.add(Header.id.description, id.text) }
+        if let uniqueID { headers.add(Header.uniqueID.description, uniqueID.text) }
         if let eventTime { headers.add(Header.eventTime.description, eventTime.text) }
         if let delay { headers.add(Delay.header, delay.text) }
         if let priority { headers.add(Header.priority.description, priority.rawValue) }

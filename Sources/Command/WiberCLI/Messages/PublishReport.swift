@@ -21,8 +21,8 @@ struct PublishReport {
     var isQueue = false
     /// The ID that the publisher has chosen.
     var messageID: String?
-    /// The state of the job that had this ID before the publish.
-    var earlierState: String?
+    /// The value of `Wiber-Unique-Id`, which takes precedence as a job's ID.
+    var uniqueID: String?
 
     init(topic: String, isNew: Bool, format: OutputFormat) {
         self.topic = topic
@@ -32,7 +32,7 @@ struct PublishReport {
 
     mutating func stored(_ sequence: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already stored" : "Stored"
-        let job = isQueue ? messageID ?? "@\(sequence)" : nil
+        let job = isQueue ? uniqueID ?? messageID ?? "@\(sequence)" : nil
         print(
             job.map { isDuplicate ? duplicate($0) : "Stored job \($0) in queue \(topic)." }
                 ?? "\(outcome) in topic \(topic) with sequence \(sequence).",
@@ -42,7 +42,7 @@ struct PublishReport {
 
     mutating func delayed(id: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already delayed" : "Delayed"
-        let job = isQueue ? messageID ?? "@\(id)" : nil
+        let job = isQueue ? uniqueID ?? messageID ?? "@\(id)" : nil
         print(
             job.map { isDuplicate ? duplicate($0) : "Delayed job \($0) in queue \(topic)." }
                 ?? "\(outcome) for topic \(topic) with ID \(id).",
@@ -52,8 +52,12 @@ struct PublishReport {
 
     /// The first job may be canceled or dead, so the text must not suggest that it will run.
     private func duplicate(_ job: String) -> String {
-        "Duplicate: no job was added, because queue \(topic) remembers the ID \(job). For a new job,"
-            + " use a new ID."
+        let start = "Duplicate: no job was added, because queue \(topic)"
+        guard uniqueID != nil else {
+            return "\(start) remembers the ID \(job). For a new job, use a new ID."
+        }
+        let other = messageID.map { ", or remembers the message ID \($0)" } ?? ""
+        return "\(start) has an unfinished job with the ID \(job)\(other)."
     }
 
     /// Reports the lines of standard input.
@@ -83,10 +87,5 @@ struct PublishReport {
             Terminal.printJSON(output)
         }
         isNew = false
-        guard let earlierState, output.duplicate == false else { return }
-        Terminal.printError(
-            "Warning: this is a second job with this ID, and the first is \(earlierState). An ID is"
-                + " a duplicate only within the deduplication window."
-        )
     }
 }

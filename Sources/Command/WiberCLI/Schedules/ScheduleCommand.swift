@@ -24,6 +24,7 @@ struct ScheduleCommand: ParsableCommand {
 
     struct Add: AsyncParsableCommand {
         enum Missed: String, ExpressibleByArgument, CaseIterable { case once, skip }
+        enum Overlap: String, ExpressibleByArgument, CaseIterable { case allow, skip }
 
         static let configuration = CommandConfiguration(
             commandName: "add",
@@ -48,6 +49,8 @@ struct ScheduleCommand: ParsableCommand {
         @Option(help: "The body of each job.") var payload: String?
         @Option(help: "After an outage, run once, or skip a run that is over a minute late.")
         var missed = Missed.once
+        @Option(help: "While an earlier run is unfinished, add the next one anyway, or skip it.")
+        var overlap = Overlap.allow
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
@@ -57,6 +60,7 @@ struct ScheduleCommand: ParsableCommand {
             settings.subject = subject
             settings.payload = payload ?? ""
             settings.missed = missed.rawValue
+            settings.overlap = overlap.rawValue
             try await schedule.send(.scheduleCreate, settings, with: client, saying: "Saved")
         }
     }
@@ -83,8 +87,11 @@ struct ScheduleCommand: ParsableCommand {
                     return Terminal.say("[\(all.map(\.jsonText).joined(separator: ","))]")
                 }
                 Listing(
-                    columns: [.label, .text, .text, .text, .label, .label, .number],
-                    heading: ["NAME", "CRON", "ZONE", "SUBJECT", "LAST RUN", "NEXT RUN", "MISSED"],
+                    columns: [.label, .text, .text, .text, .label, .label, .number, .number],
+                    heading: [
+                        "NAME", "CRON", "ZONE", "SUBJECT", "LAST RUN", "NEXT RUN", "MISSED",
+                        "SKIPPED",
+                    ],
                     whenEmpty: "Queue \(queue) has no schedules."
                 )
                 .print(all.map(Self.row), json: [], as: .text)
@@ -110,7 +117,7 @@ struct ScheduleCommand: ParsableCommand {
             let texts: [String] = [
                 info.name, info.settings.cron, zone, info.settings.subject,
                 info.lastRun?.apiText ?? "never", info.nextRun?.apiText ?? "paused",
-                "\(info.missedRuns)",
+                "\(info.missedRuns)", "\(info.skippedRuns)",
             ]
             return texts.map { Terminal.safe($0) }
         }

@@ -73,6 +73,9 @@ struct DoctorCommand: AsyncParsableCommand {
             Terminal.say("\(Units.count(report.omitted, "more finding")) of the same kinds.\n")
         }
         FindingTable.print(silenced, report.silences)
+        if let versions = report.timeZoneRules {
+            Terminal.say(Terminal.safe("Time zone rules: \(versions.joined(separator: ", "))."))
+        }
         FindingTable.printSummary(of: report)
         if let checklist = report.checklist { print(checklist) }
     }

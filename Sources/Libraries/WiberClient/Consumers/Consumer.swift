@@ -42,6 +42,7 @@ public struct Consumer: Sendable {
         let topic: Topic
         let configuration: Configuration
         let needsAnswers: Bool
+        let isQueue: Bool
         /// The IDs under which the server has pinned this worker, by group.
         let pins = Mutex<[String: String]>([:])
 
@@ -49,6 +50,8 @@ public struct Consumer: Sendable {
             self.topic = topic
             self.configuration = configuration
             needsAnswers = configuration.ackPolicy != .none
+            // Only a queue is its own dead-letter topic.
+            isQueue = configuration.deadLetterTopic == topic.name
         }
     }
 
@@ -64,6 +67,8 @@ public struct Consumer: Sendable {
     public var name: String { configuration.name }
 
     var needsAnswers: Bool { shared.needsAnswers }
+    /// Whether the consumer is that of a job queue's workers.
+    var isQueue: Bool { shared.isQueue }
     var connection: Connection { topic.jetStream.client.connection }
     /// The end of the consumer's API subjects.
     var path: String { "\(topic.name).\(name)" }
@@ -74,22 +79,27 @@ public struct Consumer: Sendable {
     ///
     /// The client fetches up to `maxInFlight` messages ahead. Their ack wait is already running, so
     /// choose a small number for slow work. The sequence ends when the reading task is cancelled or
-    /// the client is closed. It then returns the unread messages, which counts as a delivery.
+    /// the client is closed. It then returns the unread messages, which counts as a delivery, but
+    /// not as a job's attempt. In a ``Queue``, a `lease` of up to 12 hours replaces the ack wait.
     public func messages(
         maxInFlight: Int = 100,
-        priority: Priority = Priority()
+        priority: Priority = Priority(),
+        lease: Duration? = nil
     ) -> ConsumerMessages {
-        ConsumerMessages(consumer: self, maxInFlight: maxInFlight, priority: priority)
+        let options = Puller.Options(priority: priority, lease: lease)
+        return ConsumerMessages(consumer: self, maxInFlight: maxInFlight, options: options)
     }
 
     /// Waits for the next message; `nil` if none arrives in time.
     ///
-    /// - Throws: The errors of ``fetch(_:within:priority:)``.
+    /// `lease`, `id` and the errors are those of ``fetch(_:within:priority:lease:id:)``.
     public func next(
         within timeout: Duration = .seconds(5),
-        priority: Priority = Priority()
+        priority: Priority = Priority(),
+        lease: Duration? = nil,
+        id: String? = nil
     ) async throws -> TopicMessage? {
-        try await fetch(1, within: timeout, priority: priority).first
+        try await fetch(1, within: timeout, priority: priority, lease: lease, id: id).first
     }
 
     /// Returns `count` messages, or those that have arrived when the time is up.
@@ -97,16 +107,25 @@ public struct Consumer: Sendable {
     /// With a timeout of zero, it returns the messages that are available now. If the server does
     /// not answer, the call can take two seconds longer than `timeout`.
     ///
-    /// - Throws: ``WiberError/Code/consumerNotFound``, or a temporary error if the server was
-    ///   unavailable at the end. It does not throw once it has a message.
+    /// Only a ``Queue`` supports the last two parameters. A `lease` of up to 12 hours replaces the
+    /// ack wait of these jobs. With an `id` of up to 128 bytes, a fetch is safe to repeat: for five
+    /// minutes, the same ID gets the same unanswered jobs. Such a fetch does not wait for `count`
+    /// jobs for more than three seconds after the first one. Use a new ID after each success.
+    ///
+    /// - Throws: ``WiberError/Code/consumerNotFound``, ``WiberError/Code/unsupported``, or a
+    ///   temporary error if the server was unavailable at the end. Without an `id`, it does not
+    ///   throw once it has a message.
     public func fetch(
         _ count: Int,
         within timeout: Duration = .seconds(5),
-        priority: Priority = Priority()
+        priority: Priority = Priority(),
+        lease: Duration? = nil,
+        id: String? = nil
     ) async throws -> [TopicMessage] {
         guard count > 0 else { return [] }
         let deadline = ContinuousClock.now + timeout
-        let puller = try Puller(self, priority: priority)
+        let puller = try Puller(self, Puller.Options(priority: priority, lease: lease, id: id))
+        guard id == nil else { return try await repeatPull(count, until: deadline, puller) }
         var messages: [TopicMessage] = []
         do {
             repeat {
@@ -124,6 +143,41 @@ public struct Consumer: Sendable {
             // The next call reports a lasting problem.
         }
         return messages
+    }
+
+    /// Repeats a pull with an ID until one request has ended with jobs, or the time is up.
+    private func repeatPull(
+        _ count: Int,
+        until deadline: ContinuousClock.Instant,
+        _ puller: Puller
+    ) async throws -> [TopicMessage] {
+        var jobs: [UInt64: TopicMessage] = [:]
+        var order: [UInt64] = []
+        repeat {
+            await puller.start(count: count, expiry: deadline - .now)
+            while puller.isPulling {
+                switch await puller.next() {
+                case .message(let job):
+                    // The delivery for an earlier request can arrive late.
+                    if jobs.updateValue(job, forKey: job.sequence) == nil {
+                        order.append(job.sequence)
+                    }
+                case .ended: break
+                case .failed(let error):
+                    // The next request gets these jobs again, with any that were lost.
+                    jobs = [:]
+                    order = []
+                    try await puller.recover(from: error, until: deadline)
+                }
+            }
+        } while jobs.isEmpty && .now < deadline + (puller.wasLimited ? Puller.grace : .zero)
+        return order.compactMap { jobs[$0] }
+    }
+
+    func requireQueue(for feature: String) throws {
+        guard !isQueue else { return }
+        let text = "\(feature) needs a job queue, and topic \(topic.name) is not one."
+        throw WiberError(.unsupported, text)
     }
 
     // MARK: Managing

@@ -1,8 +1,8 @@
-/// The endless sequence of a consumer's messages, from ``Consumer/messages(maxInFlight:priority:)``.
+/// The endless sequence of a consumer's messages.
 ///
-/// Reading outlasts temporary failures. It throws ``WiberError/Code/consumerNotFound`` or
-/// ``WiberError/Code/topicNotFound`` after a deletion, and ``WiberError/Code/disconnected`` if the
-/// client has given up reconnecting.
+/// ``Consumer/messages(maxInFlight:priority:lease:)`` returns it. Reading outlasts temporary
+/// failures. It throws ``WiberError/Code/consumerNotFound`` or ``WiberError/Code/topicNotFound``
+/// after a deletion, and ``WiberError/Code/disconnected`` if the client has given up reconnecting.
 public struct ConsumerMessages: AsyncSequence, Sendable {
     /// One worker, which has its own buffer of messages.
     public struct AsyncIterator: AsyncIteratorProtocol {
@@ -24,7 +24,7 @@ public struct ConsumerMessages: AsyncSequence, Sendable {
                     ?? Prefetcher(
                         source.consumer,
                         count: source.maxInFlight,
-                        priority: source.priority
+                        options: source.options
                     )
                 self.prefetcher = prefetcher
                 while !Task.isCancelled {
@@ -44,7 +44,7 @@ public struct ConsumerMessages: AsyncSequence, Sendable {
 
     let consumer: Consumer
     let maxInFlight: Int
-    let priority: Consumer.Priority
+    let options: Puller.Options
 
     /// Starts a worker, which requests messages on its first read.
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }

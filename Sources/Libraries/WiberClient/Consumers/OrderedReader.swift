@@ -73,7 +73,7 @@ final class OrderedReader {
         }
         let prefetcher =
             try prefetcher
-            ?? Prefetcher(consumer.handle, count: Self.prefetchCount, priority: .init())
+            ?? Prefetcher(consumer.handle, count: Self.prefetchCount, options: .init())
         self.prefetcher = prefetcher
         var wasIdle = false
         while !Task.isCancelled {

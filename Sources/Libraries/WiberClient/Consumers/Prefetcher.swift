@@ -9,8 +9,8 @@ final class Prefetcher {
     private var events = CircularBuffer<Puller.Event>()
     private var bytes = 0
 
-    init(_ consumer: Consumer, count: Int, priority: Consumer.Priority) throws {
-        puller = try Puller(consumer, priority: priority)
+    init(_ consumer: Consumer, count: Int, options: Puller.Options) throws {
+        puller = try Puller(consumer, options)
         countMax = max(1, count)
     }
 
@@ -37,7 +37,7 @@ final class Prefetcher {
         // Unsubscribing first keeps the consumer from sending them here again.
         puller.unsubscribe()
         while let event = events.popFirst() {
-            if case .message(let message) = event { message.release() }
+            if case .message(let message) = event { message.handBack() }
         }
         puller.close()
     }

@@ -14,6 +14,13 @@ final class Puller {
         case failed(WiberError)
     }
 
+    /// The worker's choices for all its requests.
+    struct Options {
+        var priority = Consumer.Priority()
+        var lease: Duration?
+        var id: String?
+    }
+
     private struct Pull {
         let replyTo: String
         let count: Int
@@ -39,7 +46,7 @@ final class Puller {
     private let consumer: Consumer
     private let subject: String
     private let group: String?
-    private let priority: Consumer.Priority
+    private let options: Options
     private let replyPrefix: String
     private let inbox: Interest
     private var pull: Pull?
@@ -51,12 +58,18 @@ final class Puller {
     /// Whether the last request ended at a limit of its own, although there may be more messages.
     private(set) var wasLimited = false
 
-    init(_ consumer: Consumer, priority: Consumer.Priority) throws {
+    init(_ consumer: Consumer, _ options: Options) throws {
+        // Another NATS server would ignore these fields.
+        if options.lease != nil { try consumer.requireQueue(for: "A lease") }
+        if let id = options.id {
+            try consumer.requireQueue(for: "A pull with an ID")
+            guard !id.isEmpty else { throw WiberError(.invalidArgument, "The pull's ID is empty.") }
+        }
         let jetStream = consumer.topic.jetStream
         self.consumer = consumer
-        self.priority = priority
+        self.options = options
         subject = try jetStream.subject(for: "CONSUMER.MSG.NEXT.\(consumer.path)")
-        group = priority.group ?? consumer.configuration.priorityGroups.first
+        group = options.priority.group ?? consumer.configuration.priorityGroups.first
         replyPrefix = jetStream.client.makeInbox() + "."
         inbox = try Interest(replyPrefix + "*", of: jetStream.client) { [subject] in
             $0.hasSameBytes(as: subject)
@@ -82,12 +95,14 @@ final class Puller {
             expiry: max(.zero, min(expiry, Self.expiryMax, longest ?? expiry))
         )
         (isNextLarge, wasLimited) = (false, false)
+        let priority = options.priority
         let request: JSON = [
             "batch": JSON(pull.count), "max_bytes": JSON(pull.bytes), "group": JSON(group),
             "expires": JSON(pull.waits ? pull.expiry : nil), "no_wait": JSON(!pull.waits),
             "id": JSON(consumer.shared.pins.withLock { $0[group ?? ""] }),
             "priority": JSON(priority.level), "min_pending": JSON(priority.minPending),
             "min_ack_pending": JSON(priority.minAckPending),
+            "wiber_lease": JSON(options.lease.map { max(.zero, $0) }), "wiber_id": JSON(options.id),
         ]
         do {
             let (connection, message) = (
@@ -154,9 +169,11 @@ final class Puller {
     /// Unsubscribes, and returns the messages that have arrived to the consumer.
     func close() {
         unsubscribe()
+        // A repeated pull gets the same deliveries, so the application may have these already.
+        guard options.id == nil else { return }
         while let item = try? inbox.mailbox.poll() {
             if case .message(let message) = item {
-                TopicMessage(message, from: consumer)?.release()
+                TopicMessage(message, from: consumer)?.handBack()
             }
         }
     }

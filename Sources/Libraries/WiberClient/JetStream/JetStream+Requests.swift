@@ -58,11 +58,13 @@ extension JetStream {
     func respond(
         _ endpoint: String,
         _ payload: Payload,
-        _ effect: Effect
+        _ effect: Effect,
+        waiting wait: Duration = .zero
     ) async throws -> (payload: Payload, json: JSON) {
         let message = try Outgoing(try subject(for: endpoint), payload)
-        let patience = effect == .singleWrite || makesOneAttempt ? nil : client.options.timeout
-        return try await retrying(effect) { deadline in
+        let patience =
+            effect == .singleWrite || makesOneAttempt ? nil : client.options.timeout + wait
+        return try await retrying(effect, until: .now + timeout + wait) { deadline in
             let reply: Message
             do {
                 reply = try await client.connection
@@ -70,7 +72,12 @@ extension JetStream {
             } catch let error as WiberError where error.code == .noResponders {
                 throw withoutAPI
             }
-            guard let json = JSON(object: reply.payload.bytes) else {
+            // A job's result can be valid JSON that the decoder refuses, such as 1e999.
+            let bytes = reply.payload.bytes
+            guard
+                let json = JSON(object: bytes)
+                    ?? JSON(object: RawFields(Queue.Job.Status.rawNames, in: bytes).rest)
+            else {
                 throw WiberError.unexpected(reply.payload.bytes).afterSending
             }
             guard var error = WiberError(response: json, to: endpoint) else {

@@ -24,6 +24,11 @@ public struct PublishOptions: Sendable {
     ///
     /// Set it to make a publish safe to repeat after an error, or after a restart of your program.
     public var id: String?
+    /// The ID of a job that a ``Queue`` adds only if no unfinished job of its key has that ID.
+    ///
+    /// The ID is free again as soon as the job is done, canceled or dead. ``id`` then only protects
+    /// against a repeated request. Other topics store it as an ordinary header.
+    public var uniqueID: String?
     /// Whether the client sends the message again when it cannot know that it was stored.
     ///
     /// This relies on the topic's deduplication. With `false`, the client generates no ID.
@@ -33,6 +38,11 @@ public struct PublishOptions: Sendable {
     /// The message joins the topic's ``DelayedMessages``, and the receipt's sequence is its ID.
     /// The only condition that it can have is ``expectedTopic``.
     public var delay: Delay?
+    /// The deadline of a job, which only a ``Queue`` considers.
+    ///
+    /// A job that is not running by then, or that fails afterwards, is dead. A duration counts from
+    /// the publish, also with a ``delay``.
+    public var expires: Delay?
     /// The message's urgency, which only Wiber considers.
     public var priority: Priority?
     /// When the event happened, for consumers with ``Consumer/Configuration/eventTimeWindow``.
@@ -55,8 +65,10 @@ public struct PublishOptions: Sendable {
     /// Creates options, by default those of a message without conditions.
     public init(
         id: String? = nil,
+        uniqueID: String? = nil,
         retries: Bool = true,
         delay: Delay? = nil,
+        expires: Delay? = nil,
         priority: Priority? = nil,
         eventTime: UnixTime? = nil,
         timeToLive: Duration? = nil,
@@ -67,8 +79,10 @@ public struct PublishOptions: Sendable {
         expectedLastID: String? = nil
     ) {
         self.id = id
+        self.uniqueID = uniqueID
         self.retries = retries
         self.delay = delay
+        self.expires = expires
         self.priority = priority
         self.eventTime = eventTime
         self.timeToLive = timeToLive
@@ -94,7 +108,8 @@ public struct PublishOptions: Sendable {
             ("Nats-Expected-Last-Subject-Sequence", expectedLastSubjectSequence?.description),
             ("Nats-Expected-Last-Msg-Id", expectedLastID),
             ("Wiber-Event-Time", eventTime?.description), (Delay.header, delay?.text),
-            ("Wiber-Priority", priority?.rawValue),
+            ("Wiber-Priority", priority?.rawValue), ("Wiber-Unique-Id", uniqueID),
+            ("Wiber-Expires", expires?.text),
         ]
         for case (let name, let value?) in values { headers[name] = value }
         return headers

@@ -53,7 +53,7 @@ struct Publication {
         }
         let allHeaders = try options.applied(to: headers)
         message = try client.outgoing(subject, payload, allHeaders)
-        id = allHeaders["Nats-Msg-Id"]
+        id = allHeaders["Wiber-Unique-Id"] ?? allHeaders["Nats-Msg-Id"]
         isRepeatable = options.retries
         self.client = client
     }

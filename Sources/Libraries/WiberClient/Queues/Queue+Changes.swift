@@ -5,6 +5,8 @@ extension Queue {
         public internal(set) var changed: UInt64 = 0
         /// The number of running jobs that get no further attempt, in addition to ``changed``.
         public internal(set) var canceling: UInt64 = 0
+        /// The number of jobs that stay dead, because an unfinished job has their ID.
+        public internal(set) var skipped: UInt64 = 0
     }
 
     /// Cancels the jobs in one state, or in all states if `state` is `nil`.
@@ -40,6 +42,7 @@ extension Queue {
             let page = try await topic.jetStream.call(endpoint, query, .singleWrite)
             total.changed &+= page["changed"].number ?? 0
             total.canceling &+= page["canceling"].number ?? 0
+            total.skipped &+= page["skipped"].number ?? 0
             guard let next = page["next"].number, next > position else { return total }
             position = next
             query["from"] = JSON(next)

@@ -14,6 +14,22 @@ extension Queue {
         ///   ``WiberError/Code/refused`` if the topic is not a queue or the key is missing.
         public func status() async throws -> Status { try await send("INFO", .read) }
 
+        /// Waits until the job is done, canceled or dead, and returns its status.
+        ///
+        /// After `timeout`, it returns the present status. An unknown job returns at once.
+        /// The wait continues through a change of the queue's leader.
+        ///
+        /// - Throws: The errors of ``status()``.
+        public func status(waitingUpTo timeout: Duration) async throws -> Status {
+            let end = ContinuousClock.now + min(timeout, .seconds(100 * 365 * 86_400))
+            while true {
+                let wait = min(max(end - .now, .zero), .seconds(30))
+                let status = try await send("INFO", .read, ["wait": JSON(wait)], waiting: wait)
+                let isFinal = [.done, .canceled, .dead, .unknown].contains(status.state)
+                if isFinal || .now >= end { return status }
+            }
+        }
+
         /// Prevents any further attempt, and returns the status after that.
         ///
         /// A running job is not interrupted, and becomes ``State/canceling``. A job that is done
@@ -42,9 +58,9 @@ extension Queue {
             try await send("RESCHEDULE", .singleWrite, ["delay": JSON(delay.text)])
         }
 
-        /// Removes the job even if it is running, and erases its payload and errors from the disks.
+        /// Removes the job even if it is running, and erases its payload, errors and result.
         ///
-        /// The nodes erase them in the background. This also works for a job that has ended, or
+        /// The nodes do that in the background. This also works for a job that has ended, or
         /// that the queue no longer remembers. Repeating an erasure is safe.
         ///
         /// - Throws: The errors of ``status()``.
@@ -61,13 +77,14 @@ extension Queue {
         private func send(
             _ verb: String,
             _ effect: JetStream.Effect,
-            _ fields: JSON = [:]
+            _ fields: JSON = [:],
+            waiting wait: Duration = .zero
         ) async throws -> Status {
             var query = fields
             query["id"] = JSON(id)
             let reply = try await queue.topic.jetStream
-                .respond(queue.endpoint(verb, key: key), query.payload(), effect)
-            guard let status = Status(reply.json) else {
+                .respond(queue.endpoint(verb, key: key), query.payload(), effect, waiting: wait)
+            guard let status = Status(reply.json, in: reply.payload) else {
                 let error = WiberError.unexpected(reply.payload.bytes)
                 throw effect == .read ? error : error.afterSending
             }
@@ -98,7 +115,7 @@ extension Queue.Job {
         public static let retrying = State(rawValue: "retrying")
         /// The job was canceled while it ran, and its worker has not answered.
         public static let canceling = State(rawValue: "canceling")
-        /// The job has used all its attempts, or a worker has given it up.
+        /// The job has used all its attempts or missed its deadline, or a worker has given it up.
         public static let dead = State(rawValue: "dead")
         /// A worker has acknowledged the job.
         public static let done = State(rawValue: "done")
@@ -116,6 +133,18 @@ extension Queue.Job {
         public let subject: String?
         /// The number of attempts that have started, while the queue knows it.
         public let attempts: UInt64?
+        /// The number of deliveries that workers have handed back, while the queue knows it.
+        public let releases: UInt64
+        /// When the job was published, while the queue knows it.
+        public let created: UnixTime?
+        /// When the job became done or canceled.
+        public let finished: UnixTime?
+        /// The JSON that the job's present worker has last reported.
+        public let progress: Payload?
+        /// The JSON with which a worker has acknowledged the job.
+        public let result: Payload?
+        /// Whether the job had a result, which was erased or has found no space.
+        public let isResultDropped: Bool
         /// When the job was published, became due, died or was sent back, whichever was last.
         public let stored: UnixTime?
         /// When a delayed or retrying job is due, or when a running job's ack wait ends.
@@ -129,11 +158,20 @@ extension Queue.Job {
         /// After an erasure, the copies of the job that may remain.
         public let warning: String?
 
-        init?(_ json: JSON) {
+        static let rawNames = ["progress", "result"]
+
+        init?(_ json: JSON, in response: Payload = Payload()) {
             guard let name = json["state"].text else { return nil }
             state = State(rawValue: name)
             subject = json["subject"].text
             attempts = json["attempts"].number
+            releases = json["releases"].number ?? 0
+            created = json["created"].time
+            finished = json["finished"].time
+            let raw = RawFields(Self.rawNames, in: response.bytes).values
+            progress = raw["progress"]
+            result = raw["result"]
+            isResultDropped = json["result_dropped"].flag ?? false
             stored = json["stored"].time
             next = json["next"].time
             lastError = json["last_error"].text

@@ -50,8 +50,3 @@ extension JetStream {
     /// - Throws: ``WiberError/Code/invalidArgument``
     public func queue(_ name: String) throws -> Queue { Queue(topic: try topic(name)) }
 }
-
-extension TopicMessage {
-    /// The job's ID, if the message is from a ``Queue``.
-    public var jobID: String? { headers["Wiber-Job-Id"] }
-}

@@ -75,59 +75,73 @@ public struct TopicMessage: Sendable {
     /// By default, it does not wait for the server, and a failure can cause another delivery. With
     /// `confirmed`, it returns once the answer is durable.
     ///
+    /// - Returns: The outcome, if the answer is `confirmed` and is for a job of a ``Queue``.
     /// - Throws: ``WiberError/Code/invalidArgument`` if no consumer has delivered the message.
-    public func ack(confirmed: Bool = false) async throws { try await answer("+ACK", confirmed) }
+    @discardableResult
+    public func ack(confirmed: Bool = false) async throws -> Outcome? {
+        try await answer("+ACK", confirmed)
+    }
 
-    /// Asks the consumer to deliver the message again, at once or after a delay.
+    /// Reports a failed attempt, so that the consumer delivers the message again.
     ///
-    /// Without a delay, the consumer's retry policy applies. `reason` becomes a job's last error.
-    /// `confirmed` and the errors are those of ``ack(confirmed:)``.
+    /// Without a delay, the consumer's retry policy applies. In a ``Queue``, a delay of zero means
+    /// now, and `reason` becomes the job's last error. `confirmed`, the outcome and the errors are
+    /// those of ``ack(confirmed:)``.
+    @discardableResult
     public func nak(
         after delay: Duration? = nil,
         reason: String? = nil,
         confirmed: Bool = false
-    ) async throws {
+    ) async throws -> Outcome? {
         let fields: JSON = ["delay": JSON(delay.map { max(.zero, $0) }), "reason": JSON(reason)]
         let options = fields == [:] ? "" : " \(try fields.payload().text)"
-        try await answer("-NAK" + options, confirmed)
+        return try await answer("-NAK" + options, confirmed)
     }
 
     /// Tells the consumer to give up on the message, which then becomes a dead letter.
     ///
-    /// `confirmed` and the errors are those of ``ack(confirmed:)``.
-    public func term(reason: String? = nil, confirmed: Bool = false) async throws {
+    /// `confirmed`, the outcome and the errors are those of ``ack(confirmed:)``.
+    @discardableResult
+    public func term(reason: String? = nil, confirmed: Bool = false) async throws -> Outcome? {
         try await answer("+TERM" + (reason.map { " \($0)" } ?? ""), confirmed)
     }
 
     /// Restarts the message's ``Consumer/Configuration/ackWait``, because the work goes on.
-    public func inProgress() async throws { try await answer("+WPI", false) }
+    ///
+    /// It does not wait for the server. For a job, ``extend(lease:progress:)`` has an outcome.
+    public func inProgress() async throws { _ = try await answer("+WPI", false) }
 
     /// Returns a message that the application has not seen, without waiting.
-    func release() {
+    func handBack() {
         guard let consumer, consumer.needsAnswers, let subject = message.replyTo else { return }
+        let answer: Payload = consumer.isQueue ? #"-NAK {"release":true}"# : "-NAK"
         // If this fails, the message comes again after its ack wait.
-        _ = try? consumer.connection.enqueue(Outgoing(subject, "-NAK"), replyTo: nil)
+        _ = try? consumer.connection.enqueue(Outgoing(subject, answer), replyTo: nil)
     }
 
-    private func answer(_ text: String, _ isConfirmed: Bool) async throws {
+    func answer(_ text: String, _ isConfirmed: Bool) async throws -> Outcome? {
         guard let consumer, let subject = message.replyTo else {
             throw WiberError(.invalidArgument, "Only a consumer's messages take an answer.")
         }
-        guard consumer.needsAnswers else { return }
+        guard consumer.needsAnswers else { return nil }
         let (answer, jetStream) = (try Outgoing(subject, Payload(text)), consumer.topic.jetStream)
         let (connection, timeout) = (consumer.connection, consumer.connection.options.timeout)
         guard isConfirmed else {
-            guard try !connection.enqueue(answer, replyTo: nil) else { return }
-            return try await connection.send(answer, replyTo: nil, until: .now + timeout)
+            if try !connection.enqueue(answer, replyTo: nil) {
+                try await connection.send(answer, replyTo: nil, until: .now + timeout)
+            }
+            return nil
         }
-        try await jetStream.retrying(.repeatableWrite) { deadline in
+        return try await jetStream.retrying(.repeatableWrite) { deadline in
             do {
                 let reply = try await connection.exchange(
                     answer,
                     until: deadline,
                     patience: timeout
                 ) { $0 }
-                guard reply.status != nil else { return }
+                guard reply.status != nil else {
+                    return consumer.isQueue ? try Outcome(reply: reply.payload) : nil
+                }
                 throw WiberError(.unavailable, "The consumer has no leader.").afterSending
             } catch let error as WiberError where error.code == .noResponders {
                 try await consumer.checkExists()

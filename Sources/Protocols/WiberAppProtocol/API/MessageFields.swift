@@ -118,6 +118,8 @@ public enum MessageFields {
                     response.add("\(idField)", first)
                 } else if name.elementsEqual(Header.jobID.utf8) {
                     response.add(Header.jobID, first)
+                } else if name.elementsEqual(Header.attempt.utf8) {
+                    response.add(Header.attempt, first)
                 } else {
                     let own = ByteString(
                         bytes: prefix + Escaping.percent.encode(name, keeping: \.isToken)

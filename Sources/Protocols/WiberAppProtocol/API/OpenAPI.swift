@@ -56,9 +56,7 @@ public enum OpenAPI {
                 json.raw("schema", parameter.schema)
             }
         }
-        if route.takesBody {
-            json.raw("requestBody", #"{"content":{"application/octet-stream":\#(bytes)}}"#)
-        }
+        if route.takesBody { json.raw("requestBody", body(of: route)) }
         json.object("responses") { json in
             for (status, response) in successes(of: route) { json.raw("\(status)", response) }
             for status in route == .describe ? [400, 403] : problemStatuses {
@@ -67,16 +65,32 @@ public enum OpenAPI {
         }
     }
 
+    private static func body(of route: Route) -> String {
+        let value = #"{"application/json":{"schema":{}}}"#
+        let (meaning, content) =
+            if route == .ack {
+                ("The result of a job, up to 16 KiB.", value)
+            } else if route == .extend {
+                ("The progress of a job, up to 1 KiB.", value)
+            } else if route == .retry || route == .terminate {
+                ("The error, if it is too long for `reason`.", #"{"text/plain":\#(bytes)}"#)
+            } else {
+                ("The payload.", #"{"application/octet-stream":\#(bytes)}"#)
+            }
+        return #"{"description":"\#(meaning)","content":\#(content)}"#
+    }
+
     private static func summary(of route: Route) -> String {
         switch route {
         case .publish: "Store a message. Success means that a majority has synced it to disk."
         case .next: "Wait for a consumer's next message, and return it as the content."
         case .pull: "Wait for a consumer's next messages, and return them as JSON."
         case .ack: "Acknowledge a message, so that it is not delivered again."
-        case .extend: "Start the ack wait of a message again."
-        case .retry: "Have a message delivered again."
+        case .extend: "Start the ack wait of a message, or the lease of a job, again."
+        case .retry: "Report a failed attempt, so that the message is delivered again."
+        case .release: "Hand a job back, so that its attempt does not count."
         case .terminate: "Give a message up, which makes it a dead letter."
-        case .getJob: "Return the state, the attempts and the last error of a job."
+        case .getJob: "Return a job's status with its result. With a wait, wait for the job's end."
         case .cancelJob: "Cancel a job, so that it gets no further attempt."
         case .retryJob: "Make a job due now, or send a dead job back."
         case .getJobPayload: "Return the payload and the headers of a job that has not ended."
@@ -130,16 +144,25 @@ public enum OpenAPI {
     private static func describe(_ parameter: QueryParameter, of route: Route) -> Parameter {
         let (meaning, schema) =
             switch parameter {
-            case .wait: ("The longest wait for a message, up to 2m. The default is 10s.", duration)
+            case .wait: ("The longest wait, up to 2m. A pull's default is 10s.", duration)
             case .max:
                 (
                     "The most messages.",
                     #"{"type":"integer","minimum":1,"maximum":1000,"default":10}"#
                 )
+            case .lease:
+                ("The time for which the worker may keep a job, up to 12h.", duration)
+            case .id:
+                (
+                    "For five minutes, a pull with the same ID gets the same unanswered jobs.",
+                    #"{"type":"string","minLength":1,"maxLength":128}"#
+                )
             case .group: ("The priority group, if the consumer has any.", text)
             case .pin: ("The value of \(Header.pin) in this client's earlier messages.", count)
             case .delay where route == .rescheduleJob:
                 ("A duration from now such as 90s or 7d, or an RFC 3339 time.", text)
+            case .delay where route == .retry:
+                ("The time until the next delivery. By default, the policy decides.", duration)
             case .delay: ("The time until the next delivery.", duration)
             case .reason: ("The reason, which a job's status or a dead letter shows.", text)
             case .key: ("The job's key, if the queue has keys.", text)
@@ -191,7 +214,7 @@ public enum OpenAPI {
                 (204, response("No message has arrived in time.")),
             ]
         case .pull: return [(200, response("The messages, which may be none.", json("Deliveries")))]
-        case .ack, .extend, .retry, .terminate, .deleteKey, .pauseQueue, .resumeQueue:
+        case .ack, .extend, .retry, .release, .terminate, .deleteKey, .pauseQueue, .resumeQueue:
             return [(204, response("A majority has synced the change to disk."))]
         case .getJobPayload:
             return [(200, response("The payload.", headers(Header.httpSubject), content))]
@@ -235,15 +258,18 @@ public enum OpenAPI {
                 "subject": text,
             ],
             [
-                "job_id": text, "headers": lists, "headers_base64": text, "data": text,
-                "data_base64": text,
+                "job_id": text, "attempt": count, "headers": lists, "headers_base64": text,
+                "data": text, "data_base64": text,
             ]
         )
         let job = object(
             ["id": text, "state": text],
             [
-                "key": text, "subject": text, "attempts": count, "stored": text, "next": text,
+                "key": text, "subject": text, "attempts": count, "stored": text,
+                "next": text,
                 "last_error": text, "error_dropped": flag, "removed": flag, "warning": text,
+                "releases": count, "created": text, "finished": text, "progress": "{}",
+                "result": "{}", "result_dropped": flag,
             ]
         )
         let problem = object(["title": text, "status": count, "code": text, "detail": text])
@@ -257,7 +283,10 @@ public enum OpenAPI {
             let list = ##"{"type":"array","items":{"$ref":"#/components/schemas/Delivery"}}"##
             json.raw("Deliveries", object(["messages": list]))
             json.raw("Job", job)
-            json.raw("JobChanges", object(["changed": count, "canceling": count]))
+            json.raw(
+                "JobChanges",
+                object(["changed": count, "canceling": count], ["skipped": count])
+            )
             let key = object(["key": text, "waiting": count, "in_flight": count, "limit": text])
             let keys = #"{"type":"array","items":\#(key)}"#
             json.raw("QueueKeys", object(["keys": count, "largest": keys], ["overrides": keys]))

@@ -10,10 +10,12 @@ public enum Route: String, CaseIterable, Sendable {
     case pull
     /// Finishes a delivery.
     case ack
-    /// Renews the ack wait of a delivery.
+    /// Renews the ack wait of a delivery, or the lease of a job.
     case extend
     /// Returns a delivery to its consumer.
     case retry
+    /// Hands a job back without using up an attempt.
+    case release
     /// Gives a delivery up.
     case terminate
     /// Returns the status of a job.
@@ -52,8 +54,9 @@ public enum Route: String, CaseIterable, Sendable {
     /// The method.
     public var method: String {
         switch self {
-        case .publish, .next, .pull, .ack, .extend, .retry, .terminate, .cancelJob, .retryJob,
-            .rescheduleJob, .eraseJob, .cancelJobs, .retryJobs, .pauseQueue, .resumeQueue:
+        case .publish, .next, .pull, .ack, .extend, .retry, .release, .terminate, .cancelJob,
+            .retryJob, .rescheduleJob, .eraseJob, .cancelJobs, .retryJobs, .pauseQueue,
+            .resumeQueue:
             "POST"
         case .getJob, .getJobPayload, .getQueueKeys, .events, .getKey, .describe: "GET"
         case .putKey: "PUT"
@@ -66,7 +69,7 @@ public enum Route: String, CaseIterable, Sendable {
         switch self {
         case .publish: "/v1/publish/{subject}"
         case .next, .pull: "/v1/topics/{topic}/consumers/{consumer}/\(rawValue)"
-        case .ack, .extend, .retry, .terminate: "/v1/receipts/{receipt}/\(rawValue)"
+        case .ack, .extend, .retry, .release, .terminate: "/v1/receipts/{receipt}/\(rawValue)"
         case .getJob: "/v1/queues/{queue}/jobs/{id}"
         case .cancelJob: "/v1/queues/{queue}/jobs/{id}/cancel"
         case .retryJob: "/v1/queues/{queue}/jobs/{id}/retry"
@@ -87,22 +90,27 @@ public enum Route: String, CaseIterable, Sendable {
     /// The parameters that the query may have.
     public var parameters: [QueryParameter] {
         switch self {
-        case .next: [.wait, .group, .pin]
-        case .pull: [.max, .wait, .group, .pin]
+        case .next: [.wait, .lease, .id, .group, .pin]
+        case .pull: [.max, .wait, .lease, .id, .group, .pin]
+        case .extend: [.lease]
+        case .release: [.delay]
         case .retry: [.delay, .reason]
         case .terminate: [.reason]
-        case .getJob, .getJobPayload, .cancelJob, .retryJob, .eraseJob: [.key]
+        case .getJob: [.key, .wait]
+        case .getJobPayload, .cancelJob, .retryJob, .eraseJob: [.key]
         case .rescheduleJob: [.key, .delay]
         case .cancelJobs, .retryJobs: [.state, .key]
         case .pauseQueue: [.duration]
         case .events: [.subject, .from, .lastEventID, .accessToken]
         case .deleteKey: [.purge]
-        case .publish, .ack, .extend, .getKey, .putKey, .resumeQueue, .getQueueKeys, .describe: []
+        case .publish, .ack, .getKey, .putKey, .resumeQueue, .getQueueKeys, .describe: []
         }
     }
 
-    /// Whether the request's body is a message.
-    public var takesBody: Bool { self == .publish || self == .putKey }
+    /// Whether the request may have a body: a message, a result, a progress report or an error.
+    public var takesBody: Bool {
+        [.publish, .putKey, .ack, .extend, .retry, .terminate].contains(self)
+    }
 }
 
 /// A parameter in the query of a URL.
@@ -111,11 +119,15 @@ public enum QueryParameter: String, CaseIterable, Sendable {
     case wait
     /// The most messages of a pull.
     case max
+    /// The time for which a worker may keep a job.
+    case lease
+    /// The ID with which a pull can be repeated.
+    case id
     /// The priority group of a pull.
     case group
     /// The ID of a pinned client.
     case pin
-    /// The time until a retry, or the new due time of a job.
+    /// The time until the next delivery, or the new due time of a job.
     case delay
     /// The reason for a retry or a termination.
     case reason

@@ -106,6 +106,7 @@ public struct TopicStatus: Sendable {
                 json.object("queue") { json in
                     json.field("key_token", UInt64(queue.keyToken))
                     json.field("dead_max_age_ms", queue.deadMaxAge / 1_000_000)
+                    json.field("expire_after_ms", queue.expireAfter / 1_000_000)
                 }
             }
             writeInertness(into: &json)

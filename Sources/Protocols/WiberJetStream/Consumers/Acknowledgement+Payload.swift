@@ -60,16 +60,4 @@ extension Acknowledgement {
         let span = UInt64(clamping: delay ?? 0)
         return reason.isEmpty ? .nak(delay: span) : .fail(delay: span, reason: reason)
     }
-
-    /// Returns the payload of a nak with a delay in nanoseconds, and a reason that may be empty.
-    public static func nakPayload(delay: UInt64, reason: [UInt8]) -> [UInt8] {
-        var json = JSONWriter()
-        json.object { json in
-            json.field("delay", signed: Int64(clamping: delay))
-            guard !reason.isEmpty else { return }
-            json.key("reason")
-            json.string(String(decoding: reason.prefix(reasonLengthMax), as: UTF8.self))
-        }
-        return Array("-NAK ".utf8) + json.bytes
-    }
 }

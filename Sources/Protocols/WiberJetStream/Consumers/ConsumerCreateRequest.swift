@@ -111,6 +111,9 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         if isDefault, topic.isJobQueue, limits.consumerAckPendingMax == 0 {
             fields.ackPendingMax = QueueRules.runningMaxDefault
         }
+        if fields.waitingMax <= 0, topic.isJobQueue, !fields.plain.isPush {
+            fields.waitingMax = QueueRules.waitingMaxDefault
+        }
         fields.applyDefaults(limits: limits)
         if fields.isDirect, fields.plain.ackPolicy == .none { fields.ackPendingMax = 0 }
         if most > 0, fields.ackPendingMax > most {

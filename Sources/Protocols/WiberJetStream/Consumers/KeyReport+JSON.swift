@@ -32,6 +32,7 @@ extension KeyReport {
             Field("limit", \.limit, limits, .always),
             Field("own_rate", \.ownRate, .text),
             Field("own_in_flight", \.ownInFlight, .text),
+            Field("own_weight", \.ownWeight, .unsigned),
         ]
     )
 

@@ -32,6 +32,12 @@ extension PullRequest {
         guard (0...9).contains(fields.priority) else {
             return .failure(PullError("Priority must be between 0 and 9"))
         }
+        guard fields.request.lease ?? 0 <= JobAnswer.leaseMax else {
+            return .failure(PullError("wiber_lease must be from 0 to 12 hours, in nanoseconds"))
+        }
+        guard fields.request.id.utf8.count <= idLengthMax else {
+            return .failure(PullError("wiber_id has at most \(idLengthMax) bytes"))
+        }
         fields.request.priority = UInt8(fields.priority)
         return .success(fields.request)
     }
@@ -51,6 +57,8 @@ extension PullRequest {
             if ackPendingMin > 0 { json.field("min_ack_pending", ackPendingMin) }
             if priority > 0 { json.field("priority", UInt64(priority)) }
             if let resumeAfter { json.field("wiber_resume_after", resumeAfter.rawValue) }
+            if let lease { json.field("wiber_lease", lease) }
+            if !id.isEmpty { json.field("wiber_id", id) }
         }
         return json.bytes
     }
@@ -103,6 +111,10 @@ private struct PullFields {
             priority = try json.integer() ?? 0
         } else if name.isWord("wiber_resume_after") {
             request.resumeAfter = try json.integer().map { Sequence(UInt64(clamping: $0)) }
+        } else if name.isWord("wiber_lease") {
+            request.lease = try json.unsigned()
+        } else if name.isWord("wiber_id") {
+            request.id = try json.byteString() ?? ""
         } else {
             try json.skip()
         }

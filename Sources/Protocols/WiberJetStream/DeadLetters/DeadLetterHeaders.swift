@@ -29,7 +29,7 @@ public enum DeadLetterHeaders {
             // A line break in a client's text would start a header of its choice.
             lines.append("\(header): ".utf8 + value.map { $0 < 0x20 ? 0x20 : $0 })
         }
-        add(.deadReason, (letter.cause.isExhaustion ? "max_deliver" : "terminated").utf8)
+        add(.deadReason, letter.cause.reason.utf8)
         if !letter.cause.text.isEmpty { add(.deadDetail, letter.cause.text.utf8) }
         add(.deadDeliveries, "\(letter.deliveries)".utf8)
         add(.deadTopic, topic.utf8)

@@ -65,6 +65,8 @@ public struct RedriveResponse: Equatable, Sendable {
     /// The number of letters that are back in their topic, and gone from the dead-letter topic.
     public var redriven: UInt64 = 0
     /// The number of letters that stay, because the consumer's filters no longer match them.
+    ///
+    /// In a job queue, they stay because an unfinished job has their ID.
     public var skipped: UInt64 = 0
     /// The start of the next page; 0 if there is none.
     public var next: UInt64 = 0

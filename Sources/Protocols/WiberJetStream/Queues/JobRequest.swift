@@ -3,10 +3,15 @@
 /// A cancel or a retry that has no ID changes many jobs, and needs ``state`` or ``isForAll``. Its
 /// response is a ``JobChanges``.
 public struct JobRequest: Equatable, Sendable {
+    /// The longest ``wait``, in nanoseconds.
+    public static let waitMax: UInt64 = 120_000_000_000
+
     /// The job's ID.
     public var id = ""
     /// For `JOB.RESCHEDULE`, a duration or an RFC 3339 time, as in the header `Wiber-Delay`.
     public var delay = ""
+    /// For `JOB.INFO`, the longest wait for a state that ``JobState/isFinal``, in nanoseconds.
+    public var wait: UInt64 = 0
     /// The state of the jobs to change.
     public var state: JobState?
     /// Whether a cancel ends the jobs in any state, or a retry takes the dead and the retrying ones.
@@ -22,6 +27,7 @@ public struct JobRequest: Equatable, Sendable {
         [
             Field("id", \.id, .text),
             Field("delay", \.delay, .text),
+            Field("wait", \.wait, .duration),
             Field("state", \.state, .optional(JobState.kind)),
             Field("all", \.isForAll, .flag),
             Field("from", \.from, .unsigned),
@@ -42,6 +48,8 @@ public struct JobChanges: Equatable, Sendable {
     public var changed: UInt64 = 0
     /// The number of running jobs that get no further attempt, in addition to ``changed``.
     public var canceling: UInt64 = 0
+    /// The number of jobs that stay dead, because an unfinished job has their ID.
+    public var skipped: UInt64 = 0
     /// The position with which the request must be repeated; 0 if it is complete.
     public var next: UInt64 = 0
     /// The end of the jobs that existed at the first page.
@@ -53,6 +61,7 @@ public struct JobChanges: Equatable, Sendable {
         [
             Field("changed", \.changed, .unsigned, .always),
             Field("canceling", \.canceling, .unsigned, .always),
+            Field("skipped", \.skipped, .unsigned),
             Field("next", \.next, .unsigned),
             Field("before", \.before, .unsigned),
         ]

@@ -1,4 +1,5 @@
 public import WiberBase
+import WiberJSON
 
 /// The stage of a job's life.
 public enum JobState: String, CaseIterable, Sendable {
@@ -12,7 +13,7 @@ public enum JobState: String, CaseIterable, Sendable {
     case retrying
     /// The job was canceled while it ran, and its worker has not answered.
     case canceling
-    /// The job has used all its attempts, or a worker has given it up.
+    /// The job has used all its attempts or missed its deadline, or a worker has given it up.
     case dead
     /// A worker has acknowledged the job.
     case done
@@ -20,6 +21,9 @@ public enum JobState: String, CaseIterable, Sendable {
     case canceled
     /// The queue never had the job, or no longer remembers it.
     case unknown
+
+    /// Whether a request that waits for a job's end is answered in this state.
+    public var isFinal: Bool { [.dead, .done, .canceled, .unknown].contains(self) }
 
     static let kind = FieldKind<Self>.choice(among: allCases.map { ($0.rawValue, $0) })
 }
@@ -36,6 +40,12 @@ public struct JobStatus: Equatable, Sendable {
     public var subject = ""
     /// The attempts that have started; `nil` if the queue no longer knows.
     public var attempts: UInt64?
+    /// The deliveries that were handed back; 0 also if the queue no longer knows.
+    public var releases: UInt64 = 0
+    /// The time at which the job was published; `nil` if the queue no longer knows.
+    public var created: Timestamp?
+    /// The time at which the job became done or canceled.
+    public var finished: Timestamp?
     /// The time at which the job was published, or has last moved to another form.
     public var stored: Timestamp?
     /// The time at which a delayed or retrying job is due, or a running job's lease ends.
@@ -44,10 +54,21 @@ public struct JobStatus: Equatable, Sendable {
     public var lastError = ""
     /// Whether the text of that error was dropped to save memory.
     public var isErrorDropped = false
+    /// The JSON with which a worker has acknowledged the job.
+    public var result: [UInt8]?
+    /// Whether the job had a result, which was erased or has found no space.
+    public var isResultDropped = false
+    /// The JSON that the job's present worker has last reported.
+    public var progress: [UInt8]?
     /// Whether an unknown job is known to have existed, and to have left no outcome.
     public var isRemoved = false
     /// After an erasure, the copies that may remain; empty if there can be none.
     public var warning = ""
+
+    private static let json = FieldKind<[UInt8]>(
+        read: { Array(try $0.rawValue()) },
+        write: { $1.rawValue($0) }
+    )
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -58,10 +79,16 @@ public struct JobStatus: Equatable, Sendable {
             Field("state", \.state, JobState.kind, .always),
             Field("subject", \.subject, .text),
             Field("attempts", \.attempts, .optional(.unsigned)),
+            Field("releases", \.releases, .unsigned),
+            Field("created", \.created, .optional(.time)),
+            Field("finished", \.finished, .optional(.time)),
             Field("stored", \.stored, .optional(.time)),
             Field("next", \.next, .optional(.time)),
             Field("last_error", \.lastError, .text),
             Field("error_dropped", \.isErrorDropped, .flag),
+            Field("progress", \.progress, .optional(json)),
+            Field("result", \.result, .optional(json)),
+            Field("result_dropped", \.isResultDropped, .flag),
             Field("removed", \.isRemoved, .flag),
             Field("warning", \.warning, .text),
         ]

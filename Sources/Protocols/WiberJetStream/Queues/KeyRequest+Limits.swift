@@ -25,13 +25,23 @@ extension KeyRequest {
             )
         }
         var new = old
-        let hasLimits = !rate.isEmpty || !inFlight.isEmpty
+        let hasLimits = !rate.isEmpty || !inFlight.isEmpty || !weight.isEmpty
         guard endpoint == .keyLimit else {
-            try Self.require(!hasLimits, "Only CONSUMER.KEY.LIMIT takes rate and in_flight.")
+            try Self.require(!hasLimits, "Only CONSUMER.KEY.LIMIT takes a limit or a weight.")
             if endpoint != .keyInfo { new.isPaused = endpoint == .keyPause }
             return new
         }
-        try Self.require(hasLimits, "Give the key a rate, a limit on messages in flight, or both.")
+        try Self.require(
+            hasLimits,
+            "Give the key a rate, a limit on messages in flight or a weight."
+        )
+        if !weight.isEmpty {
+            new.weight = weight == "default" ? 1 : UInt8(weight) ?? 0
+            try Self.require(
+                KeyLimits.weights.contains(new.weight),
+                "Invalid weight: use 1 to \(KeyLimits.weights.upperBound), or default."
+            )
+        }
         if !rate.isEmpty {
             new.rate = try Self.limit(rate, MessageRate(rate), "rate: use \(MessageRate.syntax)")
         }
@@ -69,7 +79,8 @@ extension KeyStatus {
         isPaused = limits.isPaused
         rate = limits.rate(in: settings)?.description ?? Scheduling.unlimited.text
         inFlight = limits.inFlightMax(in: settings)?.description ?? Scheduling.unlimited.text
-        hasOwnLimits = limits.rate != .inherited || limits.inFlight != .inherited
+        weight = UInt64(limits.weight)
+        hasOwnLimits = limits.rate != .inherited || limits.inFlight != .inherited || weight != 1
     }
 }
 

@@ -6,6 +6,8 @@ public struct KeyRequest: Equatable, Sendable {
     public var rate = ""
     /// A number, `unlimited` or `default`; empty to keep the key's limit.
     public var inFlight = ""
+    /// A number of turns in each round, or `default`; empty to keep the key's weight.
+    public var weight = ""
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -14,6 +16,7 @@ public struct KeyRequest: Equatable, Sendable {
             Field("key", \.key, .text, .always),
             Field("rate", \.rate, .text),
             Field("in_flight", \.inFlight, .text),
+            Field("weight", \.weight, .text),
         ]
     )
 
@@ -31,7 +34,9 @@ public struct KeyStatus: Equatable, Sendable {
     public var rate = ""
     /// The limit on running jobs in effect, or `unlimited`.
     public var inFlight = ""
-    /// Whether a limit differs from the consumer's.
+    /// The number of the key's turns in each round.
+    public var weight: UInt64 = 1
+    /// Whether a limit differs from the consumer's, or the weight from 1.
     public var hasOwnLimits = false
     /// The key's jobs, which only `CONSUMER.KEY.INFO` counts.
     public var jobs: JobCounts?
@@ -44,6 +49,7 @@ public struct KeyStatus: Equatable, Sendable {
             Field("paused", \.isPaused, .flag, .always),
             Field("rate", \.rate, .text, .always),
             Field("in_flight", \.inFlight, .text, .always),
+            Field("weight", \.weight, .unsigned, .always),
             Field("own_limits", \.hasOwnLimits, .flag, .always),
             Field("jobs", \.jobs, .optional(.object(JobCounts.table))),
         ]

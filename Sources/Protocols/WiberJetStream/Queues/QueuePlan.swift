@@ -44,7 +44,7 @@ package struct QueuePlan: Sendable {
             throw Invalid(text: "Invalid queue name: \(TopicConfiguration.nameRule).")
         }
         var queue = JobQueue()
-        try queue.set(key: settings["key"], deadMaxAge: nil)
+        try queue.set(key: settings["key"])
         topic = TopicConfiguration(name: name, replicas: 0)
         topic.stream.queue = queue
         topic.stream.retentionPolicy = .workQueue
@@ -125,10 +125,14 @@ package struct QueuePlan: Sendable {
                 ? "none" : ConsumerSetting.text(of: row.spelled(value))
         case (.consumer(let row), let name):
             if name == "max_running", row.value(in: consumer) == nil { return "" }
+            if name == "max_waiting" {
+                return "\(consumer.number(name) ?? UInt64(QueueRules.waitingMaxDefault))"
+            }
             return row.text(in: consumer).isEmpty ? "none" : row.text(in: consumer)
         case (.special, "key"): return queue.keyText
         case (.special, "ordered"): return "\(isOrdered)"
         case (.special, "dead_max_age"): return queue.deadMaxAgeText
+        case (.special, "expire_after"): return queue.expireAfterText
         case (.special, _): return topic.replicas == 0 ? "" : "\(topic.replicas)"
         }
     }
@@ -146,7 +150,11 @@ package struct QueuePlan: Sendable {
             throw Invalid(text: "Unknown setting \(name): use \(known.joined(separator: ", ")).")
         }
         var new = queue
-        try new.set(key: given["key"], deadMaxAge: given["dead_max_age"])
+        try new.set(
+            key: given["key"],
+            deadMaxAge: given["dead_max_age"],
+            expireAfter: given["expire_after"]
+        )
         guard new.keyToken == queue.keyToken else {
             throw Invalid(text: "The key of a queue cannot be changed. Create a new queue instead.")
         }

@@ -9,6 +9,8 @@ import WiberSettings
 package struct QueueRules {
     /// The default limit on running jobs.
     package static let runningMaxDefault: Int64 = 10_000
+    /// The default limit on waiting pulls, of which each idle worker has one.
+    static let waitingMaxDefault: Int64 = 10_000
 
     private let topic: TopicConfiguration
 
@@ -75,7 +77,8 @@ package struct QueueRules {
         guard names.isEmpty else {
             throw refusal(
                 "has other values for these settings of its consumer: \(names). Leave them out, or"
-                    + " change them with `wiber consumer edit \(topic.name) workers`"
+                    + " change them with `wiber queue edit` or"
+                    + " `wiber consumer edit \(topic.name) workers`"
             )
         }
     }

@@ -55,6 +55,12 @@ package struct QueueSetting: Sendable {
             consumer: "max_ack_pending"
         ),
         Self(
+            "max_waiting",
+            "n",
+            "Let at most this many pulls of idle workers wait. (default: 10000)",
+            consumer: "max_waiting"
+        ),
+        Self(
             "key_in_flight",
             "n",
             "Run at most this many jobs of each key at once, or unlimited. (default: 100)",
@@ -72,6 +78,11 @@ package struct QueueSetting: Sendable {
             nil,
             "Start jobs in the order of their \(Header.priority) header.",
             consumer: "message_priorities"
+        ),
+        Self(
+            "expire_after",
+            "duration",
+            "Give a job up this long after it first became due, unless it is running, or none."
         ),
         Self("dead_max_age", "duration", "Keep dead jobs for this long, or none. (default: 30d)"),
         Self(

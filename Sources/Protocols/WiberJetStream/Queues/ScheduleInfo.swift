@@ -12,6 +12,8 @@ public struct ScheduleRequest: Equatable, Sendable {
     public var payload = ""
     /// The rule after an outage, `once` or `skip`; empty for `once`.
     public var missed = ""
+    /// The rule while an earlier run is unfinished, `allow` or `skip`; empty for `allow`.
+    public var overlap = ""
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -22,6 +24,7 @@ public struct ScheduleRequest: Equatable, Sendable {
             Field("subject", \.subject, .text, .always),
             Field("payload", \.payload, .text),
             Field("missed", \.missed, .text),
+            Field("overlap", \.overlap, .text),
         ]
     )
 
@@ -45,6 +48,16 @@ public struct ScheduleInfo: Equatable, Sendable {
     public var missedRuns: UInt64 = 0
     /// The time at which a run was last counted as missed.
     public var lastMissed: Timestamp?
+    /// The number of runs that were left out because an earlier one was unfinished.
+    public var skippedRuns: UInt64 = 0
+    /// The time of the last such run.
+    public var lastSkipped: Timestamp?
+    /// The zone's offset from UTC with which ``nextRun`` was planned, in seconds.
+    ///
+    /// Only a ``ScheduleRecord`` stores it, and only for a schedule with a zone.
+    public var nextOffset: Int?
+    /// The same for ``lastRun``.
+    public var lastOffset: Int?
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -57,6 +70,8 @@ public struct ScheduleInfo: Equatable, Sendable {
             Field("next_run", \.nextRun, .optional(.time)),
             Field("missed_runs", \.missedRuns, .unsigned, .always),
             Field("last_missed", \.lastMissed, .optional(.time)),
+            Field("skipped_runs", \.skippedRuns, .unsigned, .always),
+            Field("last_skipped", \.lastSkipped, .optional(.time)),
         ]
     )
 

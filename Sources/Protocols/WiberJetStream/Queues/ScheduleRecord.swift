@@ -1,4 +1,5 @@
 public import WiberBase
+import WiberJSON
 
 /// A named schedule as its queue stores it: JSON on `$JOB.schedule.<name>` (decision 128).
 public struct ScheduleRecord: Equatable, Sendable {
@@ -10,12 +11,21 @@ public struct ScheduleRecord: Equatable, Sendable {
     /// The settings and the progress.
     public var schedule = ScheduleInfo()
 
+    private static var offset: FieldKind<Int> {
+        FieldKind(
+            read: { try $0.integer().map { Int(clamping: $0) } },
+            write: { $1.number(signed: Int64($0)) }
+        )
+    }
+
     /// The fields in JSON.
     public static let table = FieldTable(
         ScheduleRecord(),
         [
             Field("queue", \.queue, .text, .always),
             Field("schedule", \.schedule, .object(ScheduleInfo.table), .always),
+            Field("next_offset", \.schedule.nextOffset, .optional(offset)),
+            Field("last_offset", \.schedule.lastOffset, .optional(offset)),
         ]
     )
 

@@ -18,6 +18,7 @@ extension ScheduleRequest {
         settings.cron = cron.split(whereSeparator: \.isWhitespace).joined(separator: " ")
         if zone == "UTC" { settings.zone = "" }
         if missed == "once" { settings.missed = "" }
+        if overlap == "allow" { settings.overlap = "" }
         return settings
     }
 }

@@ -293,9 +293,10 @@ package struct RestoreOperation {
         var body = JSONObject()
         var block = JSONObject()
         if current.isJobQueue {
-            // Only dead jobs expire.
+            // Only dead jobs are deleted, but `expire_after` would make old jobs dead.
             guard changes.keepsAll else { return nil }
             block.set("dead_max_age", "none")
+            block.set("expire_after", "none")
             body.set("queue", block)
             return body
         }

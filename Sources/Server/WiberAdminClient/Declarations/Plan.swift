@@ -180,6 +180,7 @@ package struct Plan {
                 json.object("queue") { json in
                     json.field("key", queue.keyText)
                     json.field("dead_max_age", queue.deadMaxAgeText)
+                    json.field("expire_after", queue.expireAfterText)
                 }
             }
             if let mirror = topic.stream.copying.mirror {
@@ -253,10 +254,21 @@ package struct Plan {
             step.refusal = "The key of a queue cannot be changed. Create a new queue instead."
             return
         }
-        let shrinks = new.deadMaxAge > 0 && (old.deadMaxAge == 0 || new.deadMaxAge < old.deadMaxAge)
-        step.note("dead_max_age", old.deadMaxAgeText, new.deadMaxAgeText, shrinks: shrinks)
+        func shrinks(_ span: KeyPath<JobQueue, UInt64>) -> Bool {
+            let (before, after) = (old[keyPath: span], new[keyPath: span])
+            return after > 0 && (before == 0 || after < before)
+        }
+        let spans = [
+            ("dead_max_age", old.deadMaxAgeText, new.deadMaxAgeText, shrinks(\.deadMaxAge)),
+            ("expire_after", old.expireAfterText, new.expireAfterText, shrinks(\.expireAfter)),
+        ]
+        for (name, before, after, shrinks) in spans where before != after {
+            step.note(name, before, after, shrinks: shrinks)
+        }
         let body = Self.object { json in
-            json.object("queue") { $0.field("dead_max_age", new.deadMaxAgeText) }
+            json.object("queue") { json in
+                for (name, _, after, _) in spans { json.field(name, after) }
+            }
         }
         step.requests.append(Request(.updateTopic, current.name, body: body, in: .prepare))
     }

@@ -16,6 +16,8 @@ extension TopicConfiguration {
             stream.queue = JobQueue(keyToken: UInt8(clamping: queue.number("key_token") ?? 0))
             stream.queue?.deadMaxAge =
                 min(queue.number("dead_max_age_ms") ?? 0, .max / 1_000_000) * 1_000_000
+            stream.queue?.expireAfter =
+                min(queue.number("expire_after_ms") ?? 0, .max / 1_000_000) * 1_000_000
         }
         for setting in TopicSetting.all {
             let block = setting.block.map(report.object) ?? report

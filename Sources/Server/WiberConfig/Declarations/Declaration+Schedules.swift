@@ -18,6 +18,8 @@ extension Declaration.Entry {
             settings.subject = reader.text(fields["subject"], "subject", limit: 1_024) ?? ""
             settings.missed =
                 reader.choice(fields["missed"], "missed", among: ["once", "skip"]) ?? ""
+            settings.overlap =
+                reader.choice(fields["overlap"], "overlap", among: ["allow", "skip"]) ?? ""
             settings.payload = fields["payload"]?.scalar?.string ?? ""
             if let payload = fields["payload"], payload.scalar == nil {
                 reader.error(payload, "Invalid payload: expected text. Put JSON in quotes.")
@@ -45,7 +47,7 @@ extension ScheduleRequest {
     package var yamlFields: [(key: String, value: String?)] {
         let texts = [
             ("cron", cron), ("zone", zone), ("subject", subject), ("payload", payload),
-            ("missed", missed),
+            ("missed", missed), ("overlap", overlap),
         ]
         return texts.map { ($0, $1.isEmpty ? nil : TopicValue.text(ByteString($1)).yaml) }
     }

@@ -9,6 +9,8 @@ import Yams
 package enum TopicRequest {
     /// The most values in a body, which is enough for a topic with the most subjects and sources.
     private static let valuesMax = 8_192
+    /// The settings of a job queue that can change.
+    private static let queueSpans = ["dead_max_age", "expire_after"]
 
     /// Parses a new topic.
     ///
@@ -16,7 +18,7 @@ package enum TopicRequest {
     package static func topic(_ body: Data) throws(ConfigurationError) -> TopicConfiguration {
         var root = try Self.root(of: body).withoutNulls
         var parser = ConfigurationParser()
-        let queue = takeQueue(from: &root, keys: ["key", "dead_max_age"], &parser.reader)
+        let queue = takeQueue(from: &root, keys: ["key"] + queueSpans, &parser.reader)
         var topic = parser.parseTopic(root, nodes: 15) { topic in
             topic.stream.queue = queue
             topic.stream.storesSubjects = queue != nil
@@ -31,9 +33,11 @@ package enum TopicRequest {
     package static func changes(_ body: Data) throws(ConfigurationError) -> TopicChanges {
         var root = try Self.root(of: body)
         var parser = ConfigurationParser()
-        let queue = takeQueue(from: &root, keys: ["dead_max_age"], &parser.reader)
+        let given = root.mapping?["queue"]?.mapping
+        let queue = takeQueue(from: &root, keys: queueSpans, &parser.reader)
         var changes = parser.parseChanges(root)
-        changes?.deadMaxAge = queue?.deadMaxAge
+        if given?["dead_max_age"] != nil { changes?.deadMaxAge = queue?.deadMaxAge }
+        if given?["expire_after"] != nil { changes?.expireAfter = queue?.expireAfter }
         return try result(changes, parser)
     }
 
@@ -50,8 +54,11 @@ package enum TopicRequest {
         if fields.isEmpty { reader.error(node, "The block `queue` is empty. Remove it.") }
         let key = reader.text(fields["key"], "key")
         let age = reader.text(fields["dead_max_age"], "dead_max_age")
+        let expiry = reader.text(fields["expire_after"], "expire_after")
         var queue = JobQueue()
-        do { try queue.set(key: key, deadMaxAge: age) } catch { reader.error(node, error.text) }
+        do { try queue.set(key: key, deadMaxAge: age, expireAfter: expiry) } catch {
+            reader.error(node, error.text)
+        }
         return queue
     }
 

@@ -42,6 +42,7 @@ struct Diagnosis {
     private let snapshot: HealthSnapshot
     private let consumerAge: Duration?
     private let isChecking: Bool
+    private let timeZones: TimeZoneSurvey
 
     /// `backupAgeMax` is in nanoseconds, and `configuration` is `nil` while its survey runs.
     init(
@@ -56,7 +57,8 @@ struct Diagnosis {
         consumerAge = consumers.scan == nil ? nil : consumers.age
         let isWaiting = consumers.scan == nil || configuration == nil
         if case .pending = usage { isChecking = true } else { isChecking = isWaiting }
-        var found = NodeFindings.all(in: snapshot, usage)
+        timeZones = TimeZoneSurvey(snapshot, usage)
+        var found = NodeFindings.all(in: snapshot, usage) + timeZones.findings
         found += ConfigurationFindings.all(in: snapshot, configuration)
         found += TopicFindings.all(in: snapshot)
         found += ConsumerFindings.all(in: snapshot, consumers)
@@ -187,6 +189,7 @@ struct Diagnosis {
         report.nodesUp = nodesUp
         report.consumersAgeMs = consumerAge.map { UInt64($0 / .milliseconds(1)) }
         report.checking = isChecking
+        if !timeZones.versions.isEmpty { report.timeZoneRules = timeZones.versions }
         report.findings = listed.map(\.entry)
         report.omitted = findings.count - report.findings.count
         report.silenced = silenced.prefix(5 * Self.listedMax).map(\.entry)

@@ -65,6 +65,7 @@ struct Finding: Sendable {
         case usersShadowed = "users_shadowed"
         case usersNearLimit = "users_near_limit"
         case clockWrong = "clock_wrong"
+        case timeZonesDiffer = "time_zones_differ"
         case topicsAhead = "topics_ahead"
         case diskSlow = "disk_slow"
         case loopBusy = "loop_busy"
@@ -239,6 +240,7 @@ extension Finding.Kind {
         case .usersShadowed: of("account", "with shadowed users")
         case .usersNearLimit: of("account", "near the limit on users")
         case .clockWrong: of("node", "with a wrong clock")
+        case .timeZonesDiffer: "different time zone rules"
         case .diskLow: of("nearly full disk")
         case .budgetLow: of("nearly exhausted budget")
         case .memoryLow: of("node", "with too little memory")

@@ -72,8 +72,17 @@ struct QueueRoutes: Sendable {
         router.on(API.queues.jobs) { call in
             try await send(.jobs(Self.query(call), key: call.query("key"), in: call.name))
         }
-        router.on(API.queues.job) { call in
-            try await send(.job(.jobInfo, call["id"], key: call.query("key"), in: call.name))
+        router.respond(to: API.queues.job) { call in
+            guard let wait = DurationText.parse((call.query("wait") ?? "0s").utf8)?.nanoseconds,
+                wait <= JobRequest.waitMax
+            else {
+                throw APIFailure(
+                    .badArguments,
+                    "Invalid `wait`: use a duration such as 30s, up to 2m."
+                )
+            }
+            let key = call.query("key")
+            return try await status(.job(.jobInfo, call["id"], key: key, in: call.name, wait: wait))
         }
         router.respond(to: API.queues.message) { call in
             let (id, key) = (call["id"], call.query("key"))
@@ -108,11 +117,11 @@ struct QueueRoutes: Sendable {
             (API.queues.erase, .jobErase),
         ]
         for (route, endpoint) in changes {
-            router.on(route) { call in
+            router.respond(to: route) { call in
                 _ = try await call.body()
                 let key = call.query("key")
                 Caller.current.created.withLock { $0 = key }
-                return try await send(.job(endpoint, call["id"], key: key, in: call.name))
+                return try await status(.job(endpoint, call["id"], key: key, in: call.name))
             }
         }
     }
@@ -138,7 +147,11 @@ struct QueueRoutes: Sendable {
                 let state = filter.state.flatMap { JobState(rawValue: $0.rawValue) }
                 let total = try await JobSelection(in: call.name, state: state, key: filter.key)
                     .change(with: endpoint) { try await reply(to: $0) }
-                return JobChangeCounts(changed: total.changed, canceling: total.canceling)
+                return JobChangeCounts(
+                    changed: total.changed,
+                    canceling: total.canceling,
+                    skipped: total.skipped
+                )
             }
         }
     }
@@ -158,7 +171,14 @@ struct QueueRoutes: Sendable {
         router.on(API.queues.limitKey) { call in
             let new = try await call.body()
             return try await send(
-                .key(.keyLimit, call["key"], in: call.name, rate: new.rate, inFlight: new.inFlight)
+                .key(
+                    .keyLimit,
+                    call["key"],
+                    in: call.name,
+                    rate: new.rate,
+                    inFlight: new.inFlight,
+                    weight: new.weight
+                )
             )
         }
     }
@@ -175,6 +195,7 @@ struct QueueRoutes: Sendable {
             settings.zone = body.zone ?? ""
             settings.payload = body.payload ?? ""
             settings.missed = body.missed ?? ""
+            settings.overlap = body.overlap ?? ""
             return try await send(
                 .schedule(.scheduleCreate, call["schedule"], in: call.name, settings: settings)
             )
@@ -243,6 +264,11 @@ struct QueueRoutes: Sendable {
 
     private func send<Wire, Reply: Document>(_ call: QueueCall<Wire>) async throws -> Reply {
         try Reply(json: await bytes(of: call))
+    }
+
+    /// Responds with a job's status, whose result keeps the bytes that its worker has sent.
+    private func status(_ call: QueueCall<JobStatus>) async throws -> Response {
+        .json(JobStatus.table.encode(try await reply(to: call)))
     }
 
     private func reply<Reply>(to call: QueueCall<Reply>) async throws -> Reply {

@@ -47,6 +47,7 @@ struct TopicDataRoutes: Sendable {
             _ = try NewJob.payload(job.data, orBase64: job.dataBase64)
             var headers: [String: [String]] = [:]
             headers[Header.id.description] = job.id.map { [$0] }
+            headers[Header.uniqueID.description] = job.uniqueId.map { [$0] }
             headers[Delay.header] = try job.delay.map { [try Delay(checking: $0).text] }
             return try await host.withTopic(call.name) { json in
                 let subject = try TopicReport(json: json).subjectOfJob(

@@ -71,6 +71,8 @@ package struct DoctorReport: Document {
     package var silences: [Silence] = []
     /// The number of findings of each kind that occurs.
     package var counts: [String: Int] = [:]
+    /// The versions of the nodes' time zone rules; `nil` unless the reader oversees the cluster.
+    package var timeZoneRules: [String]?
     /// Every item of the production checklist; `nil` unless requested.
     package var checklist: [Check]?
 

@@ -115,6 +115,7 @@ package struct KeyList: Document {
         let waiting, inFlight, oldestSeq, oldestAgeS: UInt64
         let limit: Limit
         let ownRate, ownInFlight: String?
+        let ownWeight: UInt64?
     }
 
     let type: String?

@@ -112,6 +112,8 @@ package struct UsageReport: Document {
     package let hubsDisconnected: UInt64
     /// The messages that were too large for a leaf node or a hub; `nil` after a day without one.
     package let leafOversized: UInt64?
+    /// The version of the rules for the time zones of schedules.
+    package let timeZoneRules: String?
     /// `nil` if there are none.
     package let unreachableProviders: [Provider]?
     /// The last change of stored users that the node has applied; `nil` until it has caught up.

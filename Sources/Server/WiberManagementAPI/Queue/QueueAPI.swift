@@ -85,9 +85,12 @@ package struct QueueAPI: Sendable {
     package let job = Route<NoBody, JobDocument>(
         .get,
         "/api/queues/{name}/jobs/{id}",
-        "Returns a job's state.",
+        "Returns a job's state, with its progress or its result.",
         access: .readAccount,
-        query: [QueueAPI.key]
+        query: [
+            QueueAPI.key,
+            RouteParameter("wait", .text, "The longest wait for the job's end, up to 2m."),
+        ]
     )
     package let message = Route<NoBody, StoredMessage>(
         .get,
@@ -151,7 +154,7 @@ package struct QueueAPI: Sendable {
     package let limitKey = Route<QueueKeyLimits, QueueKeyDocument>(
         .post,
         "/api/queues/{name}/keys/{key}/limit",
-        "Gives a key limits of its own.",
+        "Gives a key limits or a weight of its own.",
         access: .manage
     )
     package let schedules = Route<NoBody, ScheduleListDocument>(

@@ -48,7 +48,10 @@ package struct JobDocument: Document {
     let state: State
     let key, subject, stored, next, lastError: String?
     let attempts: UInt64?
-    let errorDropped, removed: Bool?
+    let releases: UInt64?
+    let created, finished: String?
+    let progress, result: JSONValue?
+    let errorDropped, resultDropped, removed: Bool?
     /// After an erasure, the copies that may remain.
     let warning: String?
 }
@@ -58,6 +61,8 @@ package struct NewJob: RequestDocument {
     package static let example = #"{"key":"acme","id":"welcome-42","data":"Ada","delay":"1h"}"#
 
     package let key, id, delay: String?
+    /// The job's ID, if it must only differ from those of the unfinished jobs.
+    package let uniqueId: String?
     /// `nil` for the queue's own subject, with the key in its place.
     package let subject: String?
     package let data, dataBase64: String?
@@ -97,9 +102,12 @@ package struct JobChangeCounts: Document {
     let changed: UInt64
     /// The running jobs that get no further attempt, in addition to `changed`.
     let canceling: UInt64
+    /// The jobs that stay dead, because an unfinished job has their ID.
+    let skipped: UInt64?
 
-    package init(changed: UInt64, canceling: UInt64) {
+    package init(changed: UInt64, canceling: UInt64, skipped: UInt64) {
         self.changed = changed
+        self.skipped = skipped > 0 ? skipped : nil
         self.canceling = canceling
     }
 }
@@ -129,15 +137,18 @@ package struct JobPurgeResult: Document {
 /// The limits and the jobs of one key of a queue.
 package struct QueueKeyDocument: Document {
     let key, rate, inFlight: String
+    let weight: UInt64
     let paused, ownLimits: Bool
     let jobs: JobCountsDocument?
 }
 
 /// New limits for one key, each of which may be `unlimited` or `default`.
 package struct QueueKeyLimits: RequestDocument {
-    package static let example = #"{"rate":"10/s","in_flight":"5"}"#
+    package static let example = #"{"rate":"10/s","in_flight":"5","weight":"3"}"#
 
     package let rate, inFlight: String?
+    /// The key's turns in each round, from 1 to 100, or `default`.
+    package let weight: String?
 }
 
 /// The settings of a schedule.
@@ -145,7 +156,7 @@ package struct ScheduleConfig: RequestDocument {
     package static let example = #"{"cron":"0 3 * * *","subject":"mail.acme.report"}"#
 
     package let cron, subject: String
-    package let zone, payload, missed: String?
+    package let zone, payload, missed, overlap: String?
 }
 
 /// A schedule's settings and runs.
@@ -153,8 +164,8 @@ package struct ScheduleDocument: Document {
     let name: String
     let config: ScheduleConfig
     let paused: Bool
-    let lastRun, nextRun, lastMissed: String?
-    let missedRuns: UInt64
+    let lastRun, nextRun, lastMissed, lastSkipped: String?
+    let missedRuns, skippedRuns: UInt64
 }
 
 /// One page of schedules, in the order of their names.

@@ -115,4 +115,6 @@ package struct TopicQueueSettings: Document {
     package let keyToken: UInt64
     /// 0 if dead jobs are kept without a limit.
     package let deadMaxAgeMs: UInt64
+    /// 0 if only the header of a job gives it a deadline.
+    package let expireAfterMs: UInt64?
 }

@@ -12,7 +12,7 @@ package struct TopicCreation: Document, CustomSchema {
         let own = [
             Schema.Field("name", .text, isRequired: true), Schema.Field("replicas", .unsigned),
             Schema.Field("mirror", origin), Schema.Field("sources", .list(origin)),
-            Schema.Field("queue", .object([.init("key", .text), .init("dead_max_age", .text)])),
+            Schema.Field("queue", .object([.init("key", .text)] + TopicEdit.queueFields)),
         ]
         return .named("TopicCreation", .object(own + TopicSetting.all.fields(\.requestField)))
     }
@@ -28,8 +28,13 @@ package struct TopicCreation: Document, CustomSchema {
 
 /// The settings to change in a topic, in which `null` removes a value.
 package struct TopicEdit: Document, CustomSchema {
+    /// The settings of a job queue that can change.
+    fileprivate static var queueFields: [Schema.Field] {
+        [.init("dead_max_age", .text), .init("expire_after", .text)]
+    }
+
     package static var schema: Schema {
-        let queue = Schema.Field("queue", .object([.init("dead_max_age", .text)]))
+        let queue = Schema.Field("queue", .object(queueFields))
         return .named("TopicEdit", .object([queue] + TopicSetting.all.fields(\.requestField)))
     }
 

@@ -52,11 +52,14 @@ package struct ConsumerEdit: Sendable {
         isWiber: Bool
     ) throws(ClientError) -> ConsumerRequest {
         let new = changes.applied(to: old)
+        // Only a queue is its own dead-letter topic.
+        let isQueue = ConsumerSetting.named["dead_letters"]?.text(in: old) == topic
         // The server would first report another setting that no longer fits.
         let fixed =
             ["name", "durable_name"].first { new.text($0) != old.text($0) }
             ?? ConsumerSetting.all.first {
                 $0.effect == nil && $0.text(in: new) != $0.text(in: old)
+                    && !(isQueue && $0.name == "max_waiting")
             }?.name
         if let fixed {
             throw .failed(.badArguments, "A consumer's \(fixed) cannot be changed. \(Self.remedy)")

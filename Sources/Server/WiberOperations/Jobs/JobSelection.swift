@@ -42,6 +42,7 @@ package struct JobSelection: Sendable {
             }
             total.changed &+= page.changed
             total.canceling &+= page.canceling
+            total.skipped &+= page.skipped
             guard page.next > request.from else { return total }
             request.from = page.next
             request.before = page.before

@@ -111,16 +111,20 @@ package struct QueueCall<Reply: Sendable>: Sendable {
 
 extension QueueCall<JobStatus> {
     /// Asks for or changes one job; only `JOB.RESCHEDULE` takes a delay.
+    ///
+    /// Only `JOB.INFO` takes a wait, in nanoseconds.
     package static func job(
         _ endpoint: Endpoint,
         _ id: String,
         key: String?,
         in queue: String,
-        delay: Delay? = nil
+        delay: Delay? = nil,
+        wait: UInt64 = 0
     ) throws -> Self {
         var request = JobRequest()
         request.id = id
         request.delay = delay?.text ?? ""
+        request.wait = wait
         return try Self(
             endpoint,
             queue,
@@ -199,13 +203,15 @@ extension QueueCall<KeyStatus> {
         _ key: String,
         in queue: String,
         rate: String? = nil,
-        inFlight: String? = nil
+        inFlight: String? = nil,
+        weight: String? = nil
     ) throws -> Self {
         try check(token: key, "key")
         var request = KeyRequest()
         request.key = key
         request.rate = rate ?? ""
         request.inFlight = inFlight ?? ""
+        request.weight = weight ?? ""
         let payload = KeyRequest.table.encode(request)
         return try Self(
             endpoint,

@@ -318,19 +318,13 @@ package struct NodeRunner: Sendable {
         let logger = surroundings.logger
         let events = AsyncStream<NodeEvent>.makeStream()
         let clientsMax = surroundings.files.clients
-        if clientsMax < limits.connections {
-            logger.info(
-                "client connections limited by `ulimit -n`",
-                metadata: ["most": "\(clientsMax)"]
-            )
-        }
-        if listeners.ioThreads > 0 {
-            logger.info("I/O threads started", metadata: ["count": "\(listeners.ioThreads)"])
-        }
+        logCapacity(clientsMax: clientsMax, logger)
         let (address, checked) = resolveListenAddress(logger)
         var configuration = checked.awaitingStoredUsers()
         let resolver = try AccountResolver(configuration.access, hasMetaLog: !configuration.isMesh)
         if let resolver { configuration.access = resolver.policy(at: Int64(time(nil))).policy }
+        let timeZones = TimeZones(logger: logger)
+        configuration.timeZones = timeZones.source
         let tls = try loadCertificates()
         let archive = try openArchive(logger)
         if let archive { configuration.archive?.key = archive.key }
@@ -375,6 +369,7 @@ package struct NodeRunner: Sendable {
             leaves: configuration.leaves,
             host: host,
             certificates: CertificateWatch(host: host, logger: logger),
+            timeZones: timeZones,
             remotes: remotes,
             surroundings: surroundings,
             settings: http,
@@ -383,6 +378,18 @@ package struct NodeRunner: Sendable {
             queries: queries.stream,
             configuration: makeConfigurationState()
         )
+    }
+
+    private func logCapacity(clientsMax: Int, _ logger: Logger) {
+        if clientsMax < limits.connections {
+            logger.info(
+                "client connections limited by `ulimit -n`",
+                metadata: ["most": "\(clientsMax)"]
+            )
+        }
+        if listeners.ioThreads > 0 {
+            logger.info("I/O threads started", metadata: ["count": "\(listeners.ioThreads)"])
+        }
     }
 
     /// Reads the archive's files without contacting the store, which may be down.
@@ -434,7 +441,6 @@ package struct NodeRunner: Sendable {
         _ clientsMax: Int
     ) throws -> sending ShardCore {
         var configuration = configuration
-        configuration.utcOffset = TimeZones.offset
         var options = storage
         options.hasReplicas = configuration.hasPeers
         options.memoryBudget = memory.plan(self.limits).limits.buffer(options.memoryBudget)

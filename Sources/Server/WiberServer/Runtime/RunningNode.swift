@@ -63,6 +63,7 @@ struct RunningNode: Sendable {
     let leaves: LeafSettings?
     let host: ShardHost
     let certificates: CertificateWatch
+    let timeZones: TimeZones
     let remotes: RemotePool
     let surroundings: NodeSurroundings
     let settings: HTTPSettings
@@ -107,6 +108,8 @@ struct RunningNode: Sendable {
         defer { answering.cancel() }
         let watching = Task { await certificates.run() }
         defer { watching.cancel() }
+        let refreshing = Task { await timeZones.run() }
+        defer { refreshing.cancel() }
         let sampling = Task {
             if case .off = listeners.http { return }
             await series.run(on: host)

@@ -33,6 +33,7 @@ final class JobBatchCall {
     private func advance(past page: JobChanges) {
         total.changed &+= page.changed
         total.canceling &+= page.canceling
+        total.skipped &+= page.skipped
         guard page.next > request.from else {
             return exchange.respond(Response(200) { JobChanges.table.write(total, into: &$0) })
         }

@@ -8,7 +8,7 @@ import WiberShardContext
 struct JobCall {
     private let exchange: Exchange
     private let endpoint: Endpoint
-    private let queue: QueueRequest
+    private var queue: QueueRequest
     private var request = JobRequest()
 
     init(_ endpoint: Endpoint, _ call: Call, _ exchange: Exchange) throws(Problem) {
@@ -20,6 +20,17 @@ struct JobCall {
             throw .malformed("Invalid job ID: use up to \(JobIdentity.idLengthMax) bytes of UTF-8.")
         }
         request.id = String(decoding: id, as: UTF8.self)
+        if endpoint == .jobInfo,
+            let wait = try call.duration(
+                .wait,
+                atMost: Instant.Span(nanoseconds: JobRequest.waitMax)
+            )
+        {
+            request.wait = wait.nanoseconds
+            queue.replyTime = Instant.Span(
+                nanoseconds: request.wait + Exchange.replyTime.nanoseconds
+            )
+        }
         guard endpoint == .jobReschedule else { return }
         guard let delay = call[.delay], (1...64).contains(delay.count) else {
             throw .malformed("Give `delay`: a duration from now such as 90s, or an RFC 3339 time.")

@@ -53,7 +53,10 @@ enum PublishCall {
                 if stored.isDelayed { json.field("delayed", true) }
                 if stored.isJob {
                     let id =
-                        headers.withUnsafeBytes { NATSHeaders.bytes(of: .id, in: $0) }
+                        headers.withUnsafeBytes {
+                            NATSHeaders.bytes(of: .uniqueID, in: $0)
+                                ?? NATSHeaders.bytes(of: .id, in: $0)
+                        }
                         ?? JobIdentity.generatedID(stored.sequence)
                     json.field("job_id", ByteString(bytes: id))
                 }

@@ -24,6 +24,11 @@ final class PullCall {
     /// Whether the response is one message, and not a list in JSON.
     private let isSingle: Bool
     private let end: Instant
+    /// Whether the client asks only for the messages that are ready.
+    private let isImmediate: Bool
+    private let releaser: JobReleaser
+    /// Whether the topic is a queue of the client's own account.
+    private var isQueue = false
     private var request = PullRequest()
     /// The messages so far in JSON, each of which was written in a step of its own.
     private var deliveries: [[UInt8]] = []
@@ -37,18 +42,32 @@ final class PullCall {
         isSingle = call.route == .next
         let wait = try call.duration(.wait, atMost: Self.waitMax) ?? Self.standardWait
         end = exchange.context.shard.now + wait
+        isImmediate = wait.nanoseconds == 0
         request.batch = isSingle ? 1 : try call.number(.max, in: 1...1_000) ?? 10
         request.bytesMax = request.batch > 1 ? Self.batchBytesMax : 0
         // With an expiry, such a request waits only for its first message.
         request.isNoWait = request.batch > 1
         request.group = ByteString(bytes: (call[.group] ?? []).prefix(64))
         request.pin = try call.number(.pin, in: 0...UInt64(Int64.max))
+        request.lease = try call.lease()
+        if let id = call[.id] {
+            let limit = PullRequest.idLengthMax
+            guard (1...limit).contains(id.count), id.withUnsafeBytes(UTF8Check.isValid) else {
+                throw .malformed("Invalid `id`: use 1 to \(limit) bytes of UTF-8.")
+            }
+            request.id = ByteString(bytes: id)
+        }
+        releaser = JobReleaser(exchange, keepsJobs: !request.id.isEmpty)
     }
 
     func start() throws(Problem) {
+        exchange.releaser = releaser
         exchange.permissionsChanged = { [self] in
             guard !exchange.mayPublish(subject) else { return }
             exchange.abandonRequest()
+            releaser.keepsJobs = false
+            if releaser.hasCollected { deliveries = [] }
+            releaser.releaseCollected()
             finish(or: Problem(.forbidden, "This user may no longer pull from the consumer."))
         }
         guard !exchange.mayPublish(subject) || !hasSingleReply else {
@@ -58,7 +77,11 @@ final class PullCall {
         }
         guard !exchange.needsNoTopic(subject) else { return try send() }
         exchange.withTopic(topic) { [self] slot throws(Problem) in
-            guard slot != nil else { throw .noTopic(topic) }
+            guard let slot else { throw .noTopic(topic) }
+            isQueue = exchange.context.groups[slot].configuration.isJobQueue
+            guard isQueue || request.lease == nil && request.id.isEmpty else {
+                throw .needsQueue(request.lease == nil ? "a pull's `id`" : "`lease`", topic)
+            }
             try send()
         }
     }
@@ -73,9 +96,14 @@ final class PullCall {
     private var now: Instant { exchange.context.shard.now }
 
     private func send() throws(Problem) {
-        let expiry = max(Self.waitMin, now < end ? end.since(now) : Self.waitMin)
-        request.expiry = expiry.nanoseconds
-        request.heartbeat = min(Self.heartbeat.nanoseconds, request.expiry / 2)
+        if isQueue, isImmediate {
+            // A queue answers such a request with its ready jobs, however slow their commit is.
+            request.isNoWait = true
+        } else {
+            let expiry = max(Self.waitMin, now < end ? end.since(now) : Self.waitMin)
+            request.expiry = expiry.nanoseconds
+            request.heartbeat = min(Self.heartbeat.nanoseconds, request.expiry / 2)
+        }
         awaitLeader()
         try exchange.ask(subject, request.json) { [self] in receive($0) }
     }
@@ -119,7 +147,10 @@ final class PullCall {
             (request.batch, request.bytesMax) = (1, 0)
             exchange.attempt(send)
         case .tooManyWaiting:
-            finish(or: Problem(.overloaded, "The consumer has max_waiting pulls. Try again later."))
+            let cause =
+                "The consumer has max_waiting pulls, or consumer_memory is full. Try again later."
+                + " For a queue, raise the limit with `wiber queue edit NAME --max-waiting N`."
+            finish(or: Problem(.overloaded, cause))
         case .serverShutdown:
             exchange.abandonRequest()
             finish(or: .unavailable("The node is shutting down. Use another node."))
@@ -142,6 +173,7 @@ final class PullCall {
     private func finish(or problem: Problem?) {
         if deliveries.isEmpty, let problem { return exchange.fail(problem) }
         if isSingle { return exchange.respond(Response(204)) }
+        releaser.didRespond()
         exchange.respond(Response(200) { $0.array("messages", deliveries) { $0.rawValue($1) } })
     }
 
@@ -154,6 +186,10 @@ final class PullCall {
         )
         response.add(Header.httpSequence, "\(receipt.delivery.sequence.rawValue)".utf8)
         response.add(Header.httpDeliveries, "\(receipt.delivery.count)".utf8)
+        // The queue states the attempt only if it differs from the number of deliveries.
+        if message.value(of: .jobID) != nil, message.value(of: .attempt) == nil {
+            response.add(Header.attempt, "\(receipt.delivery.count)".utf8)
+        }
         var time: [UInt8] = []
         receipt.delivery.time.appendRFC3339(to: &time)
         response.add(Header.httpTime, time)
@@ -169,10 +205,12 @@ final class PullCall {
             json.field("deliveries", receipt.delivery.count)
             if let id = message.value(of: .jobID) {
                 json.field("job_id", ByteString(bytes: id))
+                json.field("attempt", message.number(.attempt) ?? receipt.delivery.count)
             }
             Self.write(message, into: &json)
         }
         deliveries.append(json.bytes)
+        releaser.collect(message, receipt)
         exchange.heldBytes += json.bytes.count
         exchange.context.shard.work.charge(bytes: 4 * json.bytes.count + 2_048)
     }

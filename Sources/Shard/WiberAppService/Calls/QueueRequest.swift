@@ -13,6 +13,8 @@ struct QueueRequest {
     private let subject: [UInt8]
     /// A sentence that every failure of the request ends with.
     var remark = ""
+    /// The time after which the request fails.
+    var replyTime = Exchange.replyTime
 
     init(_ endpoint: Endpoint, _ call: Call, _ exchange: Exchange) throws(Problem) {
         self.exchange = exchange
@@ -45,7 +47,7 @@ struct QueueRequest {
     }
 
     private func ask(_ payload: [UInt8], _ handler: @escaping Handler) throws(Problem) {
-        exchange.setDeadline(in: Exchange.replyTime) {
+        exchange.setDeadline(in: replyTime) {
             exchange.abandonRequest()
             exchange.fail(interruption(Exchange.silence.detail + remark))
         }

@@ -1,7 +1,10 @@
 import WiberAppProtocol
 import WiberBase
 import WiberConsumer
+import WiberJSON
 import WiberJetStream
+import WiberReplica
+import WiberShardContext
 import WiberSubject
 
 /// The name of one delivery, with which a client finishes it on any node.
@@ -39,54 +42,152 @@ struct Receipt {
     }
 }
 
-/// Acknowledges, extends, retries or terminates a delivery, and waits until that is committed.
-enum ReceiptCall {
+/// Passes on a worker's answer to a delivery, and reports its outcome once that is committed.
+struct ReceiptCall {
     private static let delayMax = Instant.Span.seconds(365 * 86_400)
 
-    static func start(_ call: Call, _ exchange: Exchange) throws(Problem) {
+    private let exchange: Exchange
+    private let receipt: Receipt
+    private let answer: JobAnswer
+
+    init(_ call: Call, _ body: UnsafeRawBufferPointer, _ exchange: Exchange) throws(Problem) {
         guard let receipt = Receipt(text: call.arguments[0]) else {
             throw .malformed("Invalid receipt. Use the one that came with the message.")
         }
-        let verdict = try verdict(of: call)
-        func send() throws(Problem) {
-            exchange.setDeadline(in: Exchange.replyTime) {
-                let text = "The topic's leader has not confirmed the request. Send it again."
-                exchange.fail(Problem(.unknown, text))
-            }
-            try exchange.ask(receipt.subject, verdict) { answer($0, exchange) }
+        self.exchange = exchange
+        self.receipt = receipt
+        let delay = try call.duration(.delay, atMost: Self.delayMax)?.nanoseconds
+        if call.route == .ack {
+            answer = .done(result: try Self.value(in: body, "result", JobAnswer.resultBytesMax))
+        } else if call.route == .extend {
+            let progress = try Self.value(in: body, "progress", JobAnswer.progressBytesMax)
+            answer = .extend(lease: try call.lease(), progress: progress)
+        } else if call.route == .retry {
+            answer = .failed(delay: delay, error: try Self.error(of: call, body))
+        } else if call.route == .release {
+            answer = .release(delay: delay ?? 0)
+        } else {
+            answer = .terminate(error: try Self.error(of: call, body))
         }
+        exchange.context.shard.work.charge(bytes: 8 * min(body.count, JobAnswer.resultBytesMax))
+    }
+
+    func start() throws(Problem) {
         guard !exchange.needsNoTopic(receipt.subject) else { return try send() }
         exchange.withTopic(receipt.topic) { slot throws(Problem) in
-            guard slot != nil else { throw .noTopic(receipt.topic) }
+            guard let slot else { throw .noTopic(receipt.topic) }
             if let problem = exchange.inertRefusal(ofConsumersIn: receipt.topic) { throw problem }
+            if let queueFeature, !exchange.context.groups[slot].configuration.isJobQueue {
+                throw .needsQueue(queueFeature, receipt.topic)
+            }
             try send()
         }
     }
 
-    /// The payload that states the verdict to a consumer.
-    private static func verdict(of call: Call) throws(Problem) -> [UInt8] {
-        if call.route == .retry {
-            let delay = try call.duration(.delay, atMost: delayMax)?.nanoseconds ?? 0
-            return Acknowledgement.nakPayload(delay: delay, reason: Array(call[.reason] ?? []))
+    /// The part of the answer that only a queue supports, if it has one.
+    private var queueFeature: String? {
+        switch answer {
+        case .done(result: _?): "a result"
+        case .release: "`release`"
+        case .extend(lease: _?, _): "`lease`"
+        case .extend(_, progress: _?): "a progress report"
+        case .done, .extend, .failed, .terminate: nil
         }
-        guard call.route == .terminate else {
-            return Array((call.route == .extend ? "+WPI" : "+ACK").utf8)
-        }
-        return Array("+TERM ".utf8) + (call[.reason] ?? []).prefix(Acknowledgement.reasonLengthMax)
     }
 
-    private static func answer(_ reply: JetStreamReply, _ exchange: Exchange) {
-        switch reply.status?.kind {
-        case nil: exchange.respond(Response(204))
-        case .staleDelivery:
-            let text =
-                "The receipt no longer counts: the message is finished, canceled or delivered"
-                + " again. Stop working on it."
-            exchange.fail(Problem(410, "stale_receipt", text))
-        case .unavailable:
-            exchange.fail(Problem(404, "no_consumer", "The receipt's consumer does not exist."))
-        case .forbidden: exchange.fail(Problem(.forbidden, "\(reply.status?.text ?? "")."))
-        case _: exchange.fail(Exchange.silence)
+    private func send() throws(Problem) {
+        exchange.setDeadline(in: Exchange.replyTime) {
+            let text = "The topic's leader has not confirmed the request. Send it again."
+            exchange.fail(Problem(.unknown, text))
         }
+        try exchange.ask(receipt.subject, answer.payload) { reply in
+            exchange.attempt { () throws(Problem) in try respond(to: reply) }
+        }
+    }
+
+    private func respond(to reply: JetStreamReply) throws(Problem) {
+        switch try outcome(in: reply) {
+        case .applied: exchange.respond(Response(204))
+        case .stale:
+            let text =
+                "The receipt no longer counts: its time has ended, or the message is finished or"
+                + " delivered again. Stop working on it."
+            throw Problem(410, "stale_receipt", text)
+        case .canceled:
+            let text = "The job is canceled, and gets no further attempt. Stop working on it."
+            throw Problem(410, "job_canceled", text)
+        }
+    }
+
+    private func outcome(in reply: JetStreamReply) throws(Problem) -> AnswerOutcome {
+        switch reply.status?.kind {
+        case nil: break
+        case .staleDelivery: return .stale
+        case .unavailable:
+            throw Problem(404, "no_consumer", "The receipt's consumer does not exist.")
+        case .forbidden: throw Problem(.forbidden, "\(reply.status?.text ?? "").")
+        case _: throw Exchange.silence
+        }
+        // Behind an import, only the empty reply shows that the topic is not a queue.
+        if reply.payload.isEmpty, let queueFeature {
+            guard case .release = answer else { throw .needsQueue(queueFeature, receipt.topic) }
+            let text = "The topic is not a job queue, so the release has counted as a retry."
+            throw Problem(409, "conflict", text)
+        }
+        do {
+            return try AnswerOutcome(payload: reply.payload)
+        } catch {
+            throw error.status == 400 ? .malformed(error.text) : Problem(.unknown, error.text)
+        }
+    }
+
+    /// Returns the JSON value in a body; `nil` if the body is empty.
+    private static func value(
+        in body: UnsafeRawBufferPointer,
+        _ name: String,
+        _ limit: Int
+    ) throws(Problem) -> [UInt8]? {
+        guard !body.isEmpty else { return nil }
+        guard body.count <= limit else {
+            let text = "The \(name) exceeds \(limit) bytes. Store it elsewhere, and send a link."
+            throw Problem(.tooLong, text)
+        }
+        var json = JSONReader(body)
+        do {
+            let value = try json.rawValue()
+            try json.end()
+            if UTF8Check.isValid(value) { return Array(value) }
+        } catch {
+            throw .malformed("The body must be the job's \(name) as one JSON value: \(error).")
+        }
+        throw .malformed("The body must be the job's \(name) as JSON in UTF-8.")
+    }
+
+    private static func error(
+        of call: Call,
+        _ body: UnsafeRawBufferPointer
+    ) throws(Problem) -> String {
+        guard let reason = call[.reason] else { return JobAnswer.shortened(error: Array(body)) }
+        guard body.isEmpty else {
+            throw .malformed("Give the error either as `reason` or as the body, not both.")
+        }
+        return JobAnswer.shortened(error: Array(reason))
+    }
+}
+
+extension Call {
+    /// Reads the parameter `lease`, in nanoseconds.
+    func lease() throws(Problem) -> UInt64? {
+        try duration(.lease, atMost: Instant.Span(nanoseconds: JobAnswer.leaseMax))?.nanoseconds
+    }
+}
+
+extension Problem {
+    /// Refuses a feature that the consumers of an ordinary topic lack.
+    static func needsQueue(_ feature: String, _ topic: [UInt8]) -> Problem {
+        .malformed(
+            "Only a job queue supports \(feature), and topic \(topic[...].shown) is not one."
+                + " Do without it, or create a queue with `wiber queue add`."
+        )
     }
 }

@@ -21,6 +21,9 @@ final class AppConnection: ClientCodec {
     /// Whether the session ends so that the next request can log in.
     private(set) var isLoggingInAgain = false
 
+    /// Takes the jobs that arrive after the connection's last pull has ended.
+    var releaser: JobReleaser?
+
     /// The request whose body is incomplete.
     private var head: RequestHead?
     private var chunks: ChunkedBody?
@@ -168,7 +171,8 @@ final class AppConnection: ClientCodec {
         switch call.route {
         case .publish: try PublishCall.start(call, body, exchange)
         case .next, .pull: try PullCall(call, exchange).start()
-        case .ack, .extend, .retry, .terminate: try ReceiptCall.start(call, exchange)
+        case .ack, .extend, .retry, .release, .terminate:
+            try ReceiptCall(call, body, exchange).start()
         case .getJob: try JobCall(.jobInfo, call, exchange).start()
         case .getJobPayload: try JobCall(.jobGet, call, exchange).start()
         case .cancelJob: try JobCall(.jobCancel, call, exchange).start()
@@ -245,7 +249,11 @@ final class AppConnection: ClientCodec {
         cache: inout AnyObject?,
         into output: inout [UInt8]
     ) -> Bool {
-        if inbox.isCurrent(target) { exchange?.receive(JetStreamReply(message)) }
+        if let exchange, inbox.isCurrent(target) {
+            exchange.receive(JetStreamReply(message))
+        } else if let releaser, message.reply != nil {
+            releaser.release(JetStreamReply(message))
+        }
         return false
     }
 

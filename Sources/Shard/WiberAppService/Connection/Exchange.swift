@@ -46,6 +46,8 @@ final class Exchange {
     var hasSentChange = false
     /// Applies a change of the user's permissions.
     var permissionsChanged: (() -> Void)?
+    /// Takes the jobs that a pull gets, but cannot pass to its client.
+    var releaser: JobReleaser? { didSet { connection.releaser = releaser } }
 
     private var onDeadline: (() -> Void)?
     private var onReply: ((JetStreamReply) -> Void)?
@@ -94,6 +96,7 @@ final class Exchange {
             let response = context.writer.response(for: problem, to: head)
             context.writer.write(response, to: head, closes: true, into: &output)
         }
+        releaser?.releaseCollected()
         release()
     }
 
@@ -213,12 +216,15 @@ final class Exchange {
 
     /// Takes a reply in the middle of routing.
     func receive(_ reply: JetStreamReply) {
-        guard let handler = onReply else { return }
+        guard let handler = onReply else {
+            releaser?.release(reply)
+            return
+        }
         heldBytes += reply.byteCount
         context.shard.work.charge(bytes: reply.byteCount)
-        later { [self, number = requestNumber] in
+        context.steps.add(for: client.account) { [self, number = requestNumber] in
             heldBytes -= reply.byteCount
-            if number == requestNumber { handler(reply) }
+            if !isOver, number == requestNumber { handler(reply) } else { releaser?.release(reply) }
         }
     }
 

@@ -328,6 +328,10 @@ extension JobReader {
         guard let stored = body.subject, JobForm.isReserved(stored) else { return nil }
         guard let form = body.jobForm else { return "its subject is reserved" }
         guard form != .schedule else { return nil }
+        guard form != .result else {
+            let isResult = JobResult(body) != nil && identity(of: body) == nil
+            return isResult && body.timeToLive == nil ? nil : "it is not the result of a job"
+        }
         let isOfKey = subject(of: body)?.withUnsafeBytes { own in
             NATSPublish.isDeliverable(own) && !JobForm.isReserved(own)
                 && key(in: own).map { form.subject($0).elementsEqual(stored) } == true

@@ -5,8 +5,10 @@ import WiberReplica
 package struct JobKeeper {
     package let store: JobStore
     package let mover: JobMover
+    package let unfinished: UnfinishedJobs
     let repair: JobRepair
     let expiry: DeadJobExpiry
+    let resultExpiry: ResultExpiry
 
     init(
         _ lower: BrokerDependencies,
@@ -16,8 +18,10 @@ package struct JobKeeper {
         _ finishedJobs: FinishedJobs,
         _ purger: Purger
     ) {
-        store = JobStore(lower, admission.commits, consumerLog, retention, finishedJobs)
+        store = JobStore(lower, admission, consumerLog, retention, finishedJobs)
         mover = JobMover(lower, consumerLog, admission, purger)
+        resultExpiry = ResultExpiry(lower.replicas.groups, store)
+        unfinished = admission.rewriter.unfinishedJobs
         repair = JobRepair(lower, consumerLog, admission, retention)
         expiry = DeadJobExpiry(lower, consumerLog, admission.rewriter.recent, retention)
     }

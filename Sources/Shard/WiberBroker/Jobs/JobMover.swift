@@ -1,6 +1,7 @@
 package import WiberBase
 import WiberCluster
 package import WiberConsumer
+import WiberJetStream
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -101,10 +102,11 @@ package final class JobMover {
     /// - Precondition: A death has no ``obstacle(isDeath:_:)``.
     package func move(_ sequence: Sequence, to target: Target, _ slot: GroupSlot) -> Outcome {
         guard isLive(sequence, slot) else { return .gone }
-        guard mayMove(sequence, slot), let old = recent.message(sequence, slot)?.body else {
+        guard mayMove(sequence, slot), let found = recent.message(sequence, slot) else {
             groups.retryLater(slot)
             return .later
         }
+        let old = found.body
         shard.work.charge(steps: 32)
         shard.work.charge(bytes: 2 * old.length)
         return old.withBody { body in
@@ -112,11 +114,24 @@ package final class JobMover {
                 let subject = reader.subject(of: body)
             else { return .gone }
             let key = subject.withUnsafeBytes { reader.key(in: $0).map { Array($0) } } ?? []
-            var rewrite = rewrite(body, subject: subject, key: key, to: target)
+            let start = DeadlineHeaders.start(
+                of: body,
+                storedAt: found.time,
+                movingTo: target,
+                expireAfter: reader.queue.expireAfter,
+                now: shard.clock.estimate
+            )
+            var rewrite = rewrite(body, subject: subject, key: key, expiresFrom: start, to: target)
+            if case .dead(let letter) = target, let receipt = letter.receipt {
+                rewrite.add(.deadReceipt, receipt.value(sequence: sequence, time: found.time))
+            }
             rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
             let origin = body.jobOrigin ?? sequence
-            guard let new = append(body, rewrite, origin: origin, slot) else { return .later }
-            if Mutant.moveInTwoEntries.isOn {
+            let created = body.jobCreated ?? found.time
+            guard let new = append(body, rewrite, origin: origin, created: created, slot) else {
+                return .later
+            }
+            if JobMutant.moveInTwoEntries.isOn {
                 admission.commits.finishChunk(slot)
                 purger.remove(sequence, length: UInt32(clamping: old.length), slot)
             }
@@ -163,6 +178,7 @@ package final class JobMover {
         _ old: MessageBody,
         subject: [UInt8],
         key: [UInt8],
+        expiresFrom start: Timestamp?,
         to target: Target
     ) -> Rewrite {
         var rewrite = Rewrite(subject: subject)
@@ -170,9 +186,10 @@ package final class JobMover {
         var fields: [(name: Header, value: [UInt8])] = []
         if old.jobForm == .dead {
             let count = NATSHeaders.text(of: .redriveCount, in: old.headers).flatMap { UInt32($0) }
-            dropped.append(.redriveCount)
+            dropped += [.redriveCount, .expires, .expiresFrom]
             fields.append((.redriveCount, Array("\(UInt64(count ?? 0) + 1)".utf8)))
         }
+        if let start { fields.append((.expiresFrom, Array(start.rfc3339.utf8))) }
         switch target {
         case .ready:
             let now = shard.clock.estimate
@@ -199,13 +216,11 @@ package final class JobMover {
 
     private func facts(of letter: DeadLetter) -> [(name: Header, value: [UInt8])] {
         let error = letter.cause.text
-        let reason = letter.cause.isExhaustion ? "max_deliver" : "terminated"
         var fields: [(name: Header, value: [UInt8])] = [
-            (.deadReason, Array(reason.utf8)),
+            (.deadReason, Array(letter.cause.reason.utf8)),
             (.deadDeliveries, Array("\(letter.deliveries)".utf8)),
         ]
-        // A line break in a worker's text would start a header of its choice.
-        if !error.isEmpty { fields.append((.deadDetail, error.utf8.map { max($0, 0x20) })) }
+        if !error.isEmpty { fields.append((.deadDetail, JobErrorText.headerValue(of: error))) }
         return fields
     }
 
@@ -214,17 +229,18 @@ package final class JobMover {
         _ old: MessageBody,
         _ rewrite: Rewrite,
         origin: Sequence,
+        created: Timestamp,
         _ slot: GroupSlot
     ) -> Sequence? {
         var conditions = PublishConditions()
         conditions.isExempt = true
         conditions.replaced = rewrite.replaced
-        if Mutant.moveInTwoEntries.isOn { conditions.replaced = nil }
+        if JobMutant.moveInTwoEntries.isOn { conditions.replaced = nil }
         let time = clocks.messageTime(slot)
-        let result = withUnsafeBytes(of: origin.rawValue.littleEndian) { originBytes in
+        let result = MessageBody.withMoveID(origin: origin, created: created) { moveID in
             var new = old
             new.id = nil  // Only the first form is in the deduplication window.
-            new.internalID = originBytes
+            new.internalID = moveID
             new.timer = rewrite.timer
             return rewrite.apply(to: new) { body in
                 if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: time) }) {
@@ -239,5 +255,13 @@ package final class JobMover {
         }
         groups.markDirty(slot)
         return sequence
+    }
+}
+
+extension Rewrite {
+    fileprivate mutating func add(_ name: Header, _ value: [UInt8]) {
+        headers = headers?.withUnsafeBytes {
+            NATSHeaders.rewritten($0, dropping: { _ in false }, adding: [(name, value)])
+        }
     }
 }

@@ -12,7 +12,8 @@ import WiberTopic
 final class JobRepair: TopicComponent {
     /// The search for the earlier forms of one message.
     private struct Search {
-        var scan: SubjectScan
+        /// The scans that are not done, of which the last is under way.
+        var scans: [SubjectScan]
         /// The job's first sequence; `nil` for a schedule, which replaces all earlier ones.
         let origin: Sequence?
         var found: [(sequence: Sequence, length: UInt32)] = []
@@ -64,7 +65,7 @@ final class JobRepair: TopicComponent {
         let end = groups.withTopic(slot) { $0.appliedNextSequence }
         let progress = repairs[slot] ?? Progress(from: mark)
         repairs[slot] = progress
-        if Mutant.replacedFormsKept.isOn { progress.next = end }
+        if JobMutant.replacedFormsKept.isOn { progress.next = end }
         while let sequence = groups.withTopic(
             slot,
             { $0.firstLive(in: min(progress.next, end)..<end) }
@@ -107,33 +108,40 @@ final class JobRepair: TopicComponent {
 
     private static func search(for body: MessageBody, _ reader: JobReader) -> Search? {
         if body.jobForm == .schedule, let subject = body.subject {
-            return Search(scan: SubjectScan(literal: Array(subject)), origin: nil)
+            return Search(scans: [SubjectScan(literal: Array(subject))], origin: nil)
         }
         guard let origin = body.jobOrigin, let job = reader.identity(of: body) else { return nil }
-        return Search(scan: SubjectScan(literal: job.indexName), origin: origin)
+        let names = [job.indexName, job.deadIndexName]
+        return Search(scans: names.map { SubjectScan(literal: $0) }, origin: origin)
     }
 
     private func find(_ search: inout Search, before end: Sequence, _ slot: GroupSlot) -> Bool {
-        if search.scan.isDone { return true }
-        groups.askForIndex(slot)
-        guard !admission.awaitsIndex(slot), search.scan.pendingRead?.hasEnded != false else {
-            return false
+        while var scan = search.scans.last {
+            groups.askForIndex(slot)
+            guard !admission.awaitsIndex(slot), scan.pendingRead?.hasEnded != false else {
+                return false
+            }
+            var found = search.found
+            let range = min(search.origin ?? .zero, end)..<end
+            let steps = groups.withTopic(slot) { topic in
+                scan.advance(in: topic, range) { $0.forEachRow { found.append(($0, $1)) } }
+            }
+            shard.work.charge(steps: steps)
+            search.found = found
+            search.scans.removeLast()
+            guard scan.isDone else {
+                scan.pendingRead?.onEnd = { [groups] in groups.markDirty(slot) }
+                search.scans.append(scan)
+                return false
+            }
         }
-        var found = search.found
-        let range = min(search.origin ?? .zero, end)..<end
-        let steps = groups.withTopic(slot) { topic in
-            search.scan.advance(in: topic, range) { $0.forEachRow { found.append(($0, $1)) } }
-        }
-        shard.work.charge(steps: steps)
-        search.found = found
-        search.scan.pendingRead?.onEnd = { [groups] in groups.markDirty(slot) }
-        return search.scan.isDone
+        return true
     }
 
     private func remove(_ search: inout Search, _ slot: GroupSlot) -> Bool {
         while let (sequence, length) = search.found.last {
             var isReplaced = search.origin == nil || search.origin == sequence
-            // Another job can have the same ID, if it was published after the deduplication window.
+            // Another job can have the same ID, if one of the two was finished or dead.
             if !isReplaced, groups.withTopic(slot, { $0.isLive(sequence) }) {
                 guard let old = admission.rewriter.recent.message(sequence, slot) else {
                     return false

@@ -25,7 +25,9 @@ struct JobRules {
         }
         let ownSubject = reader.ownSubject
         if let problem = ownSubject.withUnsafeBytes({ problem(ofSubject: body.subject ?? $0) })
-            ?? body.id.flatMap(Self.problem(ofID:)) ?? Self.problem(ofHeadersIn: publish)
+            ?? body.id.flatMap({ Self.problem(ofID: $0, in: .id) })
+            ?? publish.uniqueID.flatMap({ Self.problem(ofID: $0, in: .uniqueID) })
+            ?? Self.problem(ofHeadersIn: publish)
         {
             throw Self.refusal(problem)
         }
@@ -54,21 +56,27 @@ struct JobRules {
     }
 
     /// Adds the header with the ID of a new job, which will have `sequence`.
+    ///
+    /// The job loses `Wiber-Unique-Id`, so that a worker cannot copy it into a follow-up job.
     func addID(
-        of body: MessageBody,
+        of publish: PublishRun.Publish,
         at sequence: @autoclosure () -> Sequence,
         to rewrite: inout Rewrite
     ) throws(PublishRefusal) {
+        let body = publish.body
+        let mayBeUnique = publish.options.hasWiberHeader
         func stamped(with id: UnsafeRawBufferPointer) -> [UInt8] {
             func stamped(_ headers: UnsafeRawBufferPointer?) -> [UInt8] {
                 JobIdentity.headers(headers, id: id) {
-                    body.hops > 0 && Self.serverHeader(in: $0) != nil
+                    mayBeUnique && $0.isHeader(.uniqueID)
+                        || body.hops > 0 && Self.serverHeader(in: $0) != nil
                 }
             }
             return rewrite.headers?.withUnsafeBytes(stamped) ?? stamped(body.headers)
         }
         let headers =
-            body.id.map(stamped) ?? JobIdentity.generatedID(sequence()).withUnsafeBytes(stamped)
+            publish.jobID.map(stamped)
+            ?? JobIdentity.generatedID(sequence()).withUnsafeBytes(stamped)
         guard headers.count <= Self.headersMax else {
             throw Self.refusal("its headers exceed 48 KiB. Move their data to the payload")
         }
@@ -87,16 +95,16 @@ struct JobRules {
             + " \(JobIdentity.keyLengthMax) bytes of text"
     }
 
-    private static func problem(ofID id: UnsafeRawBufferPointer) -> String? {
+    private static func problem(ofID id: UnsafeRawBufferPointer, in header: Header) -> String? {
         guard id.first != UInt8(ascii: "@") else {
-            return "only the server gives IDs that start with @. Choose another \(Header.id)"
+            return "only the server gives IDs that start with @. Choose another \(header)"
         }
         // The ID must pass through a header and through JSON unchanged.
         guard (1...JobIdentity.idLengthMax).contains(id.count), UTF8Check.isValid(id),
             id.allSatisfy({ $0 >= 0x20 }), id.first != 0x20, id.last != 0x20
         else {
             return "its ID must have 1 to \(JobIdentity.idLengthMax) bytes of UTF-8 text, without"
-                + " control characters"
+                + " control characters. Change \(header)"
         }
         return nil
     }

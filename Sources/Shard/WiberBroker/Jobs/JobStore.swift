@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberCluster
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -13,32 +14,58 @@ package final class JobStore {
         package var outcome: JobOutcome?
         /// The time of the event.
         package var time: Timestamp
+        /// The message with the event, unless only the leader's memory has it.
+        package var sequence: Sequence?
+        /// For an end, the time of the publish, if the window still has that.
+        package var created: Timestamp?
+
+        package init(outcome: JobOutcome? = nil, time: Timestamp, sequence: Sequence? = nil) {
+            self.outcome = outcome
+            self.time = time
+            self.sequence = sequence
+        }
+    }
+
+    /// The messages that a lookup is for.
+    package enum Goal {
+        /// The stored jobs, or else the last event.
+        case jobs
+        /// The last end, even if a later job has the same identity.
+        case end
+        /// The stored results.
+        case results
     }
 
     /// All that a queue knows about a job.
     package struct Found: Equatable {
-        /// The stored jobs with the identity, oldest first.
+        /// The stored jobs or results with the identity, oldest first, but dead forms before all.
         package var sequences: [Sequence] = []
-        /// The last event, which is looked up only if no job is stored.
+        /// The last event, which is looked up only if all stored jobs are dead.
         package var trace: Trace?
     }
 
     private final class Lookup {
         let job: JobIdentity
+        let goal: Goal
         let group: GroupID
         let account: AccountName
         let deadline: Instant
         let completion: (Found?) -> Void
         var search: MessageSearch?
+        /// The end of the topic when `search` began, and the results of the searches before it.
+        var searchEnd = Sequence.zero
+        var sequences: Set<Sequence> = []
         var isReadingIDs = false
 
         init(
             _ job: JobIdentity,
+            _ goal: Goal,
             in group: Group,
             until deadline: Instant,
             _ completion: @escaping (Found?) -> Void
         ) {
             self.job = job
+            self.goal = goal
             self.group = group.id
             account = group.account
             self.deadline = deadline
@@ -57,7 +84,7 @@ package final class JobStore {
     private let topics: TopicWriter
     private let clocks: TopicClocks
     private let ids: IDStore
-    private let commits: CommitQueue
+    private let admission: PublishAdmission
     private let consumerLog: ConsumerLog
     private let retention: Retention
     private let finishedJobs: FinishedJobs
@@ -67,7 +94,7 @@ package final class JobStore {
 
     init(
         _ lower: BrokerDependencies,
-        _ commits: CommitQueue,
+        _ admission: PublishAdmission,
         _ consumerLog: ConsumerLog,
         _ retention: Retention,
         _ finishedJobs: FinishedJobs
@@ -78,7 +105,7 @@ package final class JobStore {
         topics = lower.topics
         clocks = lower.replicas.clocks
         ids = lower.replicas.ids
-        self.commits = commits
+        self.admission = admission
         self.consumerLog = consumerLog
         self.retention = retention
         self.finishedJobs = finishedJobs
@@ -86,7 +113,7 @@ package final class JobStore {
 
     // MARK: Ending jobs
 
-    /// Logs the removal of jobs together with their remnants, as the topic's leader.
+    /// Logs the removal of jobs together with their remnants or results, as the topic's leader.
     ///
     /// A job that is already deleted is skipped. The entries may be applied before this returns.
     ///
@@ -95,10 +122,10 @@ package final class JobStore {
         var rest = jobs[...]
         while !rest.isEmpty, consumerLog.mayAppend(slot), !consumerLog.awaitsJobRepair(slot) {
             guard groups.withTopic(slot, { $0.isBuilderEmpty }) else {
-                commits.finishChunk(slot)
+                admission.commits.finishChunk(slot)
                 continue
             }
-            let part = rest.prefix(EndedJob.countMax)
+            let part = firstEntry(of: rest, slot)
             guard log(part, slot) else { break }
             rest.removeFirst(part.count)
             groups.markDirty(slot)
@@ -106,14 +133,44 @@ package final class JobStore {
         return jobs.count - rest.count
     }
 
-    /// Appends one entry, or returns `false` to wait for the clock or for space for IDs.
+    /// Returns the jobs for one entry, without the results for which the account has no space.
+    private func firstEntry(
+        of jobs: ArraySlice<EndedJob>,
+        _ slot: GroupSlot
+    ) -> ArraySlice<EndedJob> {
+        var part = jobs.prefix(EndedJob.countMax)
+        var (count, bytes) = (0, 0)
+        for index in part.indices {
+            guard let length = part[index].result?.lengthMax else { continue }
+            if count > 0, bytes + length > EndedJob.resultBytesMax { return part[..<index] }
+            let hasSpace = admission.hasSpace(
+                forMessages: count + 1,
+                length: bytes + length,
+                within: admission.quotas.allowance(slot),
+                slot
+            )
+            if JobMutant.resultNotLogged.isOn { part[index].result = nil }
+            if hasSpace {
+                count += 1
+                bytes += length
+            } else {
+                part[index].result = nil
+            }
+        }
+        return part
+    }
+
+    /// Appends one entry, or returns `false` to wait for the clock or for space in memory.
     private func log(_ jobs: ArraySlice<EndedJob>, _ slot: GroupSlot) -> Bool {
         let leavesRemnants = takesRemnants(slot)
+        let resultBytes = jobs.reduce(0) { $0 + ($1.result?.value.count ?? 0) }
         let isReady =
             shard.clock.isReady(electedAt: groups[slot].electedAt)
             && groups.withTopic(slot) { $0.ids.hasSpace }
+            && (resultBytes == 0 || !admission.subjects.awaitsWrite(slot))
         guard isReady || !leavesRemnants else { return false }
         shard.work.charge(steps: 8 * jobs.count)
+        shard.work.charge(bytes: 2 * resultBytes)
         for job in jobs where job.outcome == .canceled {
             finishedJobs.willPerform(.remove(job.sequence), slot)
         }
@@ -125,9 +182,23 @@ package final class JobStore {
         } else {
             let time = max(shard.clock.estimate, groups.withTopic(slot) { $0.newestTime.next })
             for job in jobs where groups.withTopic(slot, { $0.isLive(job.sequence) }) {
-                unlogged.add(key(job.digest, slot), at: time)
+                unlogged.add(key(job.digest, slot), at: job.summary.timestamp(from: time))
             }
             for job in jobs { topics[slot].remove(job.sequence, length: job.length) }
+        }
+        retention.logRemovals(slot)
+        return true
+    }
+
+    /// Logs the removal of results, or returns `false` if the log takes no entries now.
+    package func remove(results: ArraySlice<Sequence>, _ slot: GroupSlot) -> Bool {
+        guard consumerLog.mayAppend(slot) else { return false }
+        shard.work.charge(steps: 2 * results.count)
+        topics.update(slot) { topic in
+            for sequence in results {
+                guard let length = topic.forms.results.length(of: sequence) else { continue }
+                topic.removeAtOnce(sequence, length: length)
+            }
         }
         retention.logRemovals(slot)
         return true
@@ -149,8 +220,12 @@ package final class JobStore {
     ///
     /// `completion` is called once, possibly before this function returns. It gets `nil` if the
     /// index is still loading, the replica is gone, or too many lookups are in progress.
-    package func find(_ job: JobIdentity, _ slot: GroupSlot, completion: @escaping (Found?) -> Void)
-    {
+    package func find(
+        _ job: JobIdentity,
+        _ slot: GroupSlot,
+        for goal: Goal = .jobs,
+        completion: @escaping (Found?) -> Void
+    ) {
         let account = groups[slot].account
         let hasPlace = shard.tenancy.admitsPlace(
             own: lookups.values.count { $0.account == account },
@@ -160,7 +235,8 @@ package final class JobStore {
         )
         guard hasPlace else { return completion(nil) }
         let token = shard.token()
-        lookups[token] = Lookup(job, in: groups[slot], until: shard.now + Self.timeout, completion)
+        let deadline = shard.now + Self.timeout
+        lookups[token] = Lookup(job, goal, in: groups[slot], until: deadline, completion)
         advance(token)
         if lookups[token] != nil { sweepSoon() }
     }
@@ -182,30 +258,57 @@ package final class JobStore {
         guard let slot = groups.slotOfGroup[lookup.group], groups[slot].raft != nil else {
             return finish(token, nil)
         }
-        let walk = SubjectWalk(literal: lookup.job.indexName)
-        var search =
-            lookup.search.take() ?? MessageSearch(.all, walks: [walk], in: .zero..<Sequence(.max))
-        let steps = groups.withTopic(slot) { search.advance(in: $0, most: Self.searchSteps) }
-        shard.work.charge(steps: steps)
-        guard search.isDone else {
-            lookup.search = search
-            let read = search.pendingRead
-            read?.onEnd = { [unowned self, weak read] in
-                if read?.answer != nil { advance(token) }
-            }
-            return
-        }
-        var found = Found()
-        while let sequence = search.popFirst() {
+        guard lookup.goal != .end else { return findTrace(lookup, Found(), token, slot) }
+        guard search(lookup, token, slot) else { return }
+        let sequences = lookup.sequences.sorted()
+        lookup.sequences = []
+        lookup.searchEnd = .zero
+        var dead: [Sequence] = []
+        var others: [Sequence] = []
+        for sequence in sequences {
             // A job that has moved during the search has a new sequence.
             guard !groups.withTopic(slot, { $0.isRemoved(sequence) }) else { return sweepSoon() }
-            found.sequences.append(sequence)
+            let isDead = groups.withTopic(slot) { $0.forms.dead.contains(sequence) }
+            if isDead { dead.append(sequence) } else { others.append(sequence) }
         }
-        if found.sequences.isEmpty { findTrace(lookup, token, slot) } else { finish(token, found) }
+        let found = Found(sequences: dead + others)
+        guard others.isEmpty, lookup.goal == .jobs else { return finish(token, found) }
+        findTrace(lookup, found, token, slot)
     }
 
-    /// Reads the window as of the moment at which the search has found no job.
-    private func findTrace(_ lookup: Lookup, _ token: UInt64, _ slot: GroupSlot) {
+    /// Continues to collect the messages under the names of a job, and returns whether it has all.
+    ///
+    /// A move can take the job to the name that was searched first. A search during which the topic
+    /// has grown is therefore followed by one of the new messages.
+    private func search(_ lookup: Lookup, _ token: UInt64, _ slot: GroupSlot) -> Bool {
+        let job = lookup.job
+        let end = groups.withTopic(slot) { $0.appliedNextSequence }
+        func begin() -> MessageSearch {
+            let names =
+                lookup.goal == .results ? [job.resultName] : [job.indexName, job.deadIndexName]
+            let range = lookup.searchEnd..<Sequence(.max)
+            lookup.searchEnd = end
+            return MessageSearch(.all, walks: names.map { SubjectWalk(literal: $0) }, in: range)
+        }
+        repeat {
+            var search = lookup.search.take() ?? begin()
+            let steps = groups.withTopic(slot) { search.advance(in: $0, most: Self.searchSteps) }
+            shard.work.charge(steps: steps)
+            guard search.isDone else {
+                lookup.search = search
+                let read = search.pendingRead
+                read?.onEnd = { [unowned self, weak read] in
+                    if read?.answer != nil { advance(token) }
+                }
+                return false
+            }
+            while let sequence = search.popFirst() { lookup.sequences.insert(sequence) }
+        } while lookup.searchEnd < end
+        return true
+    }
+
+    /// Reads the window as of the moment at which the search has found no unfinished job.
+    private func findTrace(_ lookup: Lookup, _ found: Found, _ token: UInt64, _ slot: GroupSlot) {
         // An idle topic frees its IDs late.
         let now = shard.clock.estimate.rawValue
         let windowStart = Timestamp(now - min(now, groups[slot].configuration.dedupWindow))
@@ -219,10 +322,15 @@ package final class JobStore {
             lookup.isReadingIDs = false
             guard let records else { return }  // The next sweep starts again.
             let traces = zip(Self.events, records).compactMap { event, record in
-                record.map { Trace(outcome: event, time: $0.time) }
+                record.map { Trace(outcome: event, time: $0.time, sequence: $0.sequence) }
             }
-            let newest = (traces + inMemory).filter { $0.time >= start }.max { $0.time < $1.time }
-            finish(token, Found(trace: newest))
+            let events = (traces + inMemory).filter { $0.time >= start }
+            var newest = events.filter { lookup.goal == .jobs || $0.outcome != nil }
+                .max { $0.time < $1.time }
+            if let end = newest, end.outcome != nil {
+                newest?.created = events.first { $0.outcome == nil && $0.time < end.time }?.time
+            }
+            finish(token, Found(sequences: found.sequences, trace: newest))
         }
     }
 

@@ -106,8 +106,8 @@ package final class CommitQueue: TopicComponent {
         var waiter = CommitWaiter(fence: fence, answer: .outcomes(outcomes.runs, target))
         if fence == CommitWaiter.open, groups.withTopic(slot, { $0.isBuilderEmpty }) {
             waiter.fence = groups[slot].lastEntry.index
-            // A failed condition is a read, and a deposed leader would give a stale answer.
-            if groups[slot].members.count > 1, outcomes.hasConflict {
+            // A deposed leader would give a stale answer.
+            if groups[slot].members.count > 1, outcomes.isRead {
                 waiter.round = rounds[slot].started + 1
                 rounds[slot].needed = max(rounds[slot].needed, waiter.round)
             }
@@ -115,7 +115,7 @@ package final class CommitQueue: TopicComponent {
         waiters[slot].append(waiter)
     }
 
-    /// Starts the next round for the failed conditions that no new entry confirms (Raft §8).
+    /// Starts the next round for the reads that no new entry confirms (Raft §8).
     func confirmLeadership(_ slot: GroupSlot) {
         let current = rounds[slot]
         guard current.needed > current.started, current.started == current.confirmed else { return }

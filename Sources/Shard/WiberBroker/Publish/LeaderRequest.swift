@@ -4,8 +4,16 @@ package import WiberBase
 ///
 /// In an outbox and between nodes, a request has the encoding of a `MessageBody`. Its reply subject
 /// takes the place of the ID, ``deniedPatterns`` that of the headers, and ``fence`` that of the
-/// internal ID. Only this type knows that.
+/// internal ID. The ``role`` uses the event time and the TTL. Only this type knows that.
 package struct LeaderRequest {
+    /// The meaning that only a node can give to a request for a queue's jobs (decision 147).
+    package enum Role {
+        /// The request is a client's pull.
+        case pull(PullOrigin)
+        /// The payload names jobs that have not reached their workers.
+        case undelivered
+    }
+
     package let subject: UnsafeRawBufferPointer
     package let reply: UnsafeRawBufferPointer?
     package let payload: UnsafeRawBufferPointer
@@ -16,6 +24,8 @@ package struct LeaderRequest {
     package let deniedPatterns: UnsafeRawBufferPointer?
     /// The encoded ``Fence`` of a request that this node makes under a lease.
     package var fence: UnsafeRawBufferPointer?
+    /// `nil` unless the request is for the jobs of a queue.
+    package var role: Role?
 
     /// Creates the request that a message makes, without the message's headers.
     package init(_ message: NATSPublish, deniedPatterns: UnsafeRawBufferPointer? = nil) {
@@ -31,6 +41,10 @@ package struct LeaderRequest {
         self.subject = subject
         (reply, payload, deniedPatterns) = (body.id, body.payload, body.headers)
         fence = body.internalID
+        let channel = body.timeToLive.map { ChannelID(rawValue: $0) }
+        role =
+            body.eventTime.map { .pull(PullOrigin(channel: channel, user: $0.rawValue)) }
+            ?? channel.map { _ in .undelivered }
     }
 
     /// The request as the client has published it, without headers.
@@ -43,6 +57,13 @@ package struct LeaderRequest {
         var body = MessageBody(payload: payload)
         (body.subject, body.id, body.headers) = (subject, reply, deniedPatterns)
         body.internalID = fence
+        switch role {
+        case .pull(let origin):
+            body.eventTime = Timestamp(origin.user)
+            body.timeToLive = origin.channel?.rawValue
+        case .undelivered: body.timeToLive = 0
+        case nil: break
+        }
         return body
     }
 }

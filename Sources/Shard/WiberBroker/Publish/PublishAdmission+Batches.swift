@@ -45,6 +45,7 @@ extension PublishAdmission {
             guard let result = single.runs.first, [.stored, .duplicate].contains(result.outcome)
             else { break }
             if result.outcome == .stored { last = result.first }
+            if single.isRead { outcomes.isRead = true }
             count += 1
         }
         guard count > 0 else { return outcomes.append(single) }
@@ -123,6 +124,7 @@ extension PublishAdmission {
         _ context: inout Context
     ) throws(PublishRefusal) -> [Resolved] {
         var resolved: [Resolved] = []
+        var jobs: Set<JobIdentity> = []
         defer { rewriter.batch = [:] }
         for (publish, key) in zip(run.publishes, run.keys) {
             try checkSize(of: publish, context)
@@ -130,7 +132,12 @@ extension PublishAdmission {
             try rewrite.apply(to: publish.body) { rewritten throws(PublishRefusal) in
                 var body = rewritten
                 let start = bytes.count
-                let conditions = try resolve(&body, PublishOptions(body.headers), rewrite, &context)
+                var conditions = try resolve(&body, PublishOptions(body.headers), rewrite, &context)
+                if let job = context.rules.dedup.jobs?.identity(of: body),
+                    !jobs.insert(job).inserted
+                {
+                    conditions.unfinishedJob = .zero  // The batch has two jobs with one ID.
+                }
                 let subject = rewriter.subject(of: body, context.slot)
                 try checkOrder(conditions, subject, after: resolved.count, context.slot)
                 body.encode(into: &bytes)

@@ -85,7 +85,7 @@ final class PublishAdmission: TopicComponent {
         self.reclaim = reclaim
         lastIDs = LastIDLoader(lower, commits)
         rewriter = PublishRewriter(lower, consumerLog)
-        subjects = PublishSubjects(lower, rewriter.mapper)
+        subjects = PublishSubjects(lower, rewriter.mapper, rewriter.unfinishedJobs)
         republisher = Republisher(lower)
         fences = FenceTable(shard)
     }
@@ -310,8 +310,7 @@ final class PublishAdmission: TopicComponent {
             body.timeToLive = try context.rules.timeToLive(options, in: headers)
         }
         if let timer = rewrite?.timer { body.timer = timer }
-        conditions.replaced = rewrite?.replaced
-        conditions.isStale = rewrite?.isStale == true
+        rewrite?.apply(to: &conditions)
         if options.hasWiberHeader {
             try PriorityHeader.check(in: headers)
             body.eventTime = try applyTimeHeaders(options, headers, &context)

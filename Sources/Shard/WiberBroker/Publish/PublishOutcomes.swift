@@ -12,15 +12,14 @@ struct PublishOutcomes {
     var runs: [ForwardRun] = []
     /// The entry that must be committed before the reply, or `nil` if every publish is refused.
     private(set) var fence: LogIndex?
+    /// Whether an outcome describes the topic's present state, which only its true leader knows.
+    var isRead = false
 
     /// The first sequence, if all publishes were stored and need no more than their sequences.
     var storedFrom: Sequence? {
         guard runs.count == 1, runs[0].isPlainlyStored else { return nil }
         return runs[0].first
     }
-
-    /// Whether any publish has failed a condition.
-    var hasConflict: Bool { runs.contains { $0.outcome == .conflict || $0.outcome == .idConflict } }
 
     /// Records a stored publish; `value` is that of its counter or batch, if any.
     mutating func recordStored(_ sequence: Sequence, wantsStamp: Bool, value: String = "") {
@@ -41,6 +40,7 @@ struct PublishOutcomes {
         var index = index
         if Mutant.duplicateBeforeCommit.isOn { index = .zero }
         fence = max(fence ?? .zero, index)
+        if index == CommitWaiter.open { isRead = true }
         let stamp = wantsStamp ? LogicalTime.zero : nil
         runs.append(ForwardRun(first: sequence, count: 1, outcome: .duplicate, stamp: stamp))
     }
@@ -48,6 +48,9 @@ struct PublishOutcomes {
     /// Records a failed condition, which holds only if everything admitted so far is committed.
     mutating func recordConflict(_ refusal: PublishRefusal, last: Sequence) {
         fence = CommitWaiter.open
+        if [.conflict, .idConflict].contains(refusal.outcome) || refusal.error == .atomicDuplicate {
+            isRead = true
+        }
         record(refusal, first: last)
     }
 
@@ -62,12 +65,14 @@ struct PublishOutcomes {
     /// Records the outcomes of `other`.
     mutating func append(_ other: PublishOutcomes) {
         runs += other.runs
+        isRead = isRead || other.isRead
         fence = other.fence.map { max($0, fence ?? .zero) } ?? fence
     }
 
     mutating func removeAll() {
         runs.removeAll(keepingCapacity: true)
         fence = nil
+        isRead = false
     }
 }
 

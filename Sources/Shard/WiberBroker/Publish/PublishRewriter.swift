@@ -17,6 +17,7 @@ final class PublishRewriter {
     private let consumerLog: ConsumerLog
     let mapper: SubjectMapper
     let recent: RecentMessages
+    let unfinishedJobs: UnfinishedJobs
 
     /// The last message of each subject in the atomic batch that is being checked.
     var batch: [[UInt8]: OwnedBody] = [:]
@@ -28,6 +29,7 @@ final class PublishRewriter {
         reports = lower.cluster.reports
         mapper = SubjectMapper(groups)
         recent = RecentMessages(lower)
+        unfinishedJobs = UnfinishedJobs(lower, consumerLog)
     }
 
     /// Starts to load the earlier message that a publish needs, and returns whether it is there.
@@ -75,13 +77,15 @@ final class PublishRewriter {
                 publish.body,
                 consumers: consumerLog.consumers(slot)
             )
+            try DeadlineHeaders.resolve(of: publish.body, now: context.now, in: &rewrite)
         }
         var next: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }
         try rules.addID(
-            of: publish.body,
+            of: publish,
             at: Sequence(next.rawValue &+ UInt64(count)),
             to: &rewrite
         )
+        rewrite.holder = unfinishedJobs.holder(of: publish, rules.reader, slot)
         return rewrite
     }
 
@@ -206,7 +210,7 @@ final class PublishRewriter {
         var rewrite = Rewrite()
         if options.has(.schedule) {
             guard topic.stream.allowsSchedules else { throw PublishRefusal(.schedulesDisabled) }
-            let schedule = try Schedule(body.headers, zones: shard.configuration.utcOffset)
+            let schedule = try Schedule(body.headers, zones: shard.configuration.timeZones.offset)
             shard.work.charge(steps: schedule.repeats ? 256 : 16)
             guard let first = schedule.run(after: now, start: now) else {
                 throw PublishRefusal(.schedulePatternInvalid)

@@ -9,11 +9,13 @@ struct PublishSubjects {
     private let groups: GroupTable
     private let topics: TopicWriter
     private let mapper: SubjectMapper
+    private let jobs: UnfinishedJobs
 
-    init(_ lower: BrokerDependencies, _ mapper: SubjectMapper) {
+    init(_ lower: BrokerDependencies, _ mapper: SubjectMapper, _ jobs: UnfinishedJobs) {
         groups = lower.replicas.groups
         topics = lower.topics
         self.mapper = mapper
+        self.jobs = jobs
     }
 
     /// Returns whether the topic's next run waits for a read of the index files.
@@ -29,17 +31,17 @@ struct PublishSubjects {
         return true
     }
 
-    /// Loads the subjects of a run, except for those inside its batch envelopes.
+    /// Loads the subjects and the job IDs of a run, except for those inside its batch envelopes.
     func load(
         _ run: PublishRun,
         _ rules: PublishRules,
         for purpose: SubjectLoader.Purpose,
         _ slot: GroupSlot
     ) -> Bool {
+        var isLoaded = rules.dedup.jobs.map { jobs.load(run, $0, for: purpose, slot) } ?? true
         guard rules.subjectNeed != nil || run.needsIndex, let loader = loader(slot) else {
-            return true
+            return isLoaded
         }
-        var isLoaded = true
         for publish in run.publishes where !publish.body.isBatch && !publish.isMalformed {
             func load(as subject: UnsafeRawBufferPointer?) -> Bool {
                 topics.update(slot) {

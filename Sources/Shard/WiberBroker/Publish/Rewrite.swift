@@ -14,6 +14,19 @@ struct Rewrite {
     var value = ""
     /// The message with the counter's old value.
     var superseded = Sequence.zero
+    /// The state of the ID of a new job.
+    var holder = UnfinishedJobs.Holder.free
+
+    /// Adds the conditions that the changes bring with them.
+    func apply(to conditions: inout PublishConditions) {
+        conditions.replaced = replaced
+        conditions.isStale = isStale
+        switch holder {
+        case .free: break
+        case .job(let sequence): conditions.unfinishedJob = sequence
+        case .unknown: conditions.refusal = .subjectsUnknown
+        }
+    }
 
     /// Returns the options that apply when the changed message is stored.
     func options(of changed: MessageBody, given original: PublishOptions) -> PublishOptions {

@@ -51,6 +51,7 @@ extension JobForm {
     var protectionText: String {
         switch self {
         case .schedule: "This message is a schedule. Delete it with `wiber schedule rm`."
+        case .result: "This message is the result of a job. Delete it with `wiber job erase`."
         case .delayed, .dead:
             "This message is a \(self == .dead ? "dead" : "delayed") job. Use `wiber job cancel`"
                 + " or `wiber job erase`."

@@ -72,14 +72,20 @@ package final class NamedSchedules: TopicComponent {
     /// The latest time since the last replanning, in seconds, of each topic that is far ahead.
     private var replannedAt: [GroupSlot: Int] = [:]
     private var missedCount: UInt64 = 0
+    private var skippedCount: UInt64 = 0
 
-    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ admission: PublishAdmission) {
+    init(
+        _ lower: BrokerDependencies,
+        _ consumerLog: ConsumerLog,
+        _ admission: PublishAdmission,
+        _ retention: Retention
+    ) {
         shard = lower.shard
         groups = lower.replicas.groups
         topics = lower.topics
         self.consumerLog = consumerLog
         self.admission = admission
-        writer = ScheduleWriter(lower, consumerLog, admission)
+        writer = ScheduleWriter(lower, consumerLog, admission, retention)
     }
 
     // MARK: Running
@@ -104,6 +110,7 @@ package final class NamedSchedules: TopicComponent {
     ) -> ScheduleWriter.Stored? {
         guard let new = writer.fire(old, at: now, slot) else { return nil }
         missedCount &+= new.info.missedRuns &- old.info.missedRuns
+        skippedCount &+= new.info.skippedRuns &- old.info.skippedRuns
         sessions[slot]?.sequences[ByteString(new.info.name)] = new.sequence
         return new
     }
@@ -138,7 +145,10 @@ package final class NamedSchedules: TopicComponent {
             guard writer.mayWrite(slot), let old = writer.load(sequence, slot) else { return false }
             var info = old.info
             // A schedule with invalid times is paused when its timer fires.
-            if let times = try? Timetable(info.settings, zones: shard.configuration.utcOffset) {
+            if let times = try? Timetable(
+                info.settings,
+                zones: shard.configuration.timeZones.offset
+            ) {
                 info.replan(times, at: shard.clock.estimate)
             }
             if info != old.info {
@@ -329,6 +339,7 @@ package final class NamedSchedules: TopicComponent {
             if settings.cron != new.settings.cron || settings.zone != new.settings.zone {
                 new.nextRun = nil
             }
+            if settings.zone != new.settings.zone { new.lastOffset = nil }
             new.settings = settings
         case .pause where old != nil:
             new.isPaused = true
@@ -365,7 +376,12 @@ package final class NamedSchedules: TopicComponent {
                 "wiber_schedule_runs_missed_total",
                 "Runs of named schedules that this node has counted as missed.",
                 missedCount
-            )
+            ),
+            .counter(
+                "wiber_schedule_runs_skipped_total",
+                "Runs of named schedules that this node has skipped because they would overlap.",
+                skippedCount
+            ),
         ]
     }
 }

@@ -16,9 +16,14 @@ extension ScheduleInfo {
         var from = now.wholeSeconds
         // A clock that was set back must not repeat a run.
         if let last = lastRun?.wholeSeconds, last <= from + Self.clockStepMax {
-            from = max(from, last)
+            from = max(from, times.end(ofRun: last, plannedWith: lastOffset))
         }
-        nextRun = isPaused ? nil : times.next(after: from).map(Timestamp.init(wholeSeconds:))
+        plan(isPaused ? nil : times.next(after: from), times)
+    }
+
+    private mutating func plan(_ time: Int?, _ times: Timetable) {
+        nextRun = time.map(Timestamp.init(wholeSeconds:))
+        nextOffset = time.flatMap(times.zoneOffset)
     }
 
     /// Plans the next run again if a clock that was far ahead has skipped earlier times.
@@ -33,24 +38,38 @@ extension ScheduleInfo {
     }
 
     /// Passes all due times, and returns the last one if it runs; the others count as missed.
+    ///
+    /// If it `wouldOverlap`, the last time counts as skipped.
     mutating func takeRun(
         _ times: Timetable,
         at now: Timestamp,
+        wouldOverlap: Bool = false,
         mayRun: (Timestamp) -> Bool
     ) -> Timestamp? {
         guard let first = nextRun, first <= now else { return nil }
-        let (last, earlier) = times.overdue(from: first.wholeSeconds, through: now.wholeSeconds)
+        let (last, earlier) = times.overdue(
+            from: first.wholeSeconds,
+            plannedWith: nextOffset,
+            through: now.wholeSeconds
+        )
         let time = Timestamp(wholeSeconds: last)
+        let offset = earlier == 0 ? nextOffset : times.zoneOffset(at: last)
         let isLate = settings.missed == "skip" && now.wholeSeconds - last > Self.latenessMax
-        let runs = !isLate && mayRun(time)
-        var missed = UInt64(earlier + (runs ? 0 : 1))
-        if Mutant.scheduleRunSkipped.isOn { missed = 0 }
+        let runs = !wouldOverlap && !isLate && mayRun(time)
+        if wouldOverlap {
+            skippedRuns &+= 1
+            lastSkipped = time
+        }
+        var missed = UInt64(earlier + (runs || wouldOverlap ? 0 : 1))
+        if JobMutant.scheduleRunSkipped.isOn { missed = 0 }
         missedRuns &+= missed
         if missed > 0 { lastMissed = now }
-        nextRun = times.next(after: now.wholeSeconds).map(Timestamp.init(wholeSeconds:))
-        if Mutant.scheduleRunRepeated.isOn, runs, lastRun != time { nextRun = time }
+        let end = max(now.wholeSeconds, times.end(ofRun: last, plannedWith: offset))
+        plan(times.next(after: end), times)
+        if JobMutant.scheduleRunRepeated.isOn, runs, lastRun != time { nextRun = time }
         guard runs else { return nil }
         lastRun = time
+        lastOffset = offset
         return time
     }
 }

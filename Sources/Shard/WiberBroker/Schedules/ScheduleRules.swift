@@ -27,7 +27,10 @@ package struct ScheduleRules {
         guard ["", "skip"].contains(settings.missed) else {
             throw .schedule("Invalid rule for missed runs: use `once` or `skip`.")
         }
-        let times = try Timetable(settings, zones: shard.configuration.utcOffset)
+        guard ["", "skip"].contains(settings.overlap) else {
+            throw .schedule("Invalid rule for overlapping runs: use `allow` or `skip`.")
+        }
+        let times = try Timetable(settings, zones: shard.configuration.timeZones.offset)
         shard.work.charge(steps: 256)
         guard times.next(after: shard.clock.estimate.wholeSeconds) != nil else {
             throw .schedule("The cron expression matches no date. Check its day and its month.")

@@ -20,8 +20,15 @@ struct ScheduleWriter {
     private let clocks: TopicClocks
     private let consumerLog: ConsumerLog
     private let admission: PublishAdmission
+    private let retention: Retention
 
-    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ admission: PublishAdmission) {
+    init(
+        _ lower: BrokerDependencies,
+        _ consumerLog: ConsumerLog,
+        _ admission: PublishAdmission,
+        _ retention: Retention
+    ) {
+        self.retention = retention
         shard = lower.shard
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
@@ -60,6 +67,21 @@ struct ScheduleWriter {
         return false
     }
 
+    /// Returns whether a schedule has a run that is neither done, canceled nor dead.
+    ///
+    /// The index includes the open chunk, so the answer holds for the next message in the log. It is
+    /// `nil` if the caller must wait.
+    private func hasUnfinishedRun(_ name: String, _ slot: GroupSlot) -> Bool? {
+        // A new leader would bring back a run whose removal is only queued.
+        retention.logRemovals(slot)
+        let list = ScheduledRun.listName(of: name.utf8)
+        guard mayWrite(slot), groups.withTopic(slot, { $0.removalQueueCount }) == 0,
+            !admission.awaitsIndex(slot),
+            list.withUnsafeBytes({ admission.subjects.load($0, .newest, slot) })
+        else { return nil }
+        return (try? admission.rewriter.newest(of: list, slot)).map { $0 > .zero }
+    }
+
     // MARK: Writing
 
     /// Returns whether a schedule can be written now.
@@ -69,13 +91,16 @@ struct ScheduleWriter {
             && !shard.clock.refusesPublishes(as: shard.selfID)
     }
 
-    /// Stores the due run of a schedule, and returns the schedule's new message.
+    /// Stores the due run of a schedule, and returns its new message, or `nil` to wait.
     ///
     /// - Precondition: ``mayWrite(_:)``.
     func fire(_ old: Stored, at now: Timestamp, _ slot: GroupSlot) -> Stored? {
         var info = old.info
+        // A node that lacks the zone keeps the offset with which another one has planned.
+        let planned = info.nextOffset.flatMap { $0.magnitude <= 86_400 ? $0 : nil }
+        let zones = shard.configuration.timeZones
         guard ScheduleRequest.isValid(name: info.name),
-            let times = try? Timetable(info.settings, zones: shard.configuration.utcOffset)
+            let times = try? Timetable(info.settings, zones: { zones.offset($0, $1) ?? planned })
         else {
             // An imported schedule has passed no checks. An attempt to resume it gives the reason.
             info.isPaused = true
@@ -85,8 +110,12 @@ struct ScheduleWriter {
             return store(info, replacing: old, slot)
         }
         let settings = info.settings
+        guard
+            let wouldOverlap = settings.overlap == "skip"
+                ? hasUnfinishedRun(info.name, slot) : false
+        else { return nil }
         let covered = ScheduleMark.time(in: consumerLog.appendedPositions(slot))
-        let run = info.takeRun(times, at: now) { time in
+        let run = info.takeRun(times, at: now, wouldOverlap: wouldOverlap) { time in
             time > covered && (try? rules(slot).checkMessage(settings)) != nil
                 && hasSpace(for: settings, slot)
         }
@@ -127,8 +156,8 @@ struct ScheduleWriter {
 
     private func message(of info: ScheduleInfo, run: Timestamp) -> Rewrite {
         let fields: [(Header, String)] = [
-            (.jobID, "@\(info.name)-\(run.wholeSeconds)"), (.jobSchedule, info.name),
-            (.due, run.rfc3339),
+            (.jobID, ScheduledRun.id(schedule: info.name, time: run.wholeSeconds)),
+            (.jobSchedule, info.name), (.due, run.rfc3339),
         ]
         return Rewrite(
             subject: Array(info.settings.subject.utf8),

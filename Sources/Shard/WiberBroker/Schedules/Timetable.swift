@@ -17,7 +17,18 @@ struct Timetable {
     private static let day = 86_400
     private static let textLengthMax = 256
 
+    /// The name and the values of each cron field after the second.
+    private static let fieldRules = [
+        ("minute", "0 to 59"), ("hour", "0 to 23"), ("day", "1 to 31, or `L` for the last day"),
+        ("month", "1 to 12, or `jan` to `dec`"),
+        (
+            "weekday",
+            "0 to 7, `sun` to `sat`, `1#2` for the second Monday, or `5L` for the last Friday"
+        ),
+    ]
+
     private let pattern: Pattern
+    private let hasZone: Bool
     private let offset: (Int) -> Int
 
     init(_ settings: ScheduleRequest, zones: @escaping Schedule.Zones) throws(APIError) {
@@ -25,33 +36,74 @@ struct Timetable {
         guard zone.isEmpty || zones(zone, 0) != nil else {
             throw .schedule("Unknown time zone: use an IANA name such as Europe/Berlin.")
         }
-        guard let pattern = Self.pattern(settings.cron) else {
-            throw .schedule(
-                "Invalid cron expression: use five fields (minute, hour, day, month, weekday) such"
-                    + " as `0 3 * * *`, a word such as `@daily`, or whole seconds up to a year"
-                    + " such as `@every 90s`."
-            )
-        }
+        let pattern = try Self.pattern(settings.cron)
         if case .every = pattern, !zone.isEmpty {
             throw .schedule("`@every` has no time zone. Remove the zone, or use five fields.")
         }
         self.pattern = pattern
+        hasZone = !zone.isEmpty
         offset = { zone.isEmpty ? 0 : zones(zone, $0) ?? 0 }
     }
 
-    private static func pattern(_ text: String) -> Pattern? {
-        guard text.utf8.count <= textLengthMax else { return nil }
-        if text.utf8.starts(with: "@every ".utf8) {
-            guard let span = DurationText.parse(text.utf8.dropFirst(7))?.nanoseconds,
+    private static func pattern(_ text: String) throws(APIError) -> Pattern {
+        guard text.utf8.count <= textLengthMax else {
+            throw invalid("it has more than \(textLengthMax) bytes. Use ranges or steps")
+        }
+        if text.utf8.starts(with: "@every".utf8) {
+            guard text.utf8.starts(with: "@every ".utf8),
+                let span = DurationText.parse(text.utf8.dropFirst(7))?.nanoseconds,
                 span % 1_000_000_000 == 0, case let seconds = Int(span / 1_000_000_000),
                 (1...366 * day).contains(seconds)
-            else { return nil }
+            else { throw invalid("`@every` needs whole seconds up to a year, as in `@every 90s`") }
             return .every(seconds)
         }
-        let fields = (Schedule.shorthands.first { $0.0 == text }?.1 ?? "0 " + text).utf8
-        guard let cron = Cron(fields, lastWeekday: 7) else { return nil }
+        let shorthand = Schedule.shorthands.first { $0.0 == text }?.1
+        guard shorthand != nil || text.utf8.first != UInt8(ascii: "@") else {
+            throw invalid(
+                "the word is unknown. Use `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`,"
+                    + " or `@every` with a duration"
+            )
+        }
+        let fields = (shorthand ?? "0 " + text).utf8
+        let cron: Cron
+        do { cron = try Cron(fields, .extended) } catch { throw invalid(describe(error)) }
         let hasWildcard = fields.split(separator: 32)[2].contains { "*?".utf8.contains($0) }
         return hasWildcard ? .anyHour(cron) : .fixedHour(cron)
+    }
+
+    /// Describes a problem without the field for the second, which the user has not written.
+    private static func describe(_ problem: Cron.Problem) -> String {
+        switch problem {
+        case .fieldCount(let count):
+            return "it needs 5 fields (minute, hour, day, month, weekday) as in `0 3 * * *`,"
+                + " and has \(count - 1)"
+        case .item(let text, let field):
+            let (name, values) = fieldRules[field - 1]
+            return "the \(name) field cannot have `\(text)`. Use \(values). A field can also have"
+                + " `*`, a list, a range or a step"
+        }
+    }
+
+    private static func invalid(_ reason: String) -> APIError {
+        .schedule("Invalid cron expression: \(reason).")
+    }
+
+    /// Returns the zone's offset from UTC at a time, or `nil` without a zone.
+    func zoneOffset(at time: Int) -> Int? { hasZone ? offset(time) : nil }
+
+    /// Returns the time through which no run follows one that was planned with an offset.
+    ///
+    /// Under other rules for the zone, the same local time can come later, and must not run again.
+    /// A schedule that runs in every hour just follows the clock.
+    func end(ofRun time: Int, plannedWith planned: Int?) -> Int {
+        switch pattern {
+        case .every: return time
+        case .anyHour(let cron) where cron.hasAllHours: return time
+        case .anyHour, .fixedHour:
+            // An imported schedule can have any number.
+            guard let planned, (-Self.day...Self.day).contains(planned) else { return time }
+            return time + max(0, planned - offset(time))
+        }
     }
 
     /// Returns the first run after `time`, or `nil` if there is none.
@@ -72,15 +124,20 @@ struct Timetable {
 
     /// Returns the last run from `first` through `now`, and the number of runs before it.
     ///
-    /// - Precondition: `first` is a run, and is not after `now`.
-    func overdue(from first: Int, through now: Int) -> (last: Int, earlier: Int) {
+    /// - Precondition: `first` is a run with the offset `planned`, and is not after `now`.
+    func overdue(
+        from first: Int,
+        plannedWith planned: Int? = nil,
+        through now: Int
+    ) -> (last: Int, earlier: Int) {
         if case .every(let span) = pattern {
             let count = (now - first) / span
             return (first + count * span, count)
         }
         var last = first
         for count in 0..<Self.countedMax {
-            guard let run = next(after: last), run <= now else { return (last, count) }
+            let start = count == 0 ? end(ofRun: first, plannedWith: planned) : last
+            guard let run = next(after: start), run <= now else { return (last, count) }
             last = run
         }
         return (Self.first(in: last..<now) { next(after: $0) ?? .max > now }, Self.countedMax)

@@ -1,6 +1,24 @@
 /// A cron expression with six fields: second, minute, hour, day, month and weekday (NATS ADR-51).
 struct Cron: Equatable {
+    /// The syntax of an expression.
+    enum Dialect {
+        /// Lists, ranges, steps and three-letter names, as nats-server accepts them.
+        case nats
+        /// Also 7 for Sunday, `sat-sun`, the day `L`, and the weekdays `5L` and `1#1`.
+        case extended
+    }
+
+    /// The reason why an expression is invalid.
+    enum Problem: Error, Equatable {
+        case fieldCount(Int)
+        /// An item of the field at a position, where 0 is the second.
+        case item(String, field: Int)
+    }
+
     /// The permitted values of each field, as bits.
+    ///
+    /// Bit 0 of the day is the last day of a month. Each byte of the weekday has seven weekdays:
+    /// byte 0 those of all weeks, bytes 1 to 5 the first to fifth of a month, and byte 6 the last.
     private var fields: [UInt64] = []
     /// Whether both the day and the weekday are restricted, so that either suffices.
     private let needsOneDay: Bool
@@ -10,15 +28,12 @@ struct Cron: Equatable {
     private static let weekdays = words("sun mon tue wed thu fri sat")
     private static let wildcards = words("* ? */1 ?/1")
     private static let (hour, day) = (3_600, 86_400)
-    /// The time after which the search gives up; a leap day can be eight years away.
-    private static let searchedSeconds = 9 * 366 * day
+    private static let lastWeek = 6
 
-    /// Parses lists, ranges, steps and three-letter names.
-    ///
-    /// With a `lastWeekday` of 7, that number means Sunday too, as in a crontab.
-    init?(_ text: some Collection<UInt8>, lastWeekday: Int = 6) {
+    /// Parses an expression.
+    init(_ text: some Collection<UInt8>, _ dialect: Dialect = .nats) throws(Problem) {
         let parts = text.split(separator: 32).map { Array($0) }
-        guard parts.count == Self.ranges.count else { return nil }
+        guard parts.count == Self.ranges.count else { throw .fieldCount(parts.count) }
         needsOneDay = [parts[3], parts[5]].allSatisfy { field in
             !field.split(separator: UInt8(ascii: ",")).contains {
                 Self.isWildcard($0)
@@ -26,17 +41,25 @@ struct Cron: Equatable {
         }
         for (index, part) in parts.enumerated() {
             var bits: UInt64 = 0
-            let range = index == 5 ? 0...lastWeekday : Self.ranges[index]
-            for item in part.split(separator: UInt8(ascii: ",")) {
-                guard let values = Self.values(of: item, field: index, in: range) else {
-                    return nil
+            let items = part.split(separator: UInt8(ascii: ","))
+            for item in items.isEmpty ? [part[...]] : items {
+                let special = dialect == .extended ? Self.dayInMonth(item, field: index) : nil
+                guard let more = special ?? Self.values(of: item, field: index, dialect) else {
+                    throw .item(String(decoding: item, as: UTF8.self), field: index)
                 }
-                for value in values { bits |= 1 << UInt64(index == 5 ? value % 7 : value) }
+                bits |= more
             }
-            guard bits != 0 else { return nil }
             fields.append(bits)
         }
     }
+
+    /// Whether each hour of a day matches.
+    var hasAllHours: Bool { fields[2].nonzeroBitCount == 24 }
+
+    /// The time after which a search gives up.
+    ///
+    /// A leap day can be 8 years away, and a fifth Monday in February 40 years.
+    private var searchedSeconds: Int { (fields[5] >> 40 & 0xff == 0 ? 9 : 41) * 366 * Self.day }
 
     private static func isWildcard(_ text: ArraySlice<UInt8>) -> Bool {
         wildcards.contains { $0.elementsEqual(text) }
@@ -46,32 +69,54 @@ struct Cron: Equatable {
         text.utf8.split(separator: 32).map { Array($0) }
     }
 
+    private static func split(
+        _ text: ArraySlice<UInt8>,
+        at mark: Unicode.Scalar
+    ) -> [ArraySlice<UInt8>] {
+        text.split(separator: UInt8(ascii: mark), omittingEmptySubsequences: false)
+    }
+
+    private static func number(_ text: ArraySlice<UInt8>, field: Int) -> Int? {
+        let names = field == 4 ? months : field == 5 ? weekdays : []
+        return Int(String(decoding: text, as: UTF8.self))
+            ?? names.firstIndex { $0.elementsEqual(text) { $0 == $1 | 0x20 } }
+            .map { $0 + ranges[field].lowerBound }
+    }
+
+    /// Returns the bit of `L`, `5L` or `1#1`, or `nil` for any other item.
+    private static func dayInMonth(_ item: ArraySlice<UInt8>, field: Int) -> UInt64? {
+        let isLast = item.last.map { $0 | 0x20 } == UInt8(ascii: "l")
+        guard field == 5 else { return field == 3 && isLast && item.count == 1 ? 1 : nil }
+        let parts = split(item, at: "#")
+        let ordinal = parts.count == 2 ? number(parts[1], field: 0) : nil
+        guard let week = isLast ? lastWeek : ordinal, isLast || (1...5).contains(week),
+            let weekday = number(isLast ? item.dropLast() : parts[0], field: field),
+            (0...7).contains(weekday)
+        else { return nil }
+        return 1 << UInt64(8 * week + weekday % 7)
+    }
+
+    /// Returns the bits of a value, a range or a step.
     private static func values(
         of item: ArraySlice<UInt8>,
         field: Int,
-        in range: ClosedRange<Int>
-    ) -> StrideThrough<Int>? {
-        func split(_ text: ArraySlice<UInt8>, at mark: Unicode.Scalar) -> [ArraySlice<UInt8>] {
-            text.split(separator: UInt8(ascii: mark), omittingEmptySubsequences: false)
-        }
-        func number(_ text: ArraySlice<UInt8>) -> Int? {
-            let names = field == 4 ? months : field == 5 ? weekdays : []
-            return Int(String(decoding: text, as: UTF8.self))
-                ?? names.firstIndex { $0.elementsEqual(text) { $0 == $1 | 0x20 } }
-                .map { $0 + range.lowerBound }
-        }
+        _ dialect: Dialect
+    ) -> UInt64? {
+        let wraps = field == 5 && dialect == .extended
+        let range = wraps ? 0...7 : ranges[field]
         let parts = split(item, at: "/")
         let ends = split(parts[0], at: "-")
         let isAll = isWildcard(parts[0])
         guard parts.count <= 2, ends.count <= 2,
             let step = parts.count == 2 ? Int(String(decoding: parts[1], as: UTF8.self)) : 1,
-            let first = isAll ? range.lowerBound : number(ends[0])
+            let first = isAll ? range.lowerBound : number(ends[0], field: field)
         else { return nil }
-        let isOpen = isAll || parts.count == 2
-        guard let last = ends.count == 2 ? number(ends[1]) : isOpen ? range.upperBound : first,
-            step > 0, range.contains(first), range.contains(last), first <= last
+        let implied = isAll || parts.count == 2 ? range.upperBound : first
+        guard let last = ends.count == 2 ? number(ends[1], field: field) : implied,
+            step > 0, range.contains(first), range.contains(last), first <= last || wraps
         else { return nil }
-        return stride(from: first, through: last, by: min(step, 64))
+        return stride(from: first, through: last < first ? last + 7 : last, by: min(step, 64))
+            .reduce(0) { $0 | 1 << UInt64(wraps ? $1 % 7 : $1) }
     }
 
     /// Returns the first matching Unix time after `time`, in seconds, or `nil` if there is none.
@@ -82,7 +127,7 @@ struct Cron: Equatable {
     /// `offset` may be slow, so the search jumps to each field's next value.
     func next(after time: Int, offset: (Int) -> Int) -> Int? {
         var candidate = time + 1
-        while candidate - time < Self.searchedSeconds {
+        while candidate - time < searchedSeconds {
             let local = max(0, candidate + offset(candidate))
             let (days, second) = local.quotientAndRemainder(dividingBy: Self.day)
             let (hour, minute) = (second / Self.hour, second / 60 % 60)
@@ -106,13 +151,22 @@ struct Cron: Equatable {
     /// Returns the first matching day from `start` on, in days since 1970.
     private func firstDay(from start: Int) -> Int? {
         var days = start
-        while days - start <= Self.searchedSeconds / Self.day {
+        let end = start + searchedSeconds / Self.day
+        while days <= end {
             let (month, dayOfMonth) = Self.date(of: days)
-            let (isDay, isWeekday) = (has(3, dayOfMonth), has(5, (days + 4) % 7))
-            if has(4, month), needsOneDay ? isDay || isWeekday : isDay && isWeekday { return days }
+            if has(4, month), matches(days, dayOfMonth: dayOfMonth) { return days }
             days += has(4, month) ? 1 : max(1, 29 - dayOfMonth)
         }
         return nil
+    }
+
+    private func matches(_ days: Int, dayOfMonth: Int) -> Bool {
+        let weekday = (days + 4) % 7
+        let isDay = has(3, dayOfMonth) || has(3, 0) && Self.date(of: days + 1).day == 1
+        let isWeekday =
+            has(5, weekday) || has(5, 8 * ((dayOfMonth + 6) / 7) + weekday)
+            || has(5, 8 * Self.lastWeek + weekday) && Self.date(of: days + 7).day <= 7
+        return needsOneDay ? isDay || isWeekday : isDay && isWeekday
     }
 
     private func firstValue(_ field: Int, from value: Int) -> Int? {

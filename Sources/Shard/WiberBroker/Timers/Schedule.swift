@@ -67,7 +67,7 @@ struct Schedule {
             return .every(nanoseconds: span)
         }
         let expanded = shorthands.first { text.elementsEqual($0.0.utf8) }.map { Array($0.1.utf8) }
-        return Cron(expanded ?? text).map { .cron($0, zone: zone ?? "UTC") }
+        return (try? Cron(expanded ?? text)).map { .cron($0, zone: zone ?? "UTC") }
     }
 
     /// Whether the schedule stays after it has run.

@@ -204,7 +204,7 @@ package final class TimerWriter: TopicComponent {
             let outcome = mover.move(sequence, to: .ready, slot)
             if outcome == .moved { firedCount += 1 }
             return outcome != .later
-        case .dead, nil: return true  // Only an import can give it a timer.
+        case .dead, .result, nil: return true  // Only an import can give it a timer.
         }
     }
 
@@ -254,7 +254,7 @@ package final class TimerWriter: TopicComponent {
             }
             topics[slot].rearm(MessageTimer(timer.sequence, at: next))
         }
-        let schedule = try? Schedule(body.headers, zones: shard.configuration.utcOffset)
+        let schedule = try? Schedule(body.headers, zones: shard.configuration.timeZones.offset)
         let before = Timestamp(timer.time.rawValue - min(timer.time.rawValue, 1))
         let run = schedule?.run(
             after: max(before, groups[slot].topic.deadlines.epoch.start),

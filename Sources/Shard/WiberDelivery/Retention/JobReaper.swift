@@ -4,13 +4,14 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Replaces the jobs that a queue's consumer has finished with their remnants (decision 125).
+/// Replaces the jobs that a queue's consumer has finished with remnants or results (decision 125).
 ///
 /// The consumer knows only sequences, so each job is read again for its identity.
 final class JobReaper {
     private struct Entry: Comparable {
         let sequence: Sequence
         let outcome: JobOutcome
+        let attempts: UInt32
 
         static func < (left: Self, right: Self) -> Bool { left.sequence < right.sequence }
     }
@@ -21,6 +22,7 @@ final class JobReaper {
     private let groups: GroupTable
     private let slot: GroupSlot
     private let reader: JobReader
+    let notes: JobNotes
     private var unread = Heap<Entry>()
     private var unlogged: [EndedJob] = []
 
@@ -32,12 +34,13 @@ final class JobReaper {
         self.groups = groups
         self.slot = slot
         self.reader = reader
+        notes = JobNotes(context, groups[slot].account)
     }
 
     var isIdle: Bool { unread.isEmpty && unlogged.isEmpty }
 
-    func add(_ sequence: Sequence, _ outcome: JobOutcome) {
-        unread.insert(Entry(sequence: sequence, outcome: outcome))
+    func add(_ sequence: Sequence, _ outcome: JobOutcome, attempts: UInt32) {
+        unread.insert(Entry(sequence: sequence, outcome: outcome, attempts: attempts))
     }
 
     /// Logs the ends of all jobs, or returns `false` and wakes `owner` later.
@@ -47,6 +50,7 @@ final class JobReaper {
             let jobs = unlogged
             unlogged = []
             let count = context.lower.broker.jobs.store.remove(jobs, slot)
+            for job in jobs[..<count] { notes.forgetResult(of: job.sequence) }
             guard count < jobs.count else { continue }
             unlogged += jobs[count...]
             context.scheduler.wake(owner, by: context.shard.now + Self.retryPause)
@@ -70,28 +74,40 @@ final class JobReaper {
                     guard cursor != nil else { return false }
                 }
                 cursor?.move(to: entry.sequence)
-                guard cursor?.withMessage(of: slot, in: groups, { note($0, entry.outcome) }) == true
+                guard cursor?.withMessage(of: slot, in: groups, { note($0, entry) }) == true
                 else {
                     context.cache.retryLater(owner)
                     return false
                 }
+            } else {
+                notes.forgetResult(of: entry.sequence)
             }
             unread.popFirst()
         }
         return true
     }
 
-    private func note(_ message: Message, _ outcome: JobOutcome) {
+    private func note(_ message: Message, _ entry: Entry) {
+        let outcome = entry.outcome
         var digest: Digest128?
         let digester = context.shard.digester
         reader.withIndexName(of: message.body, outcome: outcome) { digest = digester($0) }
         guard let digest else {
             // An imported message has not passed the checks of a publish.
+            notes.forgetResult(of: message.sequence)
             let length = UInt32(clamping: message.length)
             return context.lower.broker.purger.remove(message.sequence, length: length, slot)
         }
-        unlogged.append(
-            EndedJob(digest, sequence: message.sequence, length: message.length, outcome: outcome)
+        var ended = EndedJob(
+            digest,
+            sequence: message.sequence,
+            length: message.length,
+            outcome: outcome
         )
+        ended.summary.attempts = UInt64(entry.attempts)
+        if outcome == .done, let result = notes.result(of: message.sequence) {
+            ended.add(result: result.value, releases: result.releases, of: message, reader)
+        }
+        unlogged.append(ended)
     }
 }

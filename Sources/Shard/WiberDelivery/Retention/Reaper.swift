@@ -56,6 +56,9 @@ final class Reaper: Job {
         owner = topic.account
     }
 
+    /// The progress reports and the unlogged results; `nil` unless the topic is a job queue.
+    var jobNotes: JobNotes? { jobs?.notes }
+
     /// Whether deliveries must wait, because the log does not take the removals.
     var isCongested: Bool { queueCount >= 2 * TopicState.removalQueueMax }
 
@@ -80,8 +83,9 @@ final class Reaper: Job {
         swap(&messages, &spare)
         consumer.takeFinished(into: &messages)
         for message in messages where mayRemove(message.sequence) {
+            jobs?.notes.forgetReport(on: message.sequence)
             if let jobs, let outcome = message.outcome {
-                jobs.add(message.sequence, outcome)
+                jobs.add(message.sequence, outcome, attempts: message.attempts)
                 context.scheduler.wake(self)
             } else if message.length > 0, !checksSubjects {
                 remove(message.sequence, length: message.length)

@@ -11,12 +11,13 @@ import WiberTopic
 final class AckVerifier: Job {
     /// An acknowledgement of a sequence that may have meant another message before `reuse`.
     struct Claim {
-        let verdict: Acknowledgement
         let delivery: Delivery
-        let reply: [UInt8]?
         let reuse: Timestamp
+        /// The size of the values that `settle` keeps, in bytes.
+        let byteCount: Int
+        let settle: (_ isForeign: Bool) -> Void
 
-        fileprivate var memoryBytes: Int { 256 + (reply?.count ?? 0) + verdict.textLength }
+        fileprivate var memoryBytes: Int { 256 + byteCount }
     }
 
     private static let memoryBytesMax = 4 << 20
@@ -41,10 +42,10 @@ final class AckVerifier: Job {
     /// Passes an acknowledgement back to the consumer, at once unless that needs a read.
     func verify(_ claim: Claim) {
         if let time = consumer.progress.knownTime(of: claim.delivery.sequence) {
-            return settle(claim, isForeign: claim.delivery.time != time)
+            return claim.settle(claim.delivery.time != time)
         }
         if claims.isEmpty, let isForeign = judge(claim) {
-            return settle(claim, isForeign: isForeign)
+            return claim.settle(isForeign)
         }
         guard claims.isEmpty || memoryBytes < Self.memoryBytesMax && consumer.topic.hasMemory else {
             return
@@ -66,13 +67,9 @@ final class AckVerifier: Job {
             claims = claims.count == 1 ? [] : claims.dropFirst()
             memoryBytes -= claim.memoryBytes
             consumer.charge()
-            if let isForeign { settle(claim, isForeign: isForeign) }
+            if let isForeign { claim.settle(isForeign) }
             guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
         }
-    }
-
-    private func settle(_ claim: Claim, isForeign: Bool) {
-        consumer.apply(claim.verdict, of: claim.delivery, isForeign: isForeign, reply: claim.reply)
     }
 
     /// Returns whether the delivery was of another message, or `nil` until the message is read.
@@ -90,15 +87,5 @@ final class AckVerifier: Job {
         var isForeign: Bool?
         _ = cursor.withMessage(of: slot, in: groups) { isForeign = $0.time != claim.delivery.time }
         return isForeign
-    }
-}
-
-extension Acknowledgement {
-    fileprivate var textLength: Int {
-        switch self {
-        case .fail(_, let reason), .terminate(let reason): reason.utf8.count
-        case .next(let request): request.group.utf8.count
-        case .ack, .nak, .inProgress, .unknown: 0
-        }
     }
 }

@@ -1,6 +1,7 @@
 package import WiberBase
 import WiberCluster
 import WiberConsumer
+import WiberJetStream
 import WiberShardContext
 
 extension ConsumerRunner {
@@ -10,8 +11,22 @@ extension ConsumerRunner {
         context.scheduler.wake(self)
     }
 
+    /// Handles the deadline of a ready job, or returns `false` if the caller must move the job.
+    func expire(_ sequence: Sequence) -> Bool {
+        forgetMissedDeletions()
+        guard OverdueJobs.expire(sequence, &dispatcher, host) else { return false }
+        context.scheduler.wake(self)
+        return true
+    }
+
     /// The sequence of the oldest job that is waiting, running or retrying, or else the topic's end.
     package var oldestJob: Sequence { host.firstKept(from: .zero) }
+
+    /// Returns the progress that the present worker of a job has last reported to this leader.
+    package func report(on sequence: Sequence) -> [UInt8]? {
+        let job = progress.job(sequence)
+        return topic.reaper?.jobNotes?.report(on: sequence, delivery: job.attempts + job.releases)
+    }
 
     /// Forgets the errors of deleted jobs, which holds once the state is committed.
     package func dropUnusedErrors() {
@@ -22,22 +37,33 @@ extension ConsumerRunner {
 
     /// Replaces a worker's long error with a fixed text if the account has no disk space for it.
     func withinStorageLimit(_ verdict: Acknowledgement) -> Acknowledgement {
-        let text = "(dropped: the account is full)"
-        var isFull: Bool { context.lower.cluster.quotas.space(topic.slot)?.isFull == true }
         switch verdict {
-        case .fail(let delay, let reason) where reason.utf8.count > text.utf8.count && isFull:
-            return .fail(delay: delay, reason: text)
-        case .terminate(let reason) where reason.utf8.count > text.utf8.count && isFull:
-            return .terminate(reason: text)
-        case .ack, .nak, .fail, .inProgress, .terminate, .next, .unknown: return verdict
+        case .fail(let delay, let reason): .fail(delay: delay, reason: storable(reason))
+        case .terminate(let reason): .terminate(reason: storable(reason))
+        case .ack, .nak, .inProgress, .next, .unknown: verdict
         }
+    }
+
+    /// Does the same for the answer to a job.
+    func withinStorageLimit(_ answer: JobAnswer) -> JobAnswer {
+        switch answer {
+        case .failed(let delay, let error): .failed(delay: delay, error: storable(error))
+        case .terminate(let error): .terminate(error: storable(error))
+        case .done, .release, .extend: answer
+        }
+    }
+
+    private func storable(_ error: String) -> String {
+        let text = "(dropped: the account is full)"
+        guard error.utf8.count > text.utf8.count else { return error }
+        return context.lower.cluster.quotas.space(topic.slot)?.isFull == true ? text : error
     }
 
     /// Adds the last errors, which can quote a message and so need the permission to read it.
     func addErrors(to messages: inout [UnackedMessage]) {
         for (index, message) in messages.enumerated() {
-            messages[index].lastError =
-                progress.lastError(of: Sequence(message.sequence))?.text ?? ""
+            let error = progress.lastError(of: Sequence(message.sequence))?.text ?? ""
+            messages[index].lastError = host.isJobQueue ? JobErrorText.summary(of: error) : error
         }
     }
 }

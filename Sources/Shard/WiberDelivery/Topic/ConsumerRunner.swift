@@ -25,12 +25,14 @@ package final class ConsumerRunner: Job {
     package private(set) var isVolatile: Bool
 
     var dispatcher: Dispatcher
-    private var meter: ActivityMeter
+    var meter: ActivityMeter
     /// The number of listings that are looking up subjects.
     private var lookupCount = 0
     /// Exists from the time at which the consumer first has a dead-letter topic.
     private var courier: DeadLetterCourier?
-    private var verifier: AckVerifier?
+    var verifier: AckVerifier?
+    /// Exists from the first answer to a job.
+    var answers: JobAnswers?
     /// The memory for the settings, which changes only with an update.
     private var fixedBytes = 0
     /// The memory that is charged to the node's budget.
@@ -85,7 +87,10 @@ package final class ConsumerRunner: Job {
     package var scanPosition: Sequence? { dispatcher.scanPosition }
     var urgency: LogUrgency { dispatcher.urgency }
     var hasNewDefinition: Bool { dispatcher.hasNewDefinition }
-    var memoryBytes: Int { fixedBytes + dispatcher.memoryBytes + (verifier?.memoryBytes ?? 0) }
+    var memoryBytes: Int {
+        fixedBytes + dispatcher.memoryBytes + (verifier?.memoryBytes ?? 0)
+            + (answers?.memoryBytes ?? 0)
+    }
 
     /// Returns the consumer's settings and state, which may not be committed yet.
     package func info() -> ConsumerInfo {
@@ -202,39 +207,6 @@ package final class ConsumerRunner: Job {
         chargePulls()
         let waits = dispatcher.collectsPulls(host) || !context.scheduler.hasBudget
         if waits { context.scheduler.wake(self) } else { run() }
-    }
-
-    /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
-    package func acknowledge(_ given: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
-        let verdict = withinStorageLimit(given)
-        guard let reuse = host.reuseTime(of: delivery.sequence) else {
-            return apply(verdict, of: delivery, isForeign: false, reply: reply)
-        }
-        if verifier == nil { verifier = AckVerifier(self) }
-        verifier?.verify(.init(verdict: verdict, delivery: delivery, reply: reply, reuse: reuse))
-    }
-
-    /// Applies an acknowledgement, unless it `isForeign`, that is, of another message.
-    func apply(_ verdict: Acknowledgement, of delivery: Delivery, isForeign: Bool, reply: [UInt8]?)
-    {
-        // A NATS client would take a refusal for a confirmation, but a node's own inbox reads it.
-        let inbox = reply.flatMap { $0.withUnsafeBytes(NATSReserved.isReadByNode) ? $0 : nil }
-        if let inbox, progress.isStale(verdict, of: delivery) {
-            return context.output[topic.account].send(.staleDelivery, to: inbox)
-        }
-        context.counters.acknowledgements += 1
-        meter.note(verdict, at: context.shard.now)
-        let isKnown = !isForeign && dispatcher.acknowledge(verdict, of: delivery, host)
-        topic.reaper?.collect(from: self)
-        context.scheduler.wake(self)
-        guard let reply else { return }
-        if case .next(let request) = verdict { return pull(request, inbox: reply) }
-        if !isKnown, let inbox { context.output[topic.account].send(.staleDelivery, to: inbox) }
-        guard isKnown else { return }
-        if Mutant.ackConfirmedAtOnce.isOn { return context.output[topic.account].send(to: reply) }
-        topic.whenCommitted([self]) { [output = context.output[topic.account]] isCommitted in
-            if isCommitted { output.send(to: reply) }
-        }
     }
 
     /// Acknowledges the messages that a mirror or a source has committed.
@@ -453,6 +425,7 @@ package final class ConsumerRunner: Job {
         host.close()
         if let courier { context.scheduler.cancel(courier) }
         if let verifier { context.scheduler.cancel(verifier) }
+        if let answers { context.scheduler.cancel(answers) }
         topic.memory.update(self, from: charged, to: TopicMemory.Use())
         charged = TopicMemory.Use()
     }
@@ -477,7 +450,7 @@ package final class ConsumerRunner: Job {
         charge()
     }
 
-    private func chargePulls() { context.scheduler.charge(steps: 2 * dispatcher.takeSteps()) }
+    func chargePulls() { context.scheduler.charge(steps: 2 * dispatcher.takeSteps()) }
 
     /// Updates the memory that is charged to the node's budget.
     func charge() {

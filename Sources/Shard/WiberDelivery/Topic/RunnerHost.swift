@@ -17,6 +17,7 @@ final class RunnerHost: DispatchHost {
     private let account: AccountName
     private let name: ByteString
     private let isVolatile: Bool
+    let isJobQueue: Bool
     private let ownSubject: [UInt8]
     private let ackPrefixLength: Int
     /// `nil` until the dispatcher asks for a key.
@@ -56,6 +57,7 @@ final class RunnerHost: DispatchHost {
         account = groups[slot].account
         name = configuration.name
         isVolatile = configuration.isVolatile
+        isJobQueue = groups[slot].configuration.isJobQueue
         takesAcks = [.explicit, .all].contains(configuration.ackPolicy)
         let isRestored = groups.withSettings(slot) { $0.restoredFrom != nil && $0.fork == nil }
         isRecovered = !context.lower.cluster.meta.state.formerClusters.isEmpty || isRestored
@@ -212,6 +214,12 @@ final class RunnerHost: DispatchHost {
             && DeadLetterID.isRedrive(message.body, in: topic.name, forOtherThan: name)
     }
 
+    func isExpired(_ job: Message) -> Bool {
+        if JobMutant.expiredJobStarts.isOn { return false }
+        guard let span = topic.expirer?.expireAfter else { return false }
+        return JobDeadline.of(job, expireAfter: span).map { $0 <= time } ?? false
+    }
+
     // MARK: The clients
 
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
@@ -238,7 +246,7 @@ final class RunnerHost: DispatchHost {
             hasServedLeaf = context.output.outlet?.leadsToLeaf(subject, in: account) == true
         }
         let size = withOutgoing(message, delivery, notes: notes) { outgoing in
-            context.output.outlet?.deliver(outgoing, to: subject, in: account)
+            context.output.outlet?.deliver(outgoing, to: subject, at: notes.position, in: account)
         }
         sent = (sent.messages + 1, sent.again + (delivery.count > 1 ? 1 : 0), sent.bytes + size)
         return size
@@ -325,6 +333,10 @@ final class RunnerHost: DispatchHost {
         if let pin = notes.pin {
             headers.startLine(of: .pin)
             headers.appendDecimal(pin)
+        }
+        if let attempt = notes.attempt {
+            headers.startLine(of: .attempt)
+            headers.appendDecimal(attempt)
         }
         if sendsHeadersOnly {
             headers.startLine(of: .payloadSize)

@@ -30,7 +30,8 @@ extension TopicConsumers {
         filters?.checkConsistency()
         reaper?.interest?.checkConsistency(with: running)
 
-        let bytes = running.reduce(filters?.searchBytes ?? 0) { $0 + $1.charged.bytes }
+        let shared = (filters?.searchBytes ?? 0) + (expirer?.chargedBytes ?? 0)
+        let bytes = running.reduce(shared) { $0 + $1.charged.bytes }
         checkCount("memory of a topic's consumers", kept: memory.used, found: bytes)
         let shrunkCount = running.count { $0.charged.isShrunk }
         checkCount("shrunk backlogs", kept: memory.shrunkCount, found: shrunkCount)

@@ -45,6 +45,7 @@ package final class TopicConsumers {
     private var copies: CopySender?
     private(set) var filters: FilterIndex?
     private(set) var reaper: Reaper?
+    var expirer: JobExpirer?
     /// `nil` once all inherited consumers have started.
     private(set) var takeover: Takeover?
 

@@ -1,6 +1,7 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberConsumer
 import WiberJetStream
 import WiberJetStreamService
 import WiberShardContext
@@ -129,6 +130,9 @@ final class APIDispatcher {
         }
         let reply = isOwn ? message.reply : origin.senderReply
         return jetStream.route(message, in: origin.space.name, with: permissions) {
+            let name = client.session.identity?.user?.name ?? ""
+            return StableHash.of("\(client.space.name) \(name)".utf8)
+        } inbox: {
             reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
         } isPrivate: {
             isOwn

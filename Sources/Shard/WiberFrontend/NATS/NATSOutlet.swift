@@ -79,7 +79,15 @@ final class NATSOutlet: MessageOutlet {
         router.routeOwn(message, by: target, in: sessions.spaces[account])
     }
 
-    func deliver(_ message: NATSPublish, to target: [UInt8], in account: AccountName) {
+    func deliver(
+        _ message: NATSPublish,
+        to target: [UInt8],
+        at position: ChannelPosition?,
+        in account: AccountName
+    ) {
+        if let position, !router.staysHere(message, to: target, at: position, in: account) {
+            return
+        }
         if sender.space.name != account {
             sender.endRun()
             sender = OwnSender(router, in: sessions.spaces[account])

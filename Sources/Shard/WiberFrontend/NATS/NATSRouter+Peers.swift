@@ -213,7 +213,7 @@ extension NATSRouter {
         }
     }
 
-    private func append(
+    func append(
         _ routed: RoutedMessage,
         to peerIndex: PeerIndex,
         from sender: NATSClient?,

@@ -226,6 +226,7 @@ package final class NATSRouter {
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage, from peerIndex: PeerIndex) {
+        if let position = routed.position { return passOn(routed, at: position) }
         guard routed.isPlain || !routed.queues.isEmpty else {
             system?.receive(routed.message, in: routed.account)
             return

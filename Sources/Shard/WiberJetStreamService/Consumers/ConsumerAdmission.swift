@@ -55,7 +55,10 @@ struct ConsumerAdmission {
         isPushBound: () -> Bool
     ) throws(APIError) {
         try QueueRules(topic).check(new)
-        if let refusal = old.refusal(ofUpdateTo: new) { throw refusal }
+        var base = old
+        // JetStream fixes `max_waiting`, but a queue's consumer cannot be created again.
+        if topic.isJobQueue { base.pull.waitingMax = new.pull.waitingMax }
+        if let refusal = base.refusal(ofUpdateTo: new) { throw refusal }
         if old.push.subject != new.push.subject, isPushBound() { throw .consumerNameInUse }
         if new.filters != old.filters { try checkWorkQueue(new) }
     }

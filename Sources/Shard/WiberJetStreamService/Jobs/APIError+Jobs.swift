@@ -18,6 +18,14 @@ extension APIError {
         "Invalid delay: use a duration such as 90s, 1h30m or 3d, or an RFC 3339 time, at most 100"
             + " years ahead."
     )
+    static let invalidJobWait = badJobRequest(
+        "Only JOB.INFO takes a wait, which is in nanoseconds and at most 2 minutes."
+    )
+    static let tooManyJobWaits = APIError(
+        tooManyRequests.status,
+        tooManyRequests.code,
+        "Too many requests wait for jobs of this key or account. Ask without a wait, or later."
+    )
     static let unusedDelay = badJobRequest("Only JOB.RESCHEDULE takes a delay. Remove it.")
     static let invalidJobSelection = badJobRequest(
         "Only a cancel or a retry can name many jobs. Give it either state or all."
@@ -58,6 +66,13 @@ extension APIError {
 
     static func cannot(_ verb: String, _ reason: String) -> APIError {
         APIError(409, badRequest.code, "Cannot \(verb) the job: \(reason)")
+    }
+
+    static func jobIDInUse(isRetry: Bool) -> APIError {
+        cannot(
+            isRetry ? "retry" : "reschedule",
+            "it is dead, and an unfinished job has its ID. Try again once that job has ended."
+        )
     }
 
     static func jobNotStored(_ state: JobState) -> APIError {

@@ -88,6 +88,9 @@ final class JobAPI {
             throw .invalidJobID
         }
         guard wanted.delay.isEmpty || request.endpoint == .jobReschedule else { throw .unusedDelay }
+        guard wanted.wait == 0 || request.endpoint == .jobInfo, wanted.wait <= JobRequest.waitMax
+        else { throw .invalidJobWait }
+        if wanted.wait > 0 { task.allowWait(of: Instant.Span(nanoseconds: wanted.wait)) }
         let respond = reply(JobStatus.table, request, task)
         let job = SingleJobRequest(id: wanted.id, task) { [responder] result in
             switch result {
@@ -176,6 +179,7 @@ final class JobAPI {
         let batch = JobBatch(order, task) { changes in
             var response = RedriveResponse()
             response.redriven = changes.changed
+            response.skipped = changes.skipped
             response.next = changes.next
             response.end = changes.before
             respond(response)
@@ -191,7 +195,7 @@ final class JobAPI {
     ) -> (Response) -> Void {
         { [responder] response in
             let send = { responder.respond(to: request) { table.write(response, into: &$0) } }
-            if Mutant.cancelBeforeCommit.isOn, request.endpoint == .jobCancel {
+            if JobMutant.cancelBeforeCommit.isOn, request.endpoint == .jobCancel {
                 task.end()
                 return send()
             }

@@ -15,6 +15,8 @@ struct JobActions {
         case changed
         /// The job is running, or is waiting and should not be delayed.
         case unchanged
+        /// The job is dead, and an unfinished job has its ID.
+        case idInUse
         /// The attempt must be repeated with a new status, once the condition holds.
         case blocked(until: () -> Bool)
         /// The job cannot move for this reason.
@@ -28,12 +30,14 @@ struct JobActions {
     /// The consumer may still reserve such a job, but that entry follows the removal in the log.
     func remove(_ jobs: [StoredJob]) -> Int {
         let ended = jobs.map { job in
-            EndedJob(
+            var end = EndedJob(
                 job.identity.digest(.canceled, task.shard.digester),
                 sequence: job.sequence,
                 length: job.length,
                 outcome: .canceled
             )
+            end.summary.attempts = job.status(in: task.progress)?.attempts
+            return end
         }
         return task.broker.jobs.store.remove(ended, task.slot)
     }
@@ -73,6 +77,16 @@ struct JobActions {
     private func move(_ job: StoredJob, to target: JobMover.Target) -> Outcome {
         let (mover, slot) = (task.broker.jobs.mover, task.slot)
         if let text = mover.obstacle(isDeath: false, slot) { return .refused(text) }
+        var needsID = job.form == .dead
+        if JobMutant.deadJobRetakesID.isOn { needsID = false }
+        if needsID {
+            let unfinished = task.broker.jobs.unfinished
+            switch unfinished.holder(of: job.identity, slot) {
+            case .free: break
+            case .job: return .idInUse
+            case .unknown: return .blocked { unfinished.holder(of: job.identity, slot) != .unknown }
+            }
+        }
         switch mover.move(job.sequence, to: target, slot) {
         case .moved: return .changed
         case .gone: return .unchanged

@@ -154,9 +154,12 @@ final class JobBatch {
                 result.changed += 1
                 changed.append(job.sequence)
             case .unchanged: break
+            case .idInUse: result.skipped += 1
             case .refused(let text): return task.fail(.noSpaceForJob(text))
             case .blocked(let condition):
                 task.broker.jobs.mover.prefetch(rest.lazy.map(\.sequence), task.slot)
+                let dead = rest.filter { $0.form == .dead }.map(\.identity)
+                task.broker.jobs.unfinished.prefetch(dead, task.slot)
                 return task.wait(until: condition) { [self, rest, changed] in
                     change(rest, changed)
                 }

@@ -56,8 +56,8 @@ final class JobPurge {
         cancelingCount = 0
         topic.scan(walks, in: range) { [self] messages in
             let form = JobForm(subject: messages.subject)
-            if Mutant.keyPurgeSkipsDelayed.isOn, form == .delayed { return true }
-            if form != .schedule { collect(messages) }
+            if JobMutant.keyPurgeSkipsDelayed.isOn, form == .delayed { return true }
+            if form != .schedule, form != .result { collect(messages) }
             return rows.count < Self.rowsMax
         } then: { [self] in
             isLastPass = rows.count < Self.rowsMax

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberJetStream
+import WiberShardContext
 
 /// Finds the stored jobs with one ID, or else the last that their queue remembers of it.
 ///
@@ -12,7 +13,7 @@ final class JobSearch {
 
     /// The state of an ID, which holds until the step that has received it ends.
     struct Result {
-        /// The stored jobs, oldest first; there are several if the ID was used again.
+        /// The stored jobs: the dead ones and then the others, each oldest first.
         let matches: [Match]
         /// The status of the newest job.
         let status: JobStatus
@@ -22,12 +23,22 @@ final class JobSearch {
     private let topic: StoredJobs
     private let identity: JobIdentity
     private let limit: Int
+    private let followed: StoredJob?
     private let completion: (Result) -> Void
     private var jobs: [StoredJob] = []
     private var trace: JobStore.Trace?
 
     /// Prepares a search for the newest `limit` jobs with an ID.
-    init(id: String, limit: Int, _ task: QueueTask, completion: @escaping (Result) -> Void) {
+    ///
+    /// With `followed`, it reports only that job, even if a later one has taken its ID.
+    init(
+        id: String,
+        limit: Int,
+        following followed: StoredJob? = nil,
+        _ task: QueueTask,
+        completion: @escaping (Result) -> Void
+    ) {
+        self.followed = followed
         self.task = task
         self.limit = limit
         self.completion = completion
@@ -61,19 +72,55 @@ final class JobSearch {
             guard let status = topic.status(of: job) else { return restart(after: job.sequence) }
             matches.append((job, status))
         }
+        if let followed {
+            matches.removeAll { $0.job.origin != followed.origin }
+            guard let match = matches.last else { return findEnd(of: followed) }
+            return completion(Result(matches: matches, status: match.status))
+        }
         // A move gives an older job a higher sequence.
-        matches.sort { $0.job.origin < $1.job.origin }
-        completion(Result(matches: matches, status: matches.last?.status ?? lastKnownStatus))
+        func rank(_ match: Match) -> (Int, Sequence) {
+            (match.status.state == .dead ? 0 : 1, match.job.origin)
+        }
+        matches.sort { rank($0) < rank($1) }
+        var newest = matches.last?.status
+        // A dead job frees its ID, so a later job with that ID may have ended since.
+        if let trace, trace.outcome != nil,
+            jobs.allSatisfy({ $0.status.stored ?? .zero < trace.time })
+        {
+            newest = nil
+        }
+        guard let newest else { return report(trace, besides: matches) }
+        completion(Result(matches: matches, status: newest))
     }
 
-    private var lastKnownStatus: JobStatus {
-        var status = JobStatus()
-        status.id = ByteString(bytes: identity.id).text
-        status.key = task.key.text
-        status.state = trace?.outcome.map { $0 == .done ? .done : .canceled } ?? .unknown
-        if Mutant.missingJobIsDone.isOn, status.state == .unknown { status.state = .done }
-        status.isRemoved = status.state == .unknown && trace != nil
-        return status
+    private func findEnd(of job: StoredJob) {
+        task.broker.jobs.store.find(identity, task.slot, for: .end) { [self] found in
+            task.then { [self] in
+                guard let found else { return task.abandon() }
+                let stored = JobStore.Trace(time: job.status.stored ?? .zero)
+                report(
+                    found.trace.flatMap { $0.time > stored.time ? $0 : nil } ?? stored,
+                    besides: []
+                )
+            }
+        }
+    }
+
+    /// Completes the search with the status of a job that is no longer stored.
+    private func report(_ trace: JobStore.Trace?, besides matches: [Match]) {
+        let status = JobStatus(of: identity, after: trace)
+        guard status.isResultDropped, let sequence = trace?.sequence, topic.isLive(sequence) else {
+            return completion(Result(matches: matches, status: status))
+        }
+        topic.read(sequence, as: { JobResult($0.body) }) { [self] result in
+            if let gone = matches.first(where: { !topic.isLive($0.job.sequence) }) {
+                return restart(after: gone.job.sequence)
+            }
+            var status = status
+            if let result { status.add(result) }
+            task.shard.work.charge(formatted: status.result?.count ?? 0)
+            completion(Result(matches: matches, status: status))
+        }
     }
 
     private func restart(after sequence: Sequence) {

@@ -5,6 +5,7 @@ import WiberDelivery
 import WiberJetStream
 import WiberReplica
 import WiberShardContext
+import WiberTopic
 
 /// The components that the requests about job queues use.
 struct QueueServices {
@@ -40,6 +41,8 @@ final class QueueTask {
     /// The error for a timeout or for a change of leader.
     var interruption = APIError.unavailable
     private(set) var deadline: Instant
+    /// The time until which the request waits for its job's end; `nil` for other requests.
+    private(set) var waitEnd: Instant?
 
     private let consumers: TopicConsumers
     /// `nil` once the task has ended.
@@ -119,6 +122,20 @@ final class QueueTask {
         }
     }
 
+    /// Makes the task one that may wait for its job's end, before it is admitted.
+    func allowWait(of span: Instant.Span) {
+        waitEnd = shard.now + span
+        deadline = shard.now + span + Self.timeout
+    }
+
+    /// Whether the task has a wait that has not ended.
+    var isWaiting: Bool { waitEnd.map { $0 > shard.now } ?? false }
+
+    /// Frees the task's place until a message is removed or the wait ends, and then runs a step.
+    func park(untilRemoved sequence: Sequence, then step: @escaping Step) {
+        services.tasks.park(self, untilRemoved: sequence, step)
+    }
+
     /// Gives a purge more time, because it has made progress.
     func extendDeadline() { deadline = shard.now + Self.purgeTimeout }
 
@@ -127,14 +144,26 @@ final class QueueTask {
     /// Ends the task, and calls `respond`, once all that it has seen is known to have been true.
     ///
     /// A leader that a majority confirms now has led the topic during all earlier steps.
+    /// The task may have skipped a job whose move or removal was not committed, so it waits for those.
     func confirm(_ respond: @escaping Step) {
+        let next = groups.withTopic(slot) { $0.admittedNextSequence }
+        let last = groups[slot].lastEntry.index
+        let isApplied = { [groups, slot] in
+            groups[slot].applied >= last
+                && groups.withTopic(slot) { $0.appliedNextSequence >= next }
+        }
         commit { [self] in
-            services.lower.replicas.readIndex.request(slot) { [self] result in
-                then { [self] in
-                    guard case .applied = result else { return abandon() }
-                    end()
-                    respond()
-                }
+            guard !isApplied() else { return confirmLeadership(respond) }
+            wait(until: isApplied) { [self] in confirmLeadership(respond) }
+        }
+    }
+
+    private func confirmLeadership(_ respond: @escaping Step) {
+        services.lower.replicas.readIndex.request(slot) { [self] result in
+            then { [self] in
+                guard case .applied = result else { return abandon() }
+                end()
+                respond()
             }
         }
     }

@@ -18,6 +18,10 @@ final class QueueTasks {
     private final class Line {
         var running: [QueueTask] = []
         var waiting: [(task: QueueTask, start: Step)] = []
+        /// The number of tasks with a wait, whether they are parked or not.
+        var waitCount = 0
+        /// The number of the other tasks.
+        var ordinaryCount = 0
     }
 
     private struct Waiter {
@@ -27,12 +31,16 @@ final class QueueTasks {
     }
 
     private static let tasksMax = 4_096
+    /// The number of requests that may wait for the end of a job.
+    static let waitsMax = 16_384
     /// The limits for one key of one queue.
-    private static let lineMax = (running: 32, waiting: 1_024)
+    private static let lineMax = (running: 32, waiting: 1_024, waits: 4_096)
 
     private let shard: ShardContext
     private let ready = FairQueue<(task: QueueTask, step: Step)>()
     private var budget: SharedBudget
+    private var waitBudget: SharedBudget
+    private var parked = ParkedTasks()
     /// The tasks that have not ended, by their number.
     private var tasks: [UInt64: QueueTask] = [:]
     private var lines: [Tenant: Line] = [:]
@@ -41,13 +49,17 @@ final class QueueTasks {
     init(_ shard: ShardContext) {
         self.shard = shard
         budget = SharedBudget(limit: Self.tasksMax, shard.tenancy)
+        waitBudget = SharedBudget(limit: Self.waitsMax, shard.tenancy)
     }
 
     var hasWork: Bool { !ready.isEmpty }
     var isBusy: Bool { !tasks.isEmpty }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("job requests", tasks.count, limit: Self.tasksMax)]
+        [
+            QueueLimit("job requests", budget.used, limit: Self.tasksMax),
+            QueueLimit("waits for jobs on the leader", waitBudget.used, limit: Self.waitsMax),
+        ]
     }
 
     /// Runs a task's first step once its key has a free place.
@@ -55,10 +67,19 @@ final class QueueTasks {
         let tenant = Tenant(slot: task.slot, key: task.key)
         let line = lines[tenant] ?? Line()
         // A key leaves as many places free as it takes.
-        guard line.waiting.count < Self.lineMax.waiting,
-            budget.admits(1 + line.waiting.count + line.running.count, in: task.account)
-        else { throw .tooManyRequests }
-        budget.charge(1, to: task.account)
+        if task.waitEnd == nil {
+            guard line.ordinaryCount < Self.lineMax.running + Self.lineMax.waiting,
+                budget.admits(1 + line.ordinaryCount, in: task.account)
+            else { throw .tooManyRequests }
+            budget.charge(1, to: task.account)
+            line.ordinaryCount += 1
+        } else {
+            guard line.waitCount < Self.lineMax.waits,
+                waitBudget.admits(1 + line.waitCount, in: task.account)
+            else { throw .tooManyJobWaits }
+            waitBudget.charge(1, to: task.account)
+            line.waitCount += 1
+        }
         tasks[task.number] = task
         lines[tenant] = line
         line.waiting.append((task, start))
@@ -71,14 +92,39 @@ final class QueueTasks {
         guard tasks.removeValue(forKey: task.number) != nil, let line = lines[tenant] else {
             return
         }
-        budget.charge(-1, to: task.account)
+        if task.waitEnd == nil {
+            budget.charge(-1, to: task.account)
+            line.ordinaryCount -= 1
+        } else {
+            waitBudget.charge(-1, to: task.account)
+            line.waitCount -= 1
+        }
         if let index = line.running.firstIndex(where: { $0 === task }) {
             line.running.remove(at: index)
         } else if let index = line.waiting.firstIndex(where: { $0.task === task }) {
             line.waiting.remove(at: index)
         }
         startNext(in: line)
-        if line.running.isEmpty { lines[tenant] = nil }
+        if line.ordinaryCount + line.waitCount == 0 { lines[tenant] = nil }
+    }
+
+    /// Gives a running task's place to the next one, until a message is removed or its wait ends.
+    func park(_ task: QueueTask, untilRemoved sequence: Sequence, _ step: @escaping Step) {
+        guard let line = lines[Tenant(slot: task.slot, key: task.key)] else { return }
+        line.running.removeAll { $0 === task }
+        parked.add(task, untilRemoved: sequence, step)
+        startNext(in: line)
+    }
+
+    private func wake(_ entries: [ParkedTasks.Entry]) {
+        for (task, _, step) in entries {
+            guard task.isActive, let line = lines[Tenant(slot: task.slot, key: task.key)] else {
+                task.abandon()
+                continue
+            }
+            line.waiting.append((task, step))
+            startNext(in: line)
+        }
     }
 
     func schedule(_ task: QueueTask, _ step: @escaping Step) {
@@ -105,6 +151,7 @@ final class QueueTasks {
     }
 
     func endTurn(of slot: GroupSlot) {
+        if !parked.isEmpty { wake(parked.takeSomeDue(of: slot)) }
         guard !waiters.isEmpty, let current = waiters.removeValue(forKey: slot) else { return }
         shard.work.charge(steps: current.count)
         for waiter in current { schedule(waiter.task, when: waiter.condition, waiter.step) }
@@ -114,6 +161,7 @@ final class QueueTasks {
     func sweep() {
         let failed = tasks.values.filter { !$0.isActive || $0.deadline <= shard.now }
         for task in failed.sorted(by: { $0.number < $1.number }) { task.abandon() }
+        wake(parked.takeAllDue())
         for slot in waiters.keys.sorted() { endTurn(of: slot) }
     }
 

@@ -9,8 +9,8 @@ import WiberTopic
 
 /// Performs a request about the jobs with one ID, as their queue's leader (decision 126).
 final class SingleJobRequest {
-    /// The number of jobs among which the newest is sought, if an ID was used more often.
-    private static let jobsMax = 16
+    /// The number of jobs among which the newest is sought, if many have died with one ID.
+    private static let jobsMax = 4
 
     private let id: String
     private let task: QueueTask
@@ -28,7 +28,24 @@ final class SingleJobRequest {
         actions = JobActions(task: task)
     }
 
-    func describe() { find { self.completion(.success($0.status)) } }
+    /// Reports the job's status, once that is final or the task's wait has ended.
+    func describe() { describe(following: nil) }
+
+    private func describe(following followed: StoredJob?) {
+        let search = JobSearch(id: id, limit: Self.jobsMax, following: followed, task) {
+            [self] found in
+            var status = found.status
+            guard !status.state.isFinal, let job = found.matches.last?.job else {
+                return completion(.success(status))
+            }
+            if task.isWaiting {
+                return task.park(untilRemoved: job.sequence) { [self] in describe(following: job) }
+            }
+            if status.state.isRunning { status.progress = task.workers?.report(on: job.sequence) }
+            completion(.success(status))
+        }
+        search.start()
+    }
 
     private func find(limit: Int = jobsMax, then next: @escaping (JobSearch.Result) -> Void) {
         JobSearch(id: id, limit: limit, task, completion: next).start()
@@ -75,6 +92,11 @@ final class SingleJobRequest {
             }
             switch actions.schedule(job, in: status.state, at: time) {
             case .changed: actions.awaitRemoval(of: [job.sequence], then: describe)
+            // The request cannot be meant for a job that it would not change.
+            case .unchanged
+            where found.matches.contains { $0.status.state == .dead } && status.state != .dead,
+                .idInUse:
+                completion(.failure(.jobIDInUse(isRetry: time == nil)))
             case .unchanged: finish(unchanged: status, isRetry: time == nil)
             case .blocked(let condition):
                 task.wait(until: condition) { [self] in schedule(at: time) }
@@ -119,7 +141,7 @@ final class SingleJobRequest {
         let count = actions.remove(matches.map(\.job))
         removed += matches.prefix(count)
         guard count == matches.count else { return task.later(retry) }
-        if Mutant.cancelBeforeCommit.isOn { return next() }
+        if JobMutant.cancelBeforeCommit.isOn { return next() }
         actions.awaitRemoval(of: removed.map(\.job.sequence), then: next)
     }
 
@@ -129,6 +151,8 @@ final class SingleJobRequest {
         status.id = newest.id
         status.key = newest.key
         status.state = .canceled
+        status.created = newest.created
+        status.releases = newest.releases
         status.lastError = newest.lastError
         status.isErrorDropped = newest.isErrorDropped
         // No attempts must mean that none of the jobs has reached a worker since it was last sent back.
@@ -140,7 +164,7 @@ final class SingleJobRequest {
 
     // MARK: Erasing
 
-    /// Removes the jobs even if they run, and then erases all deleted messages of the queue.
+    /// Removes the results and even the running jobs, and then erases all deleted messages.
     ///
     /// Nothing leads to a job's earlier forms, or to a job that has already ended.
     func erase() {
@@ -152,8 +176,35 @@ final class SingleJobRequest {
                 status.isErrorDropped = false
                 status.warning = erasureWarning
                 task.workers?.dropUnusedErrors()
-                task.commit { [self, status] in eraseDeleted(reporting: status) }
+                status.isResultDropped = status.isResultDropped || status.result != nil
+                status.result = nil
+                task.commit { [self, status] in findResults(reporting: status) }
             }
+        }
+    }
+
+    private func findResults(reporting status: JobStatus) {
+        let job = JobIdentity(key: task.key.utf8, id: id.utf8)
+        task.broker.jobs.store.find(job, task.slot, for: .results) { [self] found in
+            task.then { [self] in
+                guard let found else { return task.abandon() }
+                remove(results: found.sequences[...], reporting: status)
+            }
+        }
+    }
+
+    private func remove(results: ArraySlice<Sequence>, reporting status: JobStatus) {
+        guard !results.isEmpty else { return eraseDeleted(reporting: status) }
+        let batch = results.prefix(EndedJob.countMax)
+        for result in batch {
+            task.broker.backups.finishedJobs.willPerform(.remove(result), task.slot)
+        }
+        guard task.broker.jobs.store.remove(results: batch, task.slot) else {
+            return task.later { [self] in remove(results: results, reporting: status) }
+        }
+        task.extendDeadline()
+        actions.awaitRemoval(of: Array(batch)) { [self] in
+            remove(results: results.dropFirst(batch.count), reporting: status)
         }
     }
 

@@ -31,13 +31,23 @@ struct StoredJob {
         status.id = ByteString(bytes: identity.id).text
         status.key = ByteString(bytes: identity.key).text
         status.subject = ByteString(bytes: reader.subject(of: message.body) ?? []).text
+        status.created = message.body.jobCreated ?? message.time
         status.stored = message.time
         status.state = .waiting
         status.attempts = 0
         if form == .dead {
             status.state = .dead
-            status.attempts = header(.deadDeliveries).flatMap { UInt32($0) }.map { UInt64($0) }
-            status.lastError = header(.deadDetail) ?? header(.deadReason) ?? ""
+            let receipt = DeadReceipt(headers: message.body.headers)
+            status.releases = receipt?.releases ?? 0
+            status.attempts =
+                receipt.map { $0.deliveries - $0.releases }
+                ?? header(.deadDeliveries).flatMap { UInt32($0) }.map { UInt64($0) }
+            status.lastError =
+                header(.deadDetail).map(JobErrorText.error(inHeader:)) ?? header(.deadReason) ?? ""
+            let expiry = DeathCause.expired("").reason
+            if header(.deadReason) == expiry, header(.deadDetail) != nil {
+                status.lastError = "\(expiry): \(status.lastError)"
+            }
         } else if form == .delayed {
             status.state = .delayed
             status.next = Timestamp(clampingRFC3339: header(.due) ?? "") ?? message.body.timer
@@ -53,6 +63,7 @@ struct StoredJob {
         var status = status
         status.state = state
         status.attempts = known.attempts
+        status.releases = known.releases
         status.next = known.dueAt == .zero || known.dueAt.rawValue == .max ? nil : known.dueAt
         status.lastError = error?.text ?? ""
         status.isErrorDropped = error?.isDropped ?? false

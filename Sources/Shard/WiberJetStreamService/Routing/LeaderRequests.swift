@@ -347,8 +347,12 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     ) {
         guard admit(request, subject, to: consumer) else { return }
         let reply = request.reply.map { Array($0) }
-        if subject.endpoint == .acknowledge {
+        if case .undelivered = request.role {
+            guard let jobs = try? UndeliveredJobs(encoded: request.payload) else { return }
+            consumer.takeBack(jobs, reply: reply)
+        } else if subject.endpoint == .acknowledge {
             guard let delivery = AckSubject.parse(subject.rest) else { return }
+            guard !consumer.isOfQueue else { return answer(request, to: delivery, consumer) }
             consumer.acknowledge(
                 Acknowledgement(payload: request.payload),
                 of: delivery,
@@ -358,10 +362,36 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             guard let number = FlowControlSubject.parse(subject.rest) else { return }
             consumer.confirmFlow(number, storedThrough: Sourcing.lastStored(in: request.payload))
         } else if let reply {
-            switch pullParser.parse(request.payload) {
-            case .success(let request): consumer.pull(request, inbox: reply)
-            case .failure(let error): output[consumer.account].send(error.status, to: reply)
-            }
+            pull(request.payload, as: request.role, inbox: reply, consumer)
+        }
+    }
+
+    private func pull(
+        _ payload: UnsafeRawBufferPointer,
+        as role: LeaderRequest.Role?,
+        inbox: [UInt8],
+        _ consumer: ConsumerRunner
+    ) {
+        switch pullParser.parse(payload) {
+        case .success(var request):
+            if case .pull(let origin) = role { request.origin = origin }
+            consumer.pull(request, inbox: inbox)
+        case .failure(let error): output[consumer.account].send(error.status, to: inbox)
+        }
+    }
+
+    private func answer(_ request: LeaderRequest, to delivery: Delivery, _ queue: ConsumerRunner) {
+        let reply = request.reply.map { Array($0) }
+        guard !request.payload.starts(with: "+NXT".utf8) else {
+            queue.answer(.done(result: nil), to: delivery, reply: nil)
+            let rest = UnsafeRawBufferPointer(rebasing: request.payload.dropFirst(4))
+            return reply.map { pull(rest, as: request.role, inbox: $0, queue) } ?? ()
+        }
+        if request.payload.count > 64 { shard.work.charge(formatted: request.payload.count) }
+        do {
+            queue.answer(try JobAnswer(payload: request.payload), to: delivery, reply: reply)
+        } catch {
+            if let reply { output[queue.account].send(payload: error.answerPayload, to: reply) }
         }
     }
 

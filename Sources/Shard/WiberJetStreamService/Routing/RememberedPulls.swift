@@ -16,6 +16,8 @@ package final class RememberedPulls {
     private let groups: GroupTable
     private let reports: TopicReports
     private let output: ClientOutput
+    /// The channels of these requests, which end together with them.
+    package let channels: JobChannels
 
     private final class Pulls {
         /// The term in which the requests were sent; zero if this node did not know it.
@@ -35,6 +37,7 @@ package final class RememberedPulls {
         groups = lower.replicas.groups
         reports = lower.cluster.reports
         output = lower.output
+        channels = JobChannels(lower)
     }
 
     /// Remembers a pull request that is about to be sent to the topic's leader.
@@ -72,17 +75,23 @@ package final class RememberedPulls {
     /// Ends the requests for a topic that has become inert, whose leader has dropped them.
     package func consumersStopped(_ slot: GroupSlot) { end(slot, with: .leadershipChange) }
 
-    package func topicDeleted(_ slot: GroupSlot) { end(slot, with: .consumerDeleted) }
+    package func topicDeleted(_ slot: GroupSlot) {
+        end(slot, with: .consumerDeleted)
+        channels.forget(slot)
+    }
 
     /// Ends all requests, because this node is about to stop.
     package func shutDown() {
         for slot in topics.keys.sorted() { end(slot, with: .serverShutdown) }
+        channels.sendReturns()
     }
 
     /// Looks for new terms of the topics without a local replica, which only reports reveal.
     func sweep() {
         let remote = topics.keys.filter { groups[$0].memberID == nil }
         for slot in remote.sorted() { checkTerm(slot) }
+        for slot in channels.slotsWithLosses() { end(slot, with: .leadershipChange) }
+        channels.sendReturns()
     }
 
     private func currentPulls(_ slot: GroupSlot) -> Pulls {
@@ -98,6 +107,7 @@ package final class RememberedPulls {
     }
 
     private func end(_ slot: GroupSlot, with status: ConsumerStatus) {
+        channels.close(slot)
         guard let pulls = topics.removeValue(forKey: slot) else { return }
         for (_, reply) in pulls.replies.sorted(by: { $0.key < $1.key }) {
             output[groups[slot].account].send(status, to: reply)

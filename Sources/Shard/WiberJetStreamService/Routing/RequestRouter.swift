@@ -14,14 +14,24 @@ import WiberShardContext
 /// The router reads only the subject. The request travels as the client's bytes, and is parsed by
 /// the node that performs it. Only the request of a restricted user is also parsed here.
 package final class RequestRouter {
+    /// The client that sends a pull.
+    private struct Puller {
+        /// Its subscription to the reply subject, if it has one.
+        var inbox: UInt64?
+        var user: UInt64 = 0
+    }
+
     private let shard: ShardContext
     private let groups: GroupTable
     private let lookups: StreamLookups
     private let publisher: Publisher
     private let responder: Responder
     private let gateway: APIGateway
+    private let jobWaits: JobWaitRelay
     private let streams: StreamAPI
     private let pulls: RememberedPulls
+    /// The jobs that this node passes on to its workers.
+    package var channels: JobChannels { pulls.channels }
     private let directGets: DirectGets
     private let standIns: StandInMirrors
     private let snapshots: SnapshotSender
@@ -43,6 +53,7 @@ package final class RequestRouter {
         _ lower: JetStreamDependencies,
         _ responder: Responder,
         _ gateway: APIGateway,
+        _ jobWaits: JobWaitRelay,
         _ streams: StreamAPI,
         _ pulls: RememberedPulls
     ) {
@@ -52,6 +63,7 @@ package final class RequestRouter {
         publisher = lower.broker.publisher
         self.responder = responder
         self.gateway = gateway
+        self.jobWaits = jobWaits
         self.streams = streams
         self.pulls = pulls
         (snapshots, restores) = (streams.snapshots, streams.restores)
@@ -65,26 +77,28 @@ package final class RequestRouter {
     /// Routes a client's message whose subject starts with `$JS.`.
     ///
     /// `inbox` identifies the client's subscription to the reply subject, if it has one. `isPrivate`
-    /// tells whether the client is the only subscriber of a subject.
+    /// tells whether the client is the only subscriber of a subject. `user` names the client's user.
     ///
     /// - Returns: The endpoint, or `nil` if the subject addresses none of this cluster.
     package func route(
         _ message: NATSPublish,
         in account: AccountName,
         with permissions: Permissions?,
+        user: () -> UInt64 = { 0 },
         inbox: () -> UInt64?,
         isPrivate: (UnsafeRawBufferPointer) -> Bool
     ) -> Endpoint? {
         guard let subject = JetStreamSubject(message.subject),
             subject.domain.isEmpty || domain.isEqual(to: subject.domain)
         else { return nil }
+        func puller() -> Puller { Puller(inbox: inbox(), user: user()) }
         guard let payload = Sourcing.payload(of: message, to: subject.endpoint) else {
-            return route(message, subject, in: account, with: permissions, inbox, isPrivate)
+            return route(message, subject, in: account, with: permissions, puller, isPrivate)
         }
         return payload.withUnsafeBytes { payload in
             var plain = message
             (plain.headers, plain.payload) = (nil, payload)
-            return route(plain, subject, in: account, with: permissions, inbox, isPrivate)
+            return route(plain, subject, in: account, with: permissions, puller, isPrivate)
         }
     }
 
@@ -93,7 +107,7 @@ package final class RequestRouter {
         _ subject: JetStreamSubject,
         in account: AccountName,
         with permissions: Permissions?,
-        _ inbox: () -> UInt64?,
+        _ puller: () -> Puller,
         _ isPrivate: (UnsafeRawBufferPointer) -> Bool
     ) -> Endpoint {
         let endpoint = subject.endpoint
@@ -140,7 +154,7 @@ package final class RequestRouter {
                 endpoint == .pull
                 || endpoint == .acknowledge && message.reply != nil
                     && message.payload.starts(with: "+NXT".utf8)
-            sendToTopic(message, subject, in: account, access, inbox: isPull ? inbox() : nil)
+            sendToTopic(message, subject, in: account, access, by: isPull ? puller() : nil)
         }
         return endpoint
     }
@@ -243,7 +257,7 @@ package final class RequestRouter {
         fence.encoded.withUnsafeBytes { encoded in
             var request = LeaderRequest(message)
             request.fence = encoded
-            submit(request, endpoint, slot, inbox: inbox)
+            submit(request, endpoint, slot, by: inbox.map { Puller(inbox: $0) })
         }
     }
 
@@ -263,11 +277,11 @@ package final class RequestRouter {
         _ subject: JetStreamSubject,
         in account: AccountName,
         _ access: TopicAccess?,
-        inbox: UInt64?
+        by puller: Puller?
     ) {
         if var slot = slot(named: subject.stream, in: account) {
             if subject.endpoint == .directGet { slot = standIns.reader(for: slot, access) }
-            return submit(message, subject.endpoint, slot, access, inbox: inbox)
+            return submit(message, subject.endpoint, slot, access, by: puller)
         }
         // Without a reply subject, nothing would tell the client about an unknown stream.
         guard message.reply != nil || !subject.endpoint.isDataPath else { return }
@@ -289,7 +303,7 @@ package final class RequestRouter {
                 if let slot = groups.slotOfName[name]
                     ?? (endpoint == .directGet ? standIns.mirror(ofUnknown: name, access) : nil)
                 {
-                    return submit(message, endpoint, slot, access, inbox: inbox)
+                    return submit(message, endpoint, slot, access, by: puller)
                 }
                 guard case .current = result else {
                     return responder.refuse(
@@ -319,15 +333,15 @@ package final class RequestRouter {
         _ endpoint: Endpoint,
         _ slot: GroupSlot,
         _ access: TopicAccess?,
-        inbox: UInt64?
+        by puller: Puller?
     ) {
         guard let access else {
-            return submit(LeaderRequest(message), endpoint, slot, inbox: inbox)
+            return submit(LeaderRequest(message), endpoint, slot, by: puller)
         }
         guard admit(message, access) else { return }
         if endpoint.isScheduleRequest || endpoint == .messageDelete {
             return PublishGrant(access.permissions.publish).encoded.withUnsafeBytes { rules in
-                submit(LeaderRequest(message, deniedPatterns: rules), endpoint, slot, inbox: inbox)
+                submit(LeaderRequest(message, deniedPatterns: rules), endpoint, slot, by: puller)
             }
         }
         let usesFilters =
@@ -336,7 +350,7 @@ package final class RequestRouter {
         let hidden = usesFilters ? access.hidden(in: groups[slot].configuration.name) : []
         Array(hidden.joined(separator: [UInt8(ascii: " ")])).withUnsafeBytes { patterns in
             let request = LeaderRequest(message, deniedPatterns: hidden.isEmpty ? nil : patterns)
-            submit(request, endpoint, slot, inbox: inbox)
+            submit(request, endpoint, slot, by: puller)
         }
     }
 
@@ -344,16 +358,24 @@ package final class RequestRouter {
         _ request: LeaderRequest,
         _ endpoint: Endpoint,
         _ slot: GroupSlot,
-        inbox: UInt64?
+        by puller: Puller?
     ) {
         let message = request.message
         if endpoint == .directGet { return directGets.submit(message, slot) }
+        if endpoint == .jobInfo, request.fence == nil, jobWaits.take(message, slot) { return }
         if endpoint == .streamSnapshot, !groups[slot].proxiesReads,
             let subject = JetStreamSubject(message.subject)
         {
             return snapshots.begin(APIRequest(subject, message, in: groups[slot].account), slot)
         }
-        if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
+        var request = request
+        if let puller, let reply = message.reply {
+            if let inbox = puller.inbox { pulls.remember(reply, inbox: inbox, slot) }
+            if groups[slot].configuration.isJobQueue {
+                let channel = puller.inbox == nil ? nil : channels.open(slot)
+                request.role = .pull(PullOrigin(channel: channel, user: puller.user))
+            }
+        }
         publisher.submit(request: request, slot)
     }
 

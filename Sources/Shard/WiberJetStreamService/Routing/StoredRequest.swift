@@ -8,6 +8,7 @@ struct StoredRequest {
     let payload: [UInt8]
     var deniedPatterns: [UInt8]?
     var fence: [UInt8]?
+    var role: LeaderRequest.Role?
 
     /// An estimate of the memory that the request uses, in bytes.
     var byteCount: Int {
@@ -34,6 +35,7 @@ struct StoredRequest {
                     let patterns = deniedPatterns == nil ? nil : denied
                     var request = LeaderRequest(message, deniedPatterns: patterns)
                     if self.fence != nil { request.fence = fence }
+                    request.role = role
                     body(request)
                 }
             }
@@ -48,7 +50,8 @@ extension StoredRequest {
             reply: request.reply.map { Array($0) },
             payload: Array(request.payload),
             deniedPatterns: request.deniedPatterns.map { Array($0) },
-            fence: request.fence.map { Array($0) }
+            fence: request.fence.map { Array($0) },
+            role: request.role
         )
     }
 }

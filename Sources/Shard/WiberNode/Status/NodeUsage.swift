@@ -52,6 +52,9 @@ struct NodeUsage {
                 UInt64(clamping: lower.leaves?.disconnectedHubCount ?? 0)
             )
             if let count = lower.leaves?.oversizedCount { json.field("leaf_oversized", count) }
+            if let version = lower.shard.configuration.timeZones.version() {
+                json.field("time_zone_rules", version)
+            }
         }
         return json.bytes
     }

@@ -66,12 +66,8 @@ public struct NodeConfiguration: Sendable {
     public var leaves: LeafSettings?
     /// The settings for the archive of tiered topics; `nil` if the node has none.
     public var archive: ArchiveSettings?
-    /// Returns the seconds by which an IANA time zone is ahead of UTC at a Unix time in seconds.
-    ///
-    /// It returns `nil` for an unknown zone. The default knows only UTC.
-    public var utcOffset: @Sendable (_ zone: String, _ time: Int) -> Int? = { zone, _ in
-        zone == "UTC" ? 0 : nil
-    }
+    /// The rules of the time zones that schedules use.
+    public var timeZones = TimeZoneSource()
     /// The node's tags for replica placement, in the syntax of `NodeTag`.
     public var tags: [String] = []
     /// The formats that the node can read and write.

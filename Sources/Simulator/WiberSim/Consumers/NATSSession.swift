@@ -60,6 +60,7 @@ package final class NATSSession {
     }
 
     var name: String { client.name }
+    var link: Link? { client.link }
     /// Whether the client has a connection.
     package var isOpen: Bool { client.link != nil }
 
@@ -108,6 +109,11 @@ package final class NATSSession {
     package func unsubscribe(_ number: Int, _ world: World) {
         guard subscriptions.removeValue(forKey: number) != nil else { return }
         client.send("UNSUB \(number)\r\n", world)
+    }
+
+    /// Ends a subscription, and still handles the messages that are on their way.
+    func drain(_ number: Int, _ world: World) {
+        if subscriptions[number] != nil { client.send("UNSUB \(number)\r\n", world) }
     }
 
     /// Publishes a message; each of `headers` is a line such as `Name: value`.

@@ -98,7 +98,8 @@ final class FailoverClient {
             return
         }
         if message.subject != "jobs", random.chance(perMille: 300) {
-            return session.publish(subject, Array("-NAK".utf8), site.world)
+            let answers = ["-NAK", "-NAK", #"-NAK {"release":true}"#, #"+WPI {"lease":300000000}"#]
+            return session.publish(subject, Array((random.pick(answers) ?? "").utf8), site.world)
         }
         guard job.isMultiple(of: 2) else {
             return session.publish(subject, Array("+TERM".utf8), site.world)

@@ -32,7 +32,9 @@ final class JobClient {
         world.after(random.draw(1_000_000...250_000_000)) { [self] in live($0) }
         let tenant = random.pick(PlannedQueue.tenants) ?? ""
         let prefersStored = random.chance(perMille: 600)
-        let known = checker.jobs.filter { !$0.id.isEmpty && ($0.isStored || !prefersStored) }
+        let known = checker.jobs.filter {
+            !$0.id.isEmpty && !$0.isShared && ($0.isStored || !prefersStored)
+        }
         guard let job = random.pick(known) else { return publishAny(for: tenant, world) }
         switch random.draw(0...114) {
         case 0...44: publishAny(for: tenant, world)
@@ -72,6 +74,7 @@ final class JobClient {
         let job = hasID ? newJob(for: tenant, world) : checker.add(tenant: tenant, id: "", world)
         let delay = random.chance(perMille: 350) ? drawDelay() : 0
         job.notBefore = world.now + delay
+        if random.chance(perMille: 150) { job.ownDeadline = world.now + drawDelay() }
         publish(job, delay: delay, world)
         if delay > 0 { world.after(delay) { [self] in watch(job, $0) } }
         guard hasID, random.chance(perMille: 200) else { return }
@@ -89,6 +92,9 @@ final class JobClient {
     func publish(_ job: JobRecord, delay: UInt64 = 0, _ world: World) {
         var headers = job.id.isEmpty ? [] : ["Nats-Msg-Id: \(job.id)"]
         if delay > 0 { headers.append("Wiber-Delay: \(delay / 1_000_000)ms") }
+        if let deadline = job.ownDeadline {
+            headers.append("Wiber-Expires: \(Timestamp(MachineClock.epoch + deadline).rfc3339)")
+        }
         job.note("a client publishes it with \(headers)", world)
         let replies = JobReplyChecker(start: world.now)
         send(queue.subject(job.tenant), job.payload, headers: headers, world) {
@@ -100,6 +106,7 @@ final class JobClient {
 
     /// Asks several times for a job that is about to move or end, and sometimes changes it.
     func watch(_ job: JobRecord, _ world: World) {
+        guard !job.isShared else { return }
         let span =
             3 * (world.settings.disk.job.upperBound + world.settings.network.delay.upperBound)
         for _ in 0..<3 {
@@ -109,6 +116,7 @@ final class JobClient {
                 case 0: cancel(job, world)
                 case 1: reschedule(job, world)
                 case 2...5: get(job, world)
+                case 6...10: awaitEnd(of: job, world)
                 default: askForStatus(of: job, world)
                 }
             }
@@ -116,20 +124,44 @@ final class JobClient {
     }
 
     func askForStatus(of job: JobRecord, _ world: World) {
+        guard !job.isShared else { return }
         let replies = JobReplyChecker(start: world.now)
         ask("INFO", job, world) { replies.reported($0, of: job, $1) }
     }
 
+    private func awaitEnd(of job: JobRecord, _ world: World) {
+        let replies = JobReplyChecker(start: world.now)
+        var request = JobRequest()
+        request.id = job.id
+        request.wait = random.draw(1...4) * 1_000_000_000
+        let endpoint = "JOB.INFO.\(queue.scope(of: job.tenant))"
+        call(endpoint, JobRequest.table.encode(request), JobStatus.table, world) {
+            [request] status, world in
+            replies.reported(status, of: job, world)
+            // A machine's clock can run fast.
+            let hasWaited = status.state.isFinal || world.now - replies.start >= request.wait / 2
+            job.require(hasWaited, JobReplyChecker.statusCheck, "ends a wait early", world)
+        }
+    }
+
     func cancel(_ job: JobRecord, _ world: World) {
+        guard !job.isShared else { return changeShared(job, .cancel, world) }
         let replies = JobReplyChecker(start: world.now)
         job.willSend(.cancel, world)
         ask("CANCEL", job, world) { replies.canceled(job, $0, $1) }
     }
 
     func retry(_ job: JobRecord, _ world: World) {
+        guard !job.isShared else { return changeShared(job, .retry, world) }
         let replies = JobReplyChecker(start: world.now)
         job.willSend(.retry, world)
         ask("RETRY", job, world) { replies.reported($0, of: job, $1) }
+    }
+
+    /// Reaches a dead job whose ID others share, together with all dead jobs of its tenant.
+    private func changeShared(_ job: JobRecord, _ request: JobRecord.Request, _ world: World) {
+        guard world.areFaultsOver, job.phase == .dead else { return }
+        sendForMany(request, .dead, of: job.tenant, world) {}
     }
 
     private func reschedule(_ job: JobRecord, _ world: World) {
@@ -259,11 +291,12 @@ final class JobClient {
         }
     }
 
-    /// Gives a key its own rate, and the limit on running jobs that the plan has for it.
+    /// Gives a key its own rate, the plan's weight, and its planned limit on running jobs.
     func limit(_ tenant: String, rate: String, _ world: World, then: @escaping () -> Void) {
         var request = KeyRequest()
         request.key = tenant
         request.rate = rate
+        request.weight = "\(PlannedQueue.weight)"
         if queue == .keyed { request.inFlight = "\(queue.runningMax(of: tenant))" }
         change("LIMIT", request, world, then: then)
     }

@@ -31,14 +31,22 @@ final class JobWorkload {
                 client.limit(PlannedQueue.limitedTenant, rate: PlannedQueue.ownRate, $0, then: $1)
             }
         }
+        if queue == .keyed {
+            steps.append {
+                client.limit(PlannedQueue.weightedTenant, rate: "default", $0, then: $1)
+            }
+        }
         var schedule = ScheduleRequest()
         schedule.cron = "@every 1s"
         schedule.subject = queue.subject(ScheduleChecker.tenant)
         schedule.payload = ScheduleChecker.payload
         schedule.missed = queue == .ordered ? "skip" : "once"
+        schedule.overlap = queue.skipsOverlaps ? "skip" : "allow"
         addStep("SCHEDULE.CREATE.\(queue.name).tick", ScheduleRequest.table.encode(schedule))
+        let unique = queue == .keyed ? UniqueJobClient(client, seed: world.random.next()) : nil
         steps.append { [workers] world, done in
             client.live(world)
+            unique?.live(world)
             for worker in workers { worker.live(world) }
             done()
         }
@@ -96,6 +104,8 @@ final class JobWorkload {
         world.awaitNone(Self.check) {
             checker.erasures.search(world).map { "an erasure stays pending on \($0)" }
         }
+        if queue == .keyed, world.settings.network.isCalm { checkWeights(world) }
+        checkLongWaitsExpire(world)
         let failed = checkRetriesBlockNothing(world)
         if queue == .keyed, world.settings.network.isCalm { checkRateIsReached(world) }
 
@@ -121,6 +131,17 @@ final class JobWorkload {
         pause()
     }
 
+    /// Gives a deadline to a retrying job and a delayed one, which are not due within the run.
+    private func checkLongWaitsExpire(_ world: World) {
+        let jobs = (0..<2).map { _ in client.newJob(for: JobWorker.failingPrefix, world) }
+        for job in jobs { job.ownDeadline = world.now + 1_500_000_000 }
+        wait(for: jobs, "outlives its deadline", world) { job in
+            let delay: UInt64 = job === jobs[0] ? 0 : 600_000_000_000
+            if job.phase == .absent { client.publish(job, delay: delay, world) }
+            return job.wasDead || job.phase == .ended
+        }
+    }
+
     /// Lets more jobs wait for a retry than may run at once, and returns them.
     private func checkRetriesBlockNothing(_ world: World) -> [JobRecord] {
         let jobs = (0...PlannedQueue.runningMax).map {
@@ -131,6 +152,24 @@ final class JobWorkload {
             return job.deliveryCount > 0
         }
         return jobs
+    }
+
+    /// Lets two tenants build up backlogs, and then compete for the workers.
+    private func checkWeights(_ world: World) {
+        pause()
+        world.run(until: world.now + 2_000_000_000)  // The workers' pulls expire.
+        let jobs = WeightChecker.tenants.map { client.newJob(for: $0, world) }
+        wait(for: jobs, "is not stored", world) { job in
+            if job.phase == .absent { client.publish(job, world) }
+            return job.phase != .absent
+        }
+        let term = checker.last.term
+        world.run(until: world.now + 1_000_000_000)  // The leader reads the keys.
+        if jobs.allSatisfy({ $0.phase == .waiting && $0.deliveryCount == 0 }) {
+            checker.weights = WeightChecker(jobs: jobs, term: term)
+        }
+        for worker in workers { worker.mode = .reliable }
+        wait(for: jobs, "does not end", world) { !$0.isStored || $0.phase == .dead }
     }
 
     private func checkRateIsReached(_ world: World) {

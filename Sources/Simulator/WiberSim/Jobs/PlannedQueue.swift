@@ -16,6 +16,9 @@ enum PlannedQueue: String, CaseIterable {
     static let purgedTenant = "purged"
     /// The only tenant whose jobs are canceled and retried in bulk, for the same reason.
     static let bulkTenant = "bulk"
+    /// The tenant with ``weight``, which has jobs only after the faults.
+    static let weightedTenant = "heavy"
+    static let weight = 3
     /// The tenant that is paused until the faults are over.
     static let pausedTenant = "paused"
 
@@ -37,9 +40,14 @@ enum PlannedQueue: String, CaseIterable {
     }
 
     var name: String { rawValue }
+    /// Whether the queue's schedule adds no run while an earlier one is unfinished.
+    var skipsOverlaps: Bool { self != .keyed }
     var hasKey: Bool { self != .unkeyed }
     /// The time for which dead jobs are kept, in nanoseconds; `nil` if they outlast the run.
     var deadMaxAge: UInt64? { self == .keyed ? nil : 5_000_000_000 }
+
+    /// The time from a job's first due time to its deadline, in nanoseconds.
+    var expireAfter: UInt64? { self == .unkeyed ? 6_000_000_000 : nil }
 
     /// The requests that create the queue, with their subjects after `$JS.API.`.
     var creation: [QueuePlan.Request] {
@@ -47,6 +55,7 @@ enum PlannedQueue: String, CaseIterable {
             "replicas": "3", "ack_wait": "1s", "retry": "800ms..1200ms",
             "attempts": "\(Self.attemptsMax)", "max_running": "\(Self.runningMax)",
         ]
+        settings["expire_after"] = expireAfter.map { "\($0 / 1_000_000)ms" }
         settings["dead_max_age"] = deadMaxAge.map { "\($0 / 1_000_000)ms" }
         if hasKey {
             settings["key"] = "subject:2"
@@ -67,6 +76,7 @@ enum PlannedQueue: String, CaseIterable {
     /// Returns the most jobs of a tenant that may run at once.
     func runningMax(of tenant: String) -> Int {
         switch self {
+        case .keyed where tenant == Self.weightedTenant: Self.runningMax
         case .keyed: tenant == Self.limitedTenant ? 1 : 4
         case .ordered: 1
         case .unkeyed: .max

@@ -80,6 +80,14 @@ package struct Statistics: Sendable {
         package var retries = 0
         package var redrives = 0
         package var scheduledRuns = 0
+        /// The numbers of outcomes that workers have learned, and of deliveries that were handed back.
+        package var answers = 0
+        package var releases = 0
+        /// The numbers of jobs that a repeated pull got again, and of dead jobs that have succeeded.
+        package var repeats = 0
+        package var lateSuccesses = 0
+        /// The number of jobs that have died of their deadline.
+        package var expiries = 0
         package var erasures = 0
     }
 

@@ -33,4 +33,20 @@ struct DeliveryPass {
     /// The bytes that the run may still send, because Raft shares the connections between nodes.
     var budget = 256 << 10
     var stop: DeliveryStop?
+
+    /// Returns the numbers with which a message would be sent now.
+    func delivery(
+        of message: Message,
+        count: UInt64,
+        _ progress: borrowing ConsumerProgress
+    ) -> Delivery {
+        let pending = unread - doubt + progress.heldCount
+        return Delivery(
+            count: count,
+            sequence: message.sequence,
+            consumerSequence: progress.marks.delivered.consumer &+ 1,
+            time: message.time,
+            pending: pending - min(pending, count == 1 ? 1 : 0)
+        )
+    }
 }

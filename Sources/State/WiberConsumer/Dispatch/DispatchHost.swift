@@ -14,6 +14,8 @@ public protocol DispatchHost: AnyObject {
     var memoryLimit: Int { get }
     /// Whether a consumer may take more memory for keys, and still leave some for all deliveries.
     var hasSpareMemory: Bool { get }
+    /// Whether the topic is a job queue.
+    var isJobQueue: Bool { get }
     /// Draws a number from the shard's seeded generator.
     func random() -> UInt64
 
@@ -33,6 +35,8 @@ public protocol DispatchHost: AnyObject {
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool
     /// Returns whether a message is a dead letter that was sent back to another consumer.
     func isForAnotherConsumer(_ message: Message) -> Bool
+    /// Returns whether a queue's job has reached its `JobDeadline`.
+    func isExpired(_ job: Message) -> Bool
 
     /// Like ``withMessage(at:readsAhead:_:)``, for a message's key and priority.
     ///

@@ -72,14 +72,24 @@ extension Dispatcher {
         if logsFirst { tracker.raise(to: .now) }
     }
 
-    private mutating func sample(_ delivery: Delivery, at position: Int, _ host: any DispatchHost) {
-        guard !definition.configuration.sampleFrequency.isEmpty else { return }
-        sampleCredit += definition.configuration.samplePercent
-        guard sampleCredit >= 100 else { return }
-        sampleCredit -= 100
-        let open = tracker.progress.open[position]
-        let wait = redelivery.policy.ackWait(of: open)
-        let left = open.deadline.since(host.now).nanoseconds
-        host.report(.sampled(delivery, delay: wait - min(wait, left)))
+    mutating func sample(_ delivery: Delivery, at position: Int, _ host: any DispatchHost) {
+        guard !definition.configuration.sampleFrequency.isEmpty,
+            sampler.takes(percent: definition.configuration.samplePercent)
+        else { return }
+        let delay = redelivery.policy.elapsed(of: tracker.progress.open[position], at: host.now)
+        host.report(.sampled(delivery, delay: delay))
+    }
+}
+
+/// Chooses an even share of the acknowledgements as samples.
+struct AckSampler {
+    /// Grows by the percentage with each acknowledgement; a sample costs 100.
+    private var credit: UInt64 = 0
+
+    mutating func takes(percent: UInt64) -> Bool {
+        credit += percent
+        guard credit >= 100 else { return false }
+        credit -= 100
+        return true
     }
 }

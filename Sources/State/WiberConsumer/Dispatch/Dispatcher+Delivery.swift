@@ -21,6 +21,7 @@ extension Dispatcher {
         if keys != nil { updateKeys(host) }
         redelivery.schedule.run(&tracker, keys, host)
         let pauseEnd = pauseEnd(host)
+        if pauseEnd != nil, jobs != nil { releaseReservations(at: now) }
         stop = pauseEnd == nil ? deliver(host) : .paused
         if stop == .ackPendingFull, case let most = definition.configuration.ackPendingMax,
             redelivery.repeatInherited(at: now, ackPendingMax: most, &tracker)
@@ -31,7 +32,8 @@ extension Dispatcher {
         let tokenTime = reservations.isEmpty ? .distantFuture : awaitReservations(at: now)
         if !pulls.isEmpty,
             stop == .caughtUp || stop == .standingBy || isRateLimited
-                || stop == .paused && !hasMessages(host)
+                || stop == .paused && (jobs != nil || !hasMessages(host))
+                || jobs != nil && stop == .ackPendingFull
         {
             pulls.endNoWait(host)
         }
@@ -51,6 +53,7 @@ extension Dispatcher {
     private mutating func awaitReservations(at now: Instant) -> Instant {
         let token = tokenTime(after: now)
         var next = token ?? .distantFuture
+        guard jobs == nil else { return next }  // Each reserved job already has its request.
         if case .throttled(let until) = stop, !reservations.awaitsCommit { next = min(next, until) }
         if stop == .caughtUp || stop == .ackPendingFull
             || isRateLimited && (reservations.awaitsCommit || token != nil)
@@ -83,7 +86,9 @@ extension Dispatcher {
     // MARK: Choosing the next message
 
     private mutating func deliver(_ host: any DispatchHost) -> DeliveryStop {
-        guard push?.isBound ?? !pulls.isEmpty else { return .noClient }
+        guard push?.isBound ?? !pulls.isEmpty || jobs != nil && reservations.granted != nil else {
+            return .noClient
+        }
         runCount += 1
         var pass = DeliveryPass(
             now: host.now,
@@ -94,7 +99,10 @@ extension Dispatcher {
             unread: unreadCount(host),
             doubt: backlog?.counted.doubt ?? 0
         )
-        if logsFirst, case let most = Reservations.countMax {
+        if let jobs {
+            if let stop = jobs.sendGranted(&self, &pass, host) { return stop }
+            pass.demand = Reservations.countMax
+        } else if logsFirst, case let most = Reservations.countMax {
             pass.demand =
                 push == nil ? max(1, pulls.servableDemand(most: most, rank: rank(pass))) : most
         }
@@ -143,10 +151,12 @@ extension Dispatcher {
         _ host: any DispatchHost
     ) -> DeliveryStep {
         if !reservations.isEmpty {
-            if let position = nextGranted(at: pass.now) { return .deliverOpen(position) }
+            if jobs == nil, let position = nextGranted(at: pass.now) {
+                return .deliverOpen(position)
+            }
             if reservations.count >= max(1, pass.demand) { return .stop(.committing) }
         }
-        if let keys { return nextTurn(keys, obstacle: limitOnFirstDeliveries(pass), &pass) }
+        if let keys { return nextTurn(keys, obstacle: limitOnFirstDeliveries(pass), &pass, host) }
         if redelivery.hasDue, let position = redelivery.nextDue(in: tracker.progress.open) {
             return .deliverOpen(position)
         }
@@ -162,7 +172,9 @@ extension Dispatcher {
 
     private func limitOnFirstDeliveries(_ pass: DeliveryPass) -> DeliveryStop? {
         var ackPending = UInt64(tracker.progress.open.deliveredCount) + reservations.count
-        if Mutant.retryHoldsPlace.isOn, dueRetryCount == 0 {
+        // A job can expire without a delivery, and then needs a place until it has moved.
+        if jobs != nil { ackPending = max(ackPending, UInt64(progress.deadCount)) }
+        if JobMutant.retryHoldsPlace.isOn, dueRetryCount == 0 {
             ackPending += UInt64(progress.retryingCount)
         }
         guard ackPending > 0, pass.unread > 0 || tracker.progress.heldCount > 0 || dueRetryCount > 0
@@ -323,16 +335,11 @@ extension Dispatcher {
             pass.stop = .congested
             return
         }
+        if let jobs { return jobs.reserve(message, at: position, &self, &pass, host) }
         if pass.demand > 0, !isReserved {
             return reserve(message.sequence, storedFrom: message.time, at: position, &pass)
         }
-        let delivery = Delivery(
-            count: count,
-            sequence: message.sequence,
-            consumerSequence: tracker.progress.marks.delivered.consumer &+ 1,
-            time: message.time,
-            pending: pass.unread - pass.doubt + tracker.progress.heldCount - (count == 1 ? 1 : 0)
-        )
+        let delivery = pass.delivery(of: message, count: count, tracker.progress)
         if delivery.pending == 0, count == 1, open != nil || keys != nil,
             backlog?.isComplete == false
         {
@@ -357,7 +364,7 @@ extension Dispatcher {
     }
 
     /// Returns the time from which the pacer lets a message be reserved, or else be sent.
-    private func paceEnd(
+    func paceEnd(
         for message: Message,
         _ open: OpenMessage?,
         _ pass: DeliveryPass
@@ -410,7 +417,7 @@ extension Dispatcher {
         }
     }
 
-    private mutating func record(
+    mutating func record(
         _ delivery: Delivery,
         length: UInt32,
         at position: Int?,
@@ -429,21 +436,19 @@ extension Dispatcher {
             take(done, as: .acknowledged, &pass)
             return tracker.raiseFloor()
         }
-        let deadline = redelivery.beginLease(ofDelivery: delivery.count, at: pass.now)
-        let dueAt = Timestamp(deadline: deadline, now: pass.now, time: pass.time)
-        let sent = CoarseInstant(pass.now)
-        func mark(_ open: inout OpenMessage) {
-            if delivery.count == 1 {
-                (open.firstDelivery, open.firstSent) = (delivery.consumerSequence, sent)
-            }
-            open.time = delivery.time
-            (open.deliveries, open.length) = (UInt32(clamping: delivery.count), length)
-            (open.deadline, open.dueAt, open.wait, open.stage) = (deadline, dueAt, .ack, .waiting)
+        var open =
+            position.map { tracker.progress.open[$0] } ?? OpenMessage(sequence: delivery.sequence)
+        if open.deliveries == 0 {
+            (open.firstDelivery, open.firstSent) = (
+                delivery.consumerSequence, CoarseInstant(pass.now)
+            )
         }
-        if let position { return tracker.update(at: position, urgency, mark) }
-        var open = OpenMessage(sequence: delivery.sequence)
-        mark(&open)
-        take(open, &pass)
+        open.countDelivery()
+        open.deadline = redelivery.beginLease(of: open, at: pass.now)
+        open.dueAt = Timestamp(deadline: open.deadline, now: pass.now, time: pass.time)
+        (open.time, open.length, open.wait, open.stage) = (delivery.time, length, .ack, .waiting)
+        guard let position else { return take(open, &pass) }
+        tracker.update(at: position, urgency) { $0 = open }
     }
 }
 

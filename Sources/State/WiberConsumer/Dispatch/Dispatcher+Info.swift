@@ -38,7 +38,7 @@ extension Dispatcher {
         }
         info.isPushBound = push?.isBound ?? false
         info.pin = priority.pin
-        info.condition = condition(info, host)
+        info.condition = ConsumerCondition(of: &self, info, host)
         return info
     }
 
@@ -57,48 +57,6 @@ extension Dispatcher {
         redelivery.nextDue(in: tracker.progress.open) != nil || backlog?.scanPosition != nil
             || pendingCount(host) > 0 || dueRetryCount > 0
             || !reservations.isEmpty || keys?.scheduler.retryCount ?? 0 > 0
-    }
-
-    private mutating func condition(
-        _ info: ConsumerInfo,
-        _ host: any DispatchHost
-    ) -> ConsumerCondition {
-        if let until = configuration.pauseUntil, until > host.time { return .paused(until: until) }
-        if backlog?.scanPosition != nil { return .scanning }
-        if configuration.ackPolicy == .flowControl, info.pending == 0 {
-            return .caughtUp(nextRedelivery: nil)
-        }
-        if push?.isBound == false { return .noSubscriber }
-        let ofKeys = keys?.condition(tracker.progress, unread: unreadCount(host), now: host.now)
-        if keys?.scheduler.retryCount ?? 0 > 0 {
-            if reservations.isEmpty, ofKeys == .throttled { return .throttled }
-        } else if redelivery.nextDue(in: tracker.progress.open) == nil, reservations.isEmpty {
-            let most = configuration.ackPendingMax
-            if most > 0, info.placesUsed >= most { return .ackPendingFull }
-            if info.pending == 0, dueRetryCount == 0 {
-                return .caughtUp(nextRedelivery: progress.nextRedelivery(host))
-            }
-            if stop == .memoryFull { return .memoryFull }
-            if let ofKeys { return ofKeys }
-            if stop == .caughtUp, keys == nil, order?.next == nil {
-                return .reordering(held: info.pending)
-            }
-        }
-        if pacer?.isExhausted(at: host.now) == true { return .throttled }
-        if push == nil, pulls.isEmpty { return .noPullRequest }
-        if stop == .standingBy { return .standingBy }
-        if case .throttled = stop { return .throttled }
-        return stop == .stalled
-            ? .flowControlStalled : stop == .congested ? .congested : .delivering
-    }
-}
-
-extension ConsumerProgress {
-    /// Returns the time until the first message is due again, in nanoseconds.
-    fileprivate func nextRedelivery(_ host: any DispatchHost) -> UInt64? {
-        var earliest = host.instant(of: retryTable.earliest)
-        open.visitAll { earliest = min(earliest, $0.deadline) }
-        return earliest == .distantFuture ? nil : earliest.since(host.now).nanoseconds
     }
 }
 

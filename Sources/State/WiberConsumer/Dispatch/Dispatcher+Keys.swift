@@ -22,7 +22,7 @@ extension Dispatcher {
         guard keys != nil || settings.reorders || !tracker.progress.waiting.isEmpty else { return }
         tracker.listClosed()
         tracker.withRetryTable { $0.unlistAll() }
-        keys = ReadAhead(settings, tracker, now: host.now)
+        keys = ReadAhead(settings, tracker, host)
     }
 
     /// Tells the scheduler of the messages that have become due, and reads further keys.
@@ -39,13 +39,28 @@ extension Dispatcher {
     mutating func nextTurn(
         _ keys: ReadAhead,
         obstacle: DeliveryStop?,
-        _ pass: inout DeliveryPass
+        _ pass: inout DeliveryPass,
+        _ host: any DispatchHost
     ) -> DeliveryStep {
         guard let step = keys.nextStep(tracker.progress, obstacle: obstacle, now: pass.now) else {
             return .stop(catchUp(pass))
         }
+        if keys.postpones(step, &tracker, host) { return .none }
         guard pass.demand > 0, pacer == nil, case .deliver(let sequence) = step else { return step }
         // The message is read only once, when it is sent.
+        if let jobs {
+            guard pulls.bytesLeft == 0 else { return step }
+            jobs.reserve(
+                sequence,
+                storedFrom: keys.oldestTime,
+                size: 0,
+                at: nil,
+                &self,
+                &pass,
+                host
+            )
+            return .none
+        }
         reserve(sequence, storedFrom: keys.oldestTime, at: nil, &pass)
         return .none
     }

@@ -38,7 +38,7 @@ extension Dispatcher {
 
     /// Returns the time for whose token the oldest reservation waits, if it is granted.
     func tokenTime(after now: Instant) -> Instant? {
-        guard let sequence = reservations.granted else { return nil }
+        guard let sequence = reservations.granted?.sequence else { return nil }
         let time = max(pacer?.tokenTime ?? .zero, keys?.scheduler.tokenTime(of: sequence) ?? .zero)
         return time > now ? time : nil
     }
@@ -48,10 +48,12 @@ extension Dispatcher {
         _ sequence: Sequence,
         storedFrom time: Timestamp,
         at position: Int?,
+        claim: JobLeases.Claim? = nil,
         _ pass: inout DeliveryPass
     ) {
         func mark(_ open: inout OpenMessage) {
             (open.stage, open.wait, open.dueAt) = (.reserved, .send, .zero)
+            open.terms.lease = claim?.pull.request.lease
         }
         // The next leader must accept the acknowledgement.
         tracker.updateMarks(.now) { $0.oldestTime = min($0.oldestTime, time) }
@@ -63,7 +65,7 @@ extension Dispatcher {
             take(open, &pass)
         }
         keys?.endTurn(now: pass.now)
-        reservations.append(sequence, at: pass.now)
+        reservations.append(Reservations.Entry(sequence: sequence, claim: claim), at: pass.now)
         pass.budget -= 64
         if Mutant.sentBeforeReserved.isOn {
             reservations.grant(before: reservations.end, after: .seconds(0))
@@ -72,7 +74,7 @@ extension Dispatcher {
 
     /// Returns the position of the oldest reserved message, if it may be sent.
     mutating func nextGranted(at now: Instant) -> Int? {
-        while let sequence = reservations.granted {
+        while let sequence = reservations.granted?.sequence {
             if let position = reservedPosition(of: sequence) {
                 return tokenTime(after: now) == nil ? position : nil
             }
@@ -83,7 +85,9 @@ extension Dispatcher {
 
     /// Gives up the reservations that no client wants, because a failure would delay their messages.
     mutating func expireReservations(at now: Instant) {
-        guard stop == .noClient || stop == .standingBy || stop == .paused else { return }
+        guard jobs == nil, stop == .noClient || stop == .standingBy || stop == .paused else {
+            return
+        }
         // With turns, a more urgent message may arrive before the next client does.
         let end = keys == nil ? reservations.lastUse + Self.reservationWait : now
         if end <= now { releaseReservations(at: now) } else { deadline = min(deadline, end) }
@@ -91,18 +95,24 @@ extension Dispatcher {
 
     /// Logs that the reserved messages were not sent.
     mutating func releaseReservations(at now: Instant) {
-        for sequence in reservations.removeAll().reversed() {
-            guard let position = reservedPosition(of: sequence) else { continue }
-            if let keys, tracker.progress.open[position].deliveries == 0 {
-                keys.giveBack(at: position, &tracker, now: now)
-            } else {
-                tracker.update(at: position, .soon) { $0.wait = .delay }
-                redelivery.queue(at: position, &tracker)
-            }
+        let entries = reservations.removeAll()
+        if let jobs { return jobs.undo(entries, &self, at: now) }
+        for entry in entries.reversed() {
+            if let position = reservedPosition(of: entry.sequence) { unreserve(at: position, now) }
         }
     }
 
-    private func reservedPosition(of sequence: Sequence) -> Int? {
+    /// Lets a reserved message wait again.
+    mutating func unreserve(at position: Int, _ now: Instant) {
+        if let keys, tracker.progress.open[position].deliveries == 0 {
+            keys.giveBack(at: position, &tracker, now: now)
+        } else {
+            tracker.update(at: position, .soon) { ($0.wait, $0.dueAt) = (.delay, .zero) }
+            redelivery.queue(at: position, &tracker)
+        }
+    }
+
+    func reservedPosition(of sequence: Sequence) -> Int? {
         guard let position = tracker.progress.open.position(of: sequence),
             tracker.progress.open[position].stage == .reserved
         else { return nil }

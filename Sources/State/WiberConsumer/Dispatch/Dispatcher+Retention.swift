@@ -8,13 +8,19 @@ public struct FinishedMessage: Sendable {
     public let length: UInt32
     /// The end that a job queue remembers, if any.
     public internal(set) var outcome: JobOutcome?
+    /// The number of deliveries that were not handed back; 0 if the dispatcher does not know it.
+    public internal(set) var attempts: UInt32 = 0
 }
 
 extension FinishedMessage {
-    init(_ open: OpenMessage) { self.init(sequence: open.sequence, length: open.length) }
+    init(_ open: OpenMessage) {
+        self.init(sequence: open.sequence, length: open.length, attempts: open.attempts)
+    }
 
     func ending(as outcome: Outcome) -> Self {
-        Self(sequence: sequence, length: length, outcome: JobOutcome(outcome))
+        var ended = self
+        ended.outcome = JobOutcome(outcome)
+        return ended
     }
 }
 

@@ -42,7 +42,7 @@ extension Dispatcher {
         return true
     }
 
-    private mutating func reopen(_ retry: WaitingRetry, _ host: any DispatchHost) -> Int? {
+    mutating func reopen(_ retry: WaitingRetry, _ host: any DispatchHost) -> Int? {
         keys?.add(reopened: retry, now: host.now)
         return tracker.reopen(retry)
     }

@@ -39,36 +39,63 @@ extension Dispatcher {
         after delay: UInt64 = 0,
         _ host: any DispatchHost
     ) throws(Intervention.Refusal) {
-        let position = tracker.progress.open.position(of: sequence)
-        let waiting = tracker.progress.retryTable[sequence]
-        guard
-            let open = position.map({ tracker.progress.open[$0] })
-                ?? waiting.map({ OpenMessage($0) }),
-            open.deliveries > 0
-        else { throw .notPending }
-        guard open.stage != .dead else { throw .dead }
-        if case .terminate(let reason) = intervention {
-            let workerAck = lastAck
-            _ = acknowledge(.terminate(reason: reason), of: Delivery(last: open), host)
-            lastAck = workerAck  // An operator is no sign of a worker.
-            return
+        try intervention.apply(to: sequence, after: delay, &self, host)
+    }
+}
+
+extension Intervention {
+    fileprivate func apply(
+        to sequence: Sequence,
+        after delay: UInt64,
+        _ consumer: inout Dispatcher,
+        _ host: any DispatchHost
+    ) throws(Refusal) {
+        guard let open = consumer.tracker.progress.unfinished(sequence), open.deliveries > 0 else {
+            throw .notPending
         }
-        if redelivery.policy.isLastDelivery(open) { throw .lastDelivery }
-        inactivity.restart(at: host.now)
+        guard open.stage != .dead else { throw .dead }
+        guard case .terminate(let reason) = self else {
+            return try Self.retry(open, after: delay, &consumer, host)
+        }
+        guard consumer.jobs == nil else {
+            return JobLeases.terminate(sequence, reason, .unanswered, &consumer, host)
+        }
+        let workerAck = consumer.lastAck
+        _ = consumer.acknowledge(.terminate(reason: reason), of: Delivery(last: open), host)
+        consumer.lastAck = workerAck  // An operator is no sign of a worker.
+    }
+
+    private static func retry(
+        _ open: OpenMessage,
+        after delay: UInt64,
+        _ consumer: inout Dispatcher,
+        _ host: any DispatchHost
+    ) throws(Refusal) {
+        if consumer.redelivery.policy.isLastDelivery(open) { throw .lastDelivery }
+        consumer.inactivity.restart(at: host.now)
         guard open.stage != .reserved else { return }
         host.report(.naked(Delivery(last: open)))
-        if let position { redelivery.retry(at: position, after: delay, &tracker, host) }
-        guard var retry = waiting else { return }
-        if delay > 0 {
-            return redelivery.failAgain(retry, after: delay, reason: "", &tracker, host)
+        if let position = consumer.tracker.progress.open.position(of: open.sequence) {
+            consumer.tracker.setRecipient(nil, of: open.sequence)
+            return consumer.redelivery.retry(at: position, after: delay, &consumer.tracker, host)
+        }
+        guard var retry = consumer.tracker.progress.retryTable[open.sequence] else { return }
+        guard delay == 0 else {
+            return consumer.redelivery.failAgain(
+                retry,
+                after: delay,
+                reason: "",
+                &consumer.tracker,
+                host
+            )
         }
         retry.dueAt = min(retry.dueAt, host.time)
-        tracker.store(retry)
+        consumer.tracker.store(retry)
     }
 }
 
 extension Delivery {
-    fileprivate init(last open: OpenMessage) {
+    init(last open: OpenMessage) {
         self.init(
             count: UInt64(open.deliveries),
             sequence: open.sequence,

@@ -42,6 +42,8 @@ public struct Dispatcher {
     var order: EventTimeOrder?
     /// `nil` unless the consumer has, or has had, a key or priorities.
     var keys: ReadAhead?
+    /// `nil` unless the topic is a job queue.
+    let jobs: JobLeases?
     var priority = PriorityGroup()
     /// `nil` unless the unread messages are being measured against a limit.
     var sizes: BacklogSizes?
@@ -55,8 +57,7 @@ public struct Dispatcher {
     var inactivity: InactivityTimer
     var lastDelivery: Instant?
     var lastAck: Instant?
-    /// Grows by the sample percentage with each acknowledgement; a sample costs 100.
-    var sampleCredit: UInt64 = 0
+    var sampler = AckSampler()
     var checkPacer = CheckPacer()
     private var isDefinitionLogged: Bool
 
@@ -64,10 +65,11 @@ public struct Dispatcher {
     public init(_ stored: StoredConsumer, origin: Origin, _ host: any DispatchHost) {
         let configuration = stored.definition.configuration
         definition = stored.definition
-        tracker = ProgressTracker(stored.progress)
+        tracker = ProgressTracker(stored.progress, isOfQueue: host.isJobQueue)
+        jobs = host.isJobQueue ? JobLeases(stored.progress, host) : nil
         isStarted = origin != .created
         isDefinitionLogged = origin == .failover || origin == .handover
-        redelivery = Redelivery(RetryPolicy(configuration))
+        redelivery = Redelivery(RetryPolicy(configuration, isOfQueue: host.isJobQueue))
         inactivity = InactivityTimer(threshold: configuration.inactiveThreshold, now: host.now)
         push = configuration.isPush ? PushTarget(configuration) : nil
         pacer = Pacer(configuration, end: host.nextSequence, now: host.now)
@@ -104,6 +106,7 @@ public struct Dispatcher {
             + (order?.memoryBytes ?? 0) + (keys?.scheduler.memoryBytes ?? 0) + redelivery.dueCount
             * 8
             + Int(reservations.count) * 8 + (sizes?.memoryBytes ?? 0) + spareBytes
+            + (jobs?.memoryBytes(reservedCount: Int(reservations.count)) ?? 0)
     }
 
     /// Returns the number of waiting pull requests that were looked at since the last call.
@@ -133,7 +136,7 @@ public struct Dispatcher {
             tracker.counter.restart()
             settleOutcomes(host)
         }
-        redelivery.update(RetryPolicy(new), &tracker, host)
+        redelivery.update(RetryPolicy(new, isOfQueue: jobs != nil), &tracker, host)
         if new.push != old.push { push = new.isPush ? PushTarget(new) : nil }
         if new.push.subject != old.push.subject { redelivery.abandonLeases(&tracker, host) }
         if new.push.rateMax != old.push.rateMax || new.scheduling.rate != old.scheduling.rate {
@@ -148,6 +151,7 @@ public struct Dispatcher {
         if new.priority != old.priority { unpin(host) }
         // A pull without a valid group could take the pin, and its worker could never use it.
         if !new.priority.admitsPulls(of: old.priority) {
+            if jobs != nil { releaseReservations(at: host.now) }
             pulls.endAll(with: .leadershipChange, host)
         }
         inactivity.setThreshold(new.inactiveThreshold)
@@ -174,6 +178,7 @@ public struct Dispatcher {
 
     /// Tells the waiting clients that the consumer no longer exists.
     public mutating func close(_ host: any DispatchHost) {
+        if jobs != nil { releaseReservations(at: host.now) }
         pulls.endAll(with: .consumerDeleted, host)
     }
 
@@ -196,7 +201,9 @@ public struct Dispatcher {
         if request.resumeAfter != nil { pulls.endAll(with: .leadershipChange, host) }
         if let status = refusal(of: request, host) {
             // A client with heartbeats notices the silence, and would retry at once after a status.
-            if status != .tooManyWaiting || request.heartbeat == 0 { host.send(status, to: inbox) }
+            // A queue's worker would blame the leader, and not the limit.
+            let isSilent = status == .tooManyWaiting && request.heartbeat > 0 && jobs == nil
+            if !isSilent { host.send(status, to: inbox) }
             return
         }
         if let last = request.resumeAfter {
@@ -204,7 +211,8 @@ public struct Dispatcher {
             // The heartbeat tells the reader which delivery precedes the repeated ones.
             host.send(.heartbeat(last: tracker.progress.marks.delivered, stalledOn: nil), to: inbox)
         }
-        pulls.append(PullQueue.Pull(request, inbox: inbox, horizon: horizon, now: host.now))
+        let pull = PullQueue.Pull(request, inbox: inbox, horizon: horizon, now: host.now)
+        if jobs?.repeatJobs(for: pull, &self, host) != true { pulls.append(pull) }
     }
 
     private mutating func refusal(
@@ -214,13 +222,17 @@ public struct Dispatcher {
         let limits = definition.configuration.pull
         guard push == nil else { return .pushBased }
         if let status = limits.refusal(of: request) { return status }
+        if jobs == nil, request.lease != nil || !request.id.isEmpty {
+            return .badRequest("only a job queue accepts a lease or an ID for a pull")
+        }
+        jobs?.withdrawPull(replacedBy: request, &self)
         if let status = priority.admit(request, definition.configuration.priority, at: host.now) {
             return status
         }
         guard pulls.makeSpace(limit: host.hasMemory ? limits.waitingMax : 1, host) else {
             return .tooManyWaiting
         }
-        guard request.isNoWait, request.expiry == 0, !pulls.isEmpty,
+        guard request.isNoWait, request.expiry == 0, !pulls.isEmpty, request.id.isEmpty,
             definition.configuration.priority.policy == .none
         else { return nil }
         return areAllRequested(host) ? .requestsPending : nil

@@ -13,7 +13,12 @@ enum Outcome {
     /// The message was meant for another consumer, or a failover has lost its outcome.
     case unknown
 
-    init(_ cause: DeathCause?) { self = cause?.isExhaustion == true ? .givenUp : .terminated }
+    init(_ cause: DeathCause?) {
+        switch cause {
+        case .exhausted, .failed, .expired: self = .givenUp
+        case .terminated, nil: self = .terminated
+        }
+    }
 }
 
 extension JobOutcome {

@@ -16,6 +16,7 @@ struct ProgressTracker {
     /// The keys that may have got their first waiting retry, or have lost their last.
     private var retryKeys: [Int] = []
     private var errorLog = ErrorLog()
+    private var undoneLog = UndoneLog()
     /// The waiting messages before the logged cursor that were deleted in bulk.
     private var removedWaiting = SequenceBitmap()
     /// The number of waiting messages that this leader has seen deleted.
@@ -30,7 +31,7 @@ struct ProgressTracker {
     private var changedKeys: Set<ByteString> = []
     var counter: OutcomeCounter
 
-    init(_ progress: ConsumerProgress) {
+    init(_ progress: ConsumerProgress, isOfQueue: Bool = false) {
         self.progress = progress
         self.progress.retryTable.unlistAll()  // It may have the pages of an earlier term's leader.
         logged = progress.marks
@@ -38,6 +39,7 @@ struct ProgressTracker {
         loggedCounts = progress.deadLetterCounts
         loggedActivity = progress.activity
         counter = OutcomeCounter(progress.outcomeCounts)
+        if isOfQueue { undoneLog.begin(in: &self.progress) }
     }
 
     /// The consumer sequence of the last delivery that was written.
@@ -221,6 +223,7 @@ struct ProgressTracker {
         let deadCount = progress.deadCount
         defer { progress.deadLetterCounts.lost &+= UInt64(deadCount - progress.deadCount) }
         progress.open.remove(from: start, to: end) { message in
+            undoneLog.note(message, as: outcome, in: &progress.undone)
             closed?.append(message.sequence)
             if message.sequence < logged.cursor, !message.isChanged {
                 changed.append(message.sequence)
@@ -235,6 +238,7 @@ struct ProgressTracker {
             deletedWaitingCount += before - progress.waiting.count
             if waiting < logged.cursor { changed.append(waiting) }
         }
+        undoneLog.noteRetries(from: start, to: end, as: outcome, in: &progress)
         if !progress.retryTable.isEmpty { removeRetries(from: start, to: end) }
         counter.add(outcome, count - progress.unfinishedCount)
         let exhausted = progress.exhausted.isEmpty ? nil : progress.exhausted.first(from: start)
@@ -302,29 +306,13 @@ struct ProgressTracker {
     }
 
     /// Moves the ack floor up to the first open or waiting message.
-    mutating func raiseFloor() {
-        let marks = progress.marks
-        guard let first = progress.firstUnfinished else {
-            progress.marks.ackFloor = marks.delivered
-            return
-        }
-        let stream = min(first.previous, marks.delivered.stream)
-        progress.marks.ackFloor.stream = max(marks.ackFloor.stream, stream)
-        guard progress.retryTable.isEmpty else { return }  // It has no consumer sequences.
-        if progress.open.deliveredCount == 0 {
-            progress.marks.ackFloor.consumer = marks.delivered.consumer
-        } else if marks.watermark == .zero, closed == nil,
-            let number = progress.open.first?.firstDelivery, number > 0
-        {
-            // In event-time order or in turns, the lowest sequence need not be the earliest delivery.
-            progress.marks.ackFloor.consumer = max(marks.ackFloor.consumer, number - 1)
-        }
-    }
+    mutating func raiseFloor() { progress.raiseFloor(isInTurns: closed != nil) }
 
     private mutating func close(at position: Int, as outcome: Outcome) {
         let message = progress.open[position]
         if message.sequence < logged.cursor, !message.isChanged { changed.append(message.sequence) }
         closed?.append(message.sequence)
+        undoneLog.note(message, as: outcome, in: &progress.undone)
         progress.open.remove(at: position)
         counter.add(outcome)
         raise(to: .soon)
@@ -345,6 +333,15 @@ struct ProgressTracker {
         let error = addError(text, host)
         progress.open.setError(error, of: progress.open[position].sequence)
         update(at: position, .whenever) { _ in }
+    }
+
+    /// Sets the recipient of a job, which is logged with the next change of that job.
+    mutating func setRecipient(_ recipient: Recipient?, of sequence: Sequence) {
+        progress.open.setRecipient(recipient, of: sequence)
+    }
+
+    mutating func noteLateSuccess(of sequence: Sequence) {
+        undoneLog.noteDone(sequence, in: &progress.undone)
     }
 
     /// Makes an open message a waiting retry.
@@ -402,6 +399,7 @@ struct ProgressTracker {
     mutating func writeChanges(id: UInt64, to writer: inout RecordWriter) {
         guard urgency > .none else { return }
         errorLog.writeChanges(of: &progress, id: id, to: &writer)
+        undoneLog.write(of: progress.undone, id: id, to: &writer)
         if !changedKeys.isEmpty { progress.keyRecords.write(changedKeys, id: id, to: &writer) }
         changedKeys = []
         // An old run and a new one must stay apart, for the cursor of a partial record.

@@ -15,9 +15,23 @@ struct PullQueue {
         var nextHeartbeat: Instant
         /// The run in which the inbox was last found reachable.
         var checkedIn: UInt64 = 0
+        /// The number of jobs that are charged to the request, and wait for their commit.
+        var reservedCount = 0
+        /// Whether the request is among those that wait.
+        fileprivate(set) var isWaiting = false
+        /// The status with which the request has ended, which must follow its reserved jobs.
+        fileprivate var lastStatus: ConsumerStatus?
+        /// Whether nothing more may be sent for the request.
+        var isWithdrawn = false
+        /// The time since which a reserved job has waited for a full connection.
+        var congestedSince: Instant?
 
         /// Whether the request has received a message.
         var isServed: Bool { remainder.messages < request.batch }
+        /// Whether the request ends once the consumer has no more messages.
+        ///
+        /// A no-wait request with an expiry waits for its first message, as in nats-server.
+        fileprivate var isImpatient: Bool { request.isNoWait && (isServed || request.expiry == 0) }
 
         init(_ request: PullRequest, inbox: [UInt8], horizon: Sequence, now: Instant) {
             self.inbox = inbox
@@ -26,6 +40,18 @@ struct PullQueue {
             expiry = now.adding(limit: request.expiry)
             nextHeartbeat = now.adding(limit: request.heartbeat)
             remainder = .init(messages: max(1, request.batch), bytes: request.bytesMax)
+        }
+
+        /// Sends the request's final status, as soon as its reserved jobs are sent.
+        func end(with status: ConsumerStatus, _ host: any DispatchHost) {
+            if reservedCount > 0 { lastStatus = status } else { host.send(status, to: inbox) }
+        }
+
+        /// Notes that a reserved job was sent.
+        func didSendReserved(_ host: any DispatchHost) {
+            reservedCount -= 1
+            congestedSince = nil
+            if let status = lastStatus.take() { end(with: status, host) }
         }
 
         /// Counts a delivery of `size` bytes, and returns what is left.
@@ -44,10 +70,13 @@ struct PullQueue {
     private static let countMax: UInt64 = 1 << 16
     /// The number of messages up to which one request counts in ``demand``.
     private static let demandMax: UInt64 = 1 << 32
+    /// The number of requests above which a job queue runs their timers in batches.
+    private static let exactTimersMax = 512
 
     /// The requests, starting with the one whose turn it is.
     private var pulls = RingBuffer<Pull>()
     private var noWaitCount = 0
+    private var impatientCount = 0
     private var byteLimitedCount = 0
     /// The size of the last delivery in bytes, from which the demand of a byte limit is estimated.
     private var lastSize = UInt64.max
@@ -60,10 +89,14 @@ struct PullQueue {
     private(set) var steps = 0
     /// The time before which a full queue is not checked for abandoned requests again.
     private var nextSpaceCheck = Instant.zero
+    /// The time before which the timers do not run again.
+    private var nextTimerRun = Instant.zero
 
     var count: Int { pulls.count }
     var isEmpty: Bool { pulls.isEmpty }
 
+    /// The request whose turn it is.
+    var current: Pull { pulls[0] }
     /// The inbox of the request whose turn it is.
     var inbox: [UInt8] { pulls[0].inbox }
     /// The bytes that this request may still receive, or 0 if it has no limit.
@@ -89,8 +122,30 @@ struct PullQueue {
     /// Adds a request behind all others.
     mutating func append(_ pull: Pull) {
         pulls.append(pull)
+        pull.isWaiting = true
         tally(pull, 1)
-        deadline = min(deadline, pull.expiry, pull.nextHeartbeat)
+        deadline = max(nextTimerRun, min(deadline, pull.expiry, pull.nextHeartbeat))
+    }
+
+    /// Gives a request back its place for a reserved job of `size` bytes that was not sent.
+    mutating func refund(_ pull: Pull, size: Int) {
+        pull.reservedCount -= 1
+        guard !pull.isWithdrawn else { return }
+        if pull.isWaiting { tally(pull, -1) }
+        pull.remainder.messages += 1
+        if pull.request.bytesMax > 0 {
+            pull.remainder.bytes = min(pull.request.bytesMax, pull.remainder.bytes + UInt64(size))
+        }
+        pull.lastStatus = nil
+        if pull.isWaiting { tally(pull, 1) } else { append(pull) }
+    }
+
+    /// Drops the requests that `isEnded` selects, without a status.
+    mutating func withdraw(where isEnded: (Pull) -> Bool) {
+        removeAll { pull in
+            if isEnded(pull) { pull.isWithdrawn = true }
+            return pull.isWithdrawn
+        }
     }
 
     /// Returns whether another request may wait, after dropping abandoned ones if necessary.
@@ -179,7 +234,7 @@ struct PullQueue {
     /// Ends the requests that carry a pin.
     mutating func endPinned(_ host: any DispatchHost) {
         removeAll { pull in
-            if pull.request.pin != nil { host.send(.pinLost(pull.remainder), to: pull.inbox) }
+            if pull.request.pin != nil { pull.end(with: .pinLost(pull.remainder), host) }
             return pull.request.pin != nil
         }
     }
@@ -187,11 +242,13 @@ struct PullQueue {
     /// Charges a delivery of `size` bytes to the current request, and passes the turn on.
     mutating func didDeliver(size: Int, keepsTurn: Bool, at now: Instant, _ host: any DispatchHost)
     {
+        let wasImpatient = pulls[0].isImpatient
         let (remainder, hasByteLimit) = pulls[0].take(size: size, at: now)
+        if !wasImpatient, pulls[0].isImpatient { impatientCount += 1 }
         lastSize = UInt64(max(1, size))
         if remainder.messages < Self.demandMax { demand -= 1 }
         if remainder.messages == 0 {
-            if remainder.bytes > 0 { host.send(.batchCompleted(remainder), to: inbox) }
+            if remainder.bytes > 0 { current.end(with: .batchCompleted(remainder), host) }
             removeCurrent()
         } else if hasByteLimit, remainder.bytes == 0 {
             removeCurrent()
@@ -202,7 +259,7 @@ struct PullQueue {
 
     /// Ends the current request, because the next message exceeds its remaining bytes.
     mutating func refuseForSize(_ host: any DispatchHost) {
-        host.send(.messageTooLarge(pulls[0].remainder), to: inbox)
+        current.end(with: .messageTooLarge(current.remainder), host)
         removeCurrent()
     }
 
@@ -211,13 +268,13 @@ struct PullQueue {
         let now = host.now
         removeAll { pull in
             if pull.expiry <= now {
-                host.send(.timeout(pull.remainder), to: pull.inbox)
+                pull.end(with: .timeout(pull.remainder), host)
                 return true
             }
             guard pull.nextHeartbeat <= now else { return false }
             // As in nats-server, a no-wait request that has stalled ends with the messages it has.
             if pull.request.isNoWait, pull.isServed {
-                host.send(.noMessages, to: pull.inbox)
+                pull.end(with: .noMessages, host)
                 return true
             }
             return host.reach(of: pull.inbox, .anyone) == .none
@@ -230,21 +287,40 @@ struct PullQueue {
             }
             deadline = min(deadline, pulls[index].expiry, pulls[index].nextHeartbeat)
         }
+        guard count > Self.exactTimersMax, host.isJobQueue else { return }
+        // This visits every request, so it may take only a small share of the time.
+        nextTimerRun = now + min(.milliseconds(250), .init(nanoseconds: 20_000 * UInt64(count)))
+        deadline = max(deadline, nextTimerRun)
     }
 
     /// Ends the no-wait requests, because the consumer has no more messages.
     ///
-    /// A request with an expiry waits for its first message, as in nats-server.
+    /// They have the turn, or have just arrived or passed it on. Only the two ends of the line are
+    /// therefore searched, and thousands of idle requests between them cost nothing.
     mutating func endNoWait(_ host: any DispatchHost) {
-        guard noWaitCount > 0 else { return }
+        guard impatientCount > 0 else { return }
         let next = host.nextSequence
-        removeAll { pull in
-            guard pull.request.isNoWait, pull.horizon <= next,
-                pull.isServed || pull.request.expiry == 0
-            else { return false }
-            host.send(.noMessages, to: pull.inbox)
-            return true
+        while let pull = pulls.first, pull.isImpatient, pull.horizon <= next {
+            pull.end(with: .noMessages, host)
+            removeCurrent()
         }
+        var tail: [Pull] = []
+        var missing = impatientCount
+        while missing > 0, let pull = pulls.popLast() {
+            tail.append(pull)
+            if pull.isImpatient { missing -= 1 }
+        }
+        steps += tail.count
+        for pull in tail.reversed() {
+            guard pull.isImpatient, pull.horizon <= next else {
+                pulls.append(pull)
+                continue
+            }
+            pull.end(with: .noMessages, host)
+            pull.isWaiting = false
+            tally(pull, -1)
+        }
+        if pulls.isEmpty { deadline = .distantFuture }
     }
 
     /// Whether a request ends as soon as the messages that were published before it are applied.
@@ -256,7 +332,7 @@ struct PullQueue {
         guard pulls.first?.request.resumeAfter != nil else { return }
         removeAll { pull in
             guard pull.request.resumeAfter != nil else { return false }
-            host.send(.timeout(pull.remainder), to: pull.inbox)
+            pull.end(with: .timeout(pull.remainder), host)
             return true
         }
     }
@@ -268,7 +344,11 @@ struct PullQueue {
 
     /// Ends all requests with a status.
     mutating func endAll(with status: ConsumerStatus, _ host: any DispatchHost) {
-        while let pull = pulls.popFirst() { host.send(status, to: pull.inbox) }
+        while let pull = pulls.popFirst() {
+            pull.isWaiting = false
+            pull.isWithdrawn = true
+            host.send(status, to: pull.inbox)
+        }
         self = PullQueue()
     }
 
@@ -277,6 +357,7 @@ struct PullQueue {
         for index in 0..<pulls.count { found.tally(pulls[index], 1) }
         checkCount("requested messages", kept: demand, found: found.demand)
         checkCount("no-wait pulls", kept: noWaitCount, found: found.noWaitCount)
+        checkCount("impatient pulls", kept: impatientCount, found: found.impatientCount)
         checkCount("pulls with a byte limit", kept: byteLimitedCount, found: found.byteLimitedCount)
         checkCount("bytes of pulls", kept: memoryBytes, found: found.memoryBytes)
     }
@@ -286,7 +367,10 @@ struct PullQueue {
     }
 
     private mutating func removeCurrent() {
-        if let pull = pulls.popFirst() { tally(pull, -1) }
+        if let pull = pulls.popFirst() {
+            pull.isWaiting = false
+            tally(pull, -1)
+        }
         if pulls.isEmpty { deadline = .distantFuture }
     }
 
@@ -302,7 +386,8 @@ struct PullQueue {
         let messages = min(pull.remainder.messages, Self.demandMax)
         demand = step > 0 ? demand + messages : demand - messages
         if pull.request.isNoWait { noWaitCount += step }
-        memoryBytes += step * (224 + pull.inbox.count)
+        if pull.isImpatient { impatientCount += step }
+        memoryBytes += step * (320 + pull.inbox.count + pull.request.id.utf8.count)
     }
 }
 

@@ -14,6 +14,7 @@ struct Redelivery {
 
     private(set) var policy: RetryPolicy
     var schedule = RetrySchedule()
+    var overdue = OverdueJobs()
     /// No acknowledgement is overdue before this time.
     private(set) var ackDeadline = Instant.distantFuture
     /// The time from which recent deliveries of the last leader are repeated if they block others.
@@ -70,8 +71,8 @@ struct Redelivery {
     // MARK: Timers
 
     /// Returns the deadline of a delivery that is sent now, which the caller stores in its message.
-    mutating func beginLease(ofDelivery count: UInt64, at now: Instant) -> Instant {
-        let deadline = now.adding(limit: policy.ackWait(afterDelivery: count))
+    mutating func beginLease(of open: OpenMessage, at now: Instant) -> Instant {
+        let deadline = now.adding(limit: policy.ackWait(of: open))
         ackDeadline = min(ackDeadline, deadline)
         return deadline
     }
@@ -85,6 +86,8 @@ struct Redelivery {
     }
 
     /// Handles a nak with a `delay` that may be 0, or the end of an ack wait if that is `nil`.
+    ///
+    /// For a job, only `nil` leaves the delay to the policy.
     mutating func fail(
         at position: Int,
         after delay: UInt64?,
@@ -92,7 +95,9 @@ struct Redelivery {
         _ tracker: inout ProgressTracker,
         _ host: any DispatchHost
     ) {
-        guard !tracker.finishIfCanceling(at: position) else { return }
+        guard !tracker.finishIfCanceling(at: position),
+            !overdue.expire(at: position, error: reason.isEmpty ? "nak" : reason, &tracker)
+        else { return }
         var delay = delay
         let open = tracker.progress.open[position]
         if policy.tracksFailures {
@@ -101,8 +106,10 @@ struct Redelivery {
             }
             tracker.setError(reason, at: position, host)
         }
-        if delay ?? 0 == 0, policy.delays != nil, !policy.isLastDelivery(open) {
-            delay = policy.delay(afterAttempt: open.deliveries, host)
+        if delay == nil || delay == 0 && !policy.isOfQueue, policy.delays != nil,
+            !policy.isLastDelivery(open)
+        {
+            delay = policy.delay(afterAttempt: open.attempts, host)
         }
         if delay ?? 0 > 0, policy.usesRetryTable { schedule.add(failed: open.sequence) }
         guard let delay else { return makeDue(at: position, &tracker, host) }
@@ -140,6 +147,7 @@ struct Redelivery {
         _ tracker: inout ProgressTracker,
         _ host: any DispatchHost
     ) {
+        guard !overdue.expire(at: position, &tracker) else { return }
         let urgency: LogUrgency = policy.logsFirst ? .now : .soon
         guard delay == 0 else {
             return startTimer(at: position, .delay, span: delay, urgency, &tracker, host)
@@ -175,12 +183,22 @@ struct Redelivery {
             if tracker.progress.open[position].wait == .delay {
                 makeDue(at: position, &tracker, host)
             } else {
-                fail(at: position, after: nil, reason: "timeout", &tracker, host)
+                timeOut(at: position, &tracker, host)
             }
         }
         // This visits every open message, so it may take only a small share of the time.
         let pause = Instant.Span(nanoseconds: 1_000 * UInt64(tracker.progress.open.count))
         ackDeadline = max(ackDeadline, now + pause)
+    }
+
+    /// Fails an attempt whose lease has ended.
+    mutating func timeOut(
+        at position: Int,
+        _ tracker: inout ProgressTracker,
+        _ host: any DispatchHost
+    ) {
+        if policy.isOfQueue { tracker.endDelivery(at: position, .timeout) }
+        fail(at: position, after: nil, reason: "timeout", &tracker, host)
     }
 
     /// Ends the wait for the deliveries that went to a subscriber who is gone.
@@ -208,7 +226,7 @@ struct Redelivery {
     }
 
     /// Makes a message due in `span` nanoseconds, for this leader and for later ones.
-    private mutating func startTimer(
+    mutating func startTimer(
         at position: Int,
         _ wait: RetryTimer.Wait,
         span: UInt64,
@@ -373,19 +391,14 @@ struct Redelivery {
             marks.delivered.consumer = number
             marks.delivered.stream = max(marks.delivered.stream, open.sequence)
         }
-        let count = UInt64(open.deliveries) + 1
         tracker.update(at: position, .soon) { message in
-            if count == 1 { message.firstDelivery = number }
-            message.deliveries = UInt32(clamping: count)
+            if message.deliveries == 0 { message.firstDelivery = number }
+            message.countDelivery()
         }
-        startTimer(
-            at: position,
-            .ack,
-            span: policy.ackWait(afterDelivery: count),
-            .soon,
-            &tracker,
-            host
-        )
+        var span = policy.ackWait(of: tracker.progress.open[position])
+        // The worker's node must have the time to report that the job has not arrived.
+        if policy.isOfQueue, span > 0 { span = max(span, Self.grace.failover.nanoseconds) }
+        startTimer(at: position, .ack, span: span, .soon, &tracker, host)
     }
 
     private mutating func inheritTimer(
@@ -403,6 +416,11 @@ struct Redelivery {
             return setDeadline(at: position, host.now + Instant.Span(nanoseconds: left), &tracker)
         }
         let grace = (isHandover ? Self.grace.handover : Self.grace.failover).nanoseconds
+        if policy.isOfQueue, span > 0 {
+            // The log has every confirmed lease of a job.
+            let rest = max(min(left, span), grace)
+            return setDeadline(at: position, host.now.adding(limit: rest), &tracker)
+        }
         // A failure can lose progress reports, and the redeliveries that are not logged.
         let mayBeLater =
             open.wait == .progress || left <= grace && policy.urgency(ofDeliveryAfter: open) < .soon
@@ -447,11 +465,6 @@ extension ProgressTracker {
             next = progress.open.position(after: position)
         }
     }
-}
-
-extension OpenMessage {
-    /// Whether a worker has the message, and its ack wait is running.
-    fileprivate var isLeased: Bool { isTimed && wait != .delay }
 }
 
 extension OpenMessages {

@@ -4,13 +4,19 @@ import WiberBase
 ///
 /// Each reservation has a number. It is granted once the log has committed it.
 struct Reservations {
+    struct Entry {
+        let sequence: Sequence
+        /// The pull that gets the message, if that is a job.
+        var claim: JobLeases.Claim?
+    }
+
     /// The most reservations for one consumer.
     static let countMax: UInt64 = 4_096
     /// The longest ``lead``, for which an early reservation can also delay the later ones.
     private static let leadMax = Instant.Span.milliseconds(250)
 
     /// The reserved messages, and some that were finished meanwhile.
-    private var queue = RingBuffer<Sequence>()
+    private var queue = RingBuffer<Entry>()
     /// The number of the first reservation in the queue.
     private var start: UInt64 = 0
     /// The reservations with a lower number are granted.
@@ -28,11 +34,11 @@ struct Reservations {
     var end: UInt64 { start + count }
     var awaitsCommit: Bool { max(start, grantedEnd) < end }
     /// The oldest message, if it may be sent.
-    var granted: Sequence? { grantedEnd > start ? queue.first : nil }
+    var granted: Entry? { grantedEnd > start ? queue.first : nil }
 
-    mutating func append(_ sequence: Sequence, at now: Instant) {
+    mutating func append(_ entry: Entry, at now: Instant) {
         lastUse = now
-        queue.append(sequence)
+        queue.append(entry)
     }
 
     mutating func grant(before end: UInt64, after duration: Instant.Span) {
@@ -42,15 +48,20 @@ struct Reservations {
         lastCommit = duration
     }
 
-    /// Removes all reservations, and returns their messages.
-    mutating func removeAll() -> [Sequence] {
-        var sequences: [Sequence] = []
-        while let sequence = popFirst() { sequences.append(sequence) }
-        return sequences
+    /// Removes all reservations, and returns them.
+    mutating func removeAll() -> [Entry] {
+        var entries: [Entry] = []
+        while let entry = popFirst() { entries.append(entry) }
+        return entries
+    }
+
+    /// Calls `visit` with the claim of each reserved job.
+    func forEachClaim(_ visit: (JobLeases.Claim) -> Void) {
+        for index in 0..<queue.count { queue[index].claim.map(visit) }
     }
 
     @discardableResult
-    mutating func popFirst() -> Sequence? {
+    mutating func popFirst() -> Entry? {
         guard let first = queue.popFirst() else { return nil }
         start += 1
         return first

@@ -6,6 +6,7 @@ struct RetryPolicy {
     /// its record.
     let logsFirst: Bool
     let hasDeadLetters: Bool
+    let isOfQueue: Bool
     let tracksFailures: Bool
     /// Whether a failed message gives up its place, which would break an order by `max_ack_pending`.
     let usesRetryTable: Bool
@@ -15,7 +16,8 @@ struct RetryPolicy {
     private let backoffSteps: Int
     private let deliveriesMax: UInt64
 
-    init(_ settings: ConsumerConfiguration) {
+    init(_ settings: ConsumerConfiguration, isOfQueue: Bool = false) {
+        self.isOfQueue = isOfQueue
         delays = settings.retryDelays
         tracksFailures = settings.tracksFailures
         usesRetryTable =
@@ -35,12 +37,23 @@ struct RetryPolicy {
         waits[min(max(1, Int(clamping: count)), waits.count) - 1]
     }
 
-    /// Returns the ack wait of a message's latest delivery.
-    func ackWait(of open: OpenMessage) -> UInt64 { ackWait(afterDelivery: UInt64(open.deliveries)) }
+    /// Returns the ack wait of a message's latest delivery, or the lease that its worker has chosen.
+    func ackWait(of open: OpenMessage) -> UInt64 {
+        if JobMutant.chosenLeaseIgnored.isOn {
+            return ackWait(afterDelivery: UInt64(open.attempts))
+        }
+        return open.terms.lease ?? ackWait(afterDelivery: UInt64(open.attempts))
+    }
+
+    /// Returns the time since a lease has started, in nanoseconds.
+    func elapsed(of open: OpenMessage, at now: Instant) -> UInt64 {
+        let span = ackWait(of: open)
+        return span - min(span, open.deadline.since(now).nanoseconds)
+    }
 
     /// Draws the delay after a failed attempt, in nanoseconds; 0 without `wiber.retry`.
     func delay(afterAttempt attempt: UInt32, _ host: any DispatchHost) -> UInt64 {
-        if Mutant.retryIgnoresDelay.isOn { return 0 }
+        if JobMutant.retryIgnoresDelay.isOn { return 0 }
         guard let bounds = delays?.bounds(afterAttempt: attempt) else { return 0 }
         return bounds.lowerBound + host.random() % (bounds.upperBound - bounds.lowerBound + 1)
     }
@@ -48,7 +61,7 @@ struct RetryPolicy {
     func hasSameWaits(as other: RetryPolicy) -> Bool { waits == other.waits }
 
     func isLastDelivery(_ open: OpenMessage) -> Bool {
-        deliveriesMax > 0 && open.deliveries >= deliveriesMax
+        deliveriesMax > 0 && open.attempts >= deliveriesMax
     }
 
     /// Returns how soon the next delivery of an open message must be in the log.

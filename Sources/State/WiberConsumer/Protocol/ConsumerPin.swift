@@ -23,7 +23,11 @@ public struct DeliveryNotes: Equatable, Sendable {
     public var isLate = false
     /// The ID of the client's pin (`Nats-Pin-Id`).
     public var pin: UInt64?
+    /// The number of a job's attempt, if that differs from its count of deliveries (`Wiber-Attempt`).
+    public var attempt: UInt64?
+    /// The place of a job in the channel to its worker's node, which is no header.
+    public var position: ChannelPosition?
 
     /// Whether no header is added.
-    public var isEmpty: Bool { !isLate && pin == nil }
+    public var isEmpty: Bool { !isLate && pin == nil && attempt == nil }
 }

@@ -8,15 +8,31 @@ public enum DeathCause: Equatable, Sendable {
     case terminated(String)
     /// The last permitted delivery has failed with this error.
     case failed(String)
+    /// A job has missed its deadline, after an attempt with this error, which may be empty.
+    case expired(String)
 
     /// Whether the message has used up its deliveries.
-    public var isExhaustion: Bool { if case .terminated = self { false } else { true } }
+    public var isExhaustion: Bool {
+        switch self {
+        case .exhausted, .failed: true
+        case .terminated, .expired: false
+        }
+    }
+
+    /// The value of `Wiber-Dead-Reason`.
+    public var reason: String {
+        switch self {
+        case .exhausted, .failed: "max_deliver"
+        case .terminated: "terminated"
+        case .expired: "expired"
+        }
+    }
 
     /// The client's text or the last error; empty if there is none.
     public var text: String {
         switch self {
         case .exhausted: ""
-        case .terminated(let text), .failed(let text): text
+        case .terminated(let text), .failed(let text), .expired(let text): text
         }
     }
 
@@ -36,6 +52,8 @@ public struct DeadLetter: Equatable, Sendable {
     public var cause: DeathCause
     /// The number of deliveries.
     public var deliveries: UInt64
+    /// The facts that a queue keeps about the last delivery of a dead job.
+    public var receipt: DeadReceipt?
 
     /// Creates a dead letter.
     public init(cause: DeathCause, deliveries: UInt64) {

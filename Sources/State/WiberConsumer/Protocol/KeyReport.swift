@@ -32,6 +32,8 @@ public struct KeyBacklog: Equatable, Sendable {
     public var ownRate = ""
     /// The key's own limit on messages in flight, or `unlimited`; empty if it has the consumer's.
     public var ownInFlight = ""
+    /// The key's own weight; 0 if it has the default of 1.
+    public var ownWeight: UInt64 = 0
 
     /// Creates the backlog of a key without messages.
     public init() {}

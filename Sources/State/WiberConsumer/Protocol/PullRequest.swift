@@ -29,6 +29,23 @@ public struct PullRequest: Equatable, Sendable {
     /// The request then replaces all others. It is answered with a heartbeat, and gets the
     /// unacknowledged messages after this sequence first (`wiber_resume_after`).
     public var resumeAfter: Sequence?
+    /// The length of the lease for each job of a queue; `nil` for its `ack_wait` (`wiber_lease`).
+    public var lease: UInt64?
+    /// The name under which a queue's pull can be repeated, or empty (`wiber_id`).
+    public var id: ByteString = ""
+    /// The facts that the worker's node adds, which are not a part of the payload.
+    public var origin = PullOrigin()
+
+    /// The size of the longest ``id``, in bytes.
+    public static let idLengthMax = 128
+
+    /// The digest of the ID and the user; 0 without an ID.
+    var digest: UInt64 {
+        guard !id.isEmpty else { return 0 }
+        var bytes = id.utf8
+        bytes.appendInteger(origin.user)
+        return StableHash.of(bytes) | 1
+    }
 
     var hasThreshold: Bool { pendingMin > 0 || ackPendingMin > 0 }
 

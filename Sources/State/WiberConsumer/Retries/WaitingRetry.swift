@@ -12,8 +12,9 @@ public struct WaitingRetry: Sendable {
     private var packed: UInt64
     /// The number of deliveries.
     public let deliveries: UInt32
-    /// The time of the first delivery, if this leader has made it.
-    var firstSent = CoarseInstant()
+    /// From the lowest bit: the end of a job's delivery (2 bits), whether it has releases, and their
+    /// number. Without releases, ``firstSent`` takes their place, so that an entry has 40 bytes.
+    private var history: UInt32
 
     /// Creates the entry that a run of the kind `retrying` describes.
     init(_ run: ProgressRun) {
@@ -23,6 +24,8 @@ public struct WaitingRetry: Sendable {
         packed = run.error.rawValue << 4 | UInt64(run.priority.rawValue)
         if run.wasLate { packed |= 8 }
         deliveries = run.deliveries
+        let releases = min(run.terms.releases, .max >> 3)
+        history = releases << 3 | (releases > 0 ? 4 : 0) | UInt32(run.terms.end.rawValue & 3)
     }
 
     /// Creates the entry for an open message that has failed.
@@ -33,7 +36,19 @@ public struct WaitingRetry: Sendable {
         run.priority = key?.priority ?? .normal
         run.wasLate = open[position].isLate
         self.init(run)
-        firstSent = open[position].firstSent
+        let tick = open[position].firstSent.number
+        if history & 4 == 0, tick <= .max >> 3 { history |= tick << 3 }
+    }
+
+    /// The time of the first delivery, if this leader has made it.
+    var firstSent: CoarseInstant { CoarseInstant(number: history & 4 == 0 ? history >> 3 : 0) }
+
+    /// The terms of a job, without the lease that has ended.
+    var terms: JobTerms {
+        var terms = JobTerms()
+        terms.releases = history & 4 == 0 ? 0 : history >> 3
+        terms.end = DeliveryEnd(rawValue: UInt8(history & 3)) ?? .unanswered
+        return terms
     }
 
     var key: MessageKey {
@@ -67,6 +82,7 @@ extension ProgressRun {
         priority = retry.key.priority
         error = retry.error
         wasLate = retry.isLate
+        terms = retry.terms
     }
 }
 
@@ -77,6 +93,7 @@ extension OpenMessage {
         deliveries = retry.deliveries
         dueAt = retry.dueAt
         firstSent = retry.firstSent
+        terms = retry.terms
         wait = .delay
         if retry.isLate { mark = .late }
     }
@@ -88,7 +105,9 @@ extension ConsumerProgress {
     /// The number of delivered messages that are open or wait for a retry.
     public var unackedCount: Int { open.deliveredCount + retryTable.count }
     /// The approximate memory for waiting retries and errors, and their size in the log, in bytes.
-    public var retryBytes: Int { retryTable.memoryBytes + errors.memoryBytes }
+    public var retryBytes: Int {
+        retryTable.memoryBytes + errors.memoryBytes
+    }
 
     /// Returns a message's entry, if it waits for a retry and is not open.
     public func retry(of sequence: Sequence) -> WaitingRetry? { retryTable[sequence] }

@@ -7,13 +7,12 @@ extension FairScheduler {
         var hasLimits = false
         /// Whether the key is in ``ownLimits``.
         var hasRecord = false
+        /// The turns that the key has had in this round, if its weight allows more; otherwise 0.
+        var usedTurns: UInt8 = 0
         var limiter = RateLimiter()
         /// The time of the key's entry in ``timers``.
         var wakeAt = Instant.distantFuture
-        /// The messages that are due again, and some that no longer are.
-        var retries = ListPool<Sequence>.List()
-        /// The due entries of the ``RetryTable``, which need a place, and their highest level.
-        var due = ListPool<Sequence>.List()
+        /// The highest level among the key's ``due`` messages, if all levels share one list.
         var dueLevel = UInt8.max
         /// Whether the table has any message of the key.
         var hasWaitingRetries = false
@@ -37,6 +36,30 @@ extension FairScheduler {
             level = isOrdered ? oldestLevel(of: slot) : keys[slot].share.choice(among: levels)
         }
         return queues.first(of: slot * levelCount + level).map { (level, $0) }
+    }
+
+    /// Whether a retry goes first only among the messages of its own priority.
+    var ranksRetries: Bool { retries.levelCount > 1 }
+
+    /// Returns the level at which a key's retry goes first, if it has one there.
+    ///
+    /// Without `allowsFirst`, only the retries that already have a place are considered.
+    func retryLevel(of slot: Int, allowsFirst: Bool) -> Int {
+        guard ranksRetries else { return 0 }
+        var levels = retries.levels(of: slot)
+        if allowsFirst, !isFull(slot) {
+            levels |= due.levels(of: slot)
+            if levels != 0, !awaitsRetry(slot), nextWaiting(of: slot) != nil {
+                levels |= waitingLevels(of: slot)
+            }
+        }
+        return levels == 0 ? 0 : keys[slot].share.choice(among: levels)
+    }
+
+    /// Returns the levels that share the turns of a key.
+    func competingLevels(of slot: Int) -> UInt8 {
+        let levels = waitingLevels(of: slot)
+        return ranksRetries ? levels | retries.levels(of: slot) | due.levels(of: slot) : levels
     }
 
     func waitingLevels(of slot: Int) -> UInt8 {
@@ -80,12 +103,12 @@ extension FairScheduler {
     }
 
     func awaitsRetry(_ slot: Int) -> Bool {
-        if Mutant.retryReleasesOrderedKey.isOn { return false }
+        if JobMutant.retryReleasesOrderedKey.isOn { return false }
         return keys[slot].hasWaitingRetries && keys[slot].hasLimits && settings.keepsKeyOrder
     }
 
     /// Returns whether a key has a message for a free place.
     func wantsPlace(_ slot: Int) -> Bool {
-        !keys[slot].due.isEmpty || !awaitsRetry(slot) && nextWaiting(of: slot) != nil
+        due.hasAny(of: slot) || !awaitsRetry(slot) && nextWaiting(of: slot) != nil
     }
 }

@@ -9,9 +9,7 @@ extension FairScheduler {
         var oldest: (sequence: Sequence, slot: Int)?
         for slot in keys.indices where keys[slot].isUsed {
             let count = waitingCount(of: slot)
-            guard count > 0 || !keys[slot].retries.isEmpty || !keys[slot].due.isEmpty else {
-                continue
-            }
+            guard count > 0 || retries.hasAny(of: slot) || due.hasAny(of: slot) else { continue }
             report.count += 1
             switch limit(of: slot, now) {
             case .inFlight: report.heldByInFlight += 1
@@ -53,11 +51,11 @@ extension FairScheduler {
         var waits = PlannedWaits()
         guard hasRates || hasRetries && settings.keepsKeyOrder else { return waits }
         for slot in keys.indices where keys[slot].isUsed {
-            let due = UInt64(keys[slot].retries.count) + UInt64(keys[slot].due.count)
-            let count = waitingCount(of: slot) + due
+            let dueCount = UInt64(retries.count(of: slot) + due.count(of: slot))
+            let count = waitingCount(of: slot) + dueCount
             if limits(of: slot).isPaused {
                 waits.paused += count
-            } else if due == 0, awaitsRetry(slot) {
+            } else if dueCount == 0, awaitsRetry(slot) {
                 waits.retrying += count
             } else if let rate = rate(of: slot), keys[slot].limiter.isLimiting(at: rate, now: now) {
                 waits.limited += count
@@ -81,9 +79,9 @@ extension FairScheduler {
 
     private func limit(of slot: Int, _ now: Instant) -> KeyBacklog.Limit {
         if limits(of: slot).isPaused { return .paused }
-        if keys[slot].retries.isEmpty {
-            if waitingLevels(of: slot) == 0, keys[slot].due.isEmpty { return .none }
-            if isFull(slot) || awaitsRetry(slot) && keys[slot].due.isEmpty { return .inFlight }
+        if !retries.hasAny(of: slot) {
+            if waitingLevels(of: slot) == 0, !due.hasAny(of: slot) { return .none }
+            if isFull(slot) || awaitsRetry(slot) && !due.hasAny(of: slot) { return .inFlight }
         }
         return throttleEnd(of: slot) ?? now > now ? .keyRate : .none
     }
@@ -102,6 +100,7 @@ extension KeyBacklog {
     fileprivate mutating func show(_ limits: KeyLimits) {
         ownRate = limits.rate.text
         ownInFlight = limits.inFlight.text
+        ownWeight = limits.weight == 1 ? 0 : UInt64(limits.weight)
         if limits.isPaused { limit = .paused }
     }
 }

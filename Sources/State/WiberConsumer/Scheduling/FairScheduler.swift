@@ -3,8 +3,9 @@ import WiberBase
 /// Decides which key's message is delivered next (decision 101).
 ///
 /// The keys that have a message and are within their limits take turns, one message at a time. A key
-/// stands in the line of its most urgent message. At its turn, a redelivery goes first. Messages
-/// without a key take their turns together, and have no limits.
+/// stands in the line of its most urgent message, and goes to its end after as many turns as its
+/// weight allows (decision 152). At a turn, a redelivery goes first, which in a job queue holds only
+/// within its priority. Messages without a key take their turns together, and have no limits.
 struct FairScheduler {
     /// A message whose turn it is.
     struct Turn {
@@ -24,6 +25,7 @@ struct FairScheduler {
         let level: UInt8
         /// The values that ``giveBack(_:now:)`` restores.
         var before = (seconds: UInt32(0), share: PriorityShare(), ownShare: PriorityShare())
+        var usedTurnsBefore: UInt8 = 0
         var isUnsent = false
         var isListedAsRetry = false
     }
@@ -51,7 +53,10 @@ struct FairScheduler {
     private(set) var queues = KeyQueues()
     private var taken: [Sequence: Taken] = [:]
     private var takenRoom = CapacityEstimate()
-    private var retries = ListPool<Sequence>()
+    /// The messages in flight that are due again, and some that no longer are.
+    private(set) var retries: RetryLists
+    /// The due entries of the ``RetryTable``, which need a place.
+    private(set) var due: RetryLists
     /// The keys that may have a turn, by level, and those among them that have a redelivery.
     private var ready = WaitingLines()
     private var retrying = WaitingLines()
@@ -60,14 +65,16 @@ struct FairScheduler {
     private(set) var timers = Heap<Timer>()
     /// The key that ``prune(steps:isWaiting:now:)`` examines next.
     private var pruneSlot = 0
-    /// The number of listed redeliveries.
-    private(set) var retryCount = 0
 
-    init(_ settings: Scheduling) {
+    init(_ settings: Scheduling, isJobQueue: Bool) {
         self.settings = settings
         levelCount = settings.hasPriorities ? MessagePriority.allCases.count : 1
+        retries = RetryLists(levelCount: isJobQueue ? levelCount : 1)
+        due = retries
     }
 
+    /// The number of listed redeliveries.
+    var retryCount: Int { retries.count }
     /// The number of keys that have messages, or whose rate limit still remembers a delivery.
     var keyCount: Int { slots.count }
     /// The number of keys for which memory is allocated.
@@ -82,7 +89,8 @@ struct FairScheduler {
     var memoryBytes: Int {
         CapacityEstimate().slots(for: keys.count) * MemoryLayout<Key>.stride + slots.memoryBytes
             + takenRoom.slots(for: taken.count) * 32 + timers.count * MemoryLayout<Timer>.stride
-            + queues.memoryBytes + retries.memoryBytes + ready.memoryBytes + retrying.memoryBytes
+            + queues.memoryBytes + retries.memoryBytes + due.memoryBytes + ready.memoryBytes
+            + retrying.memoryBytes
     }
 
     /// Applies other limits, while the key and the use of priorities stay the same.
@@ -102,6 +110,7 @@ struct FairScheduler {
         ownLimits[hash] = new == KeyLimits() ? nil : new
         guard let slot = slots.slot(ofHash: hash) else { return }
         keys[slot].hasRecord = new != KeyLimits()
+        if new.weight != old.weight { keys[slot].usedTurns = 0 }
         if new.rate(in: settings) != old.rate(in: settings) { keys[slot].limiter = RateLimiter() }
         update(slot, now)
     }
@@ -139,8 +148,7 @@ struct FairScheduler {
         if message.isUnsent { keys[slot].unsent -= 1 }
         (message.isUnsent, message.isListedAsRetry) = (false, true)
         taken[sequence] = message
-        retries.append(sequence, to: &keys[slot].retries)
-        retryCount += 1
+        retries.append(sequence, to: slot, level: Int(message.level))
         update(slot, now)
     }
 
@@ -152,8 +160,9 @@ struct FairScheduler {
         let slot = Int(message.slot)
         keys[slot].inFlight -= 1
         if message.isUnsent { keys[slot].unsent -= 1 }
-        while let first = retries.first(of: keys[slot].retries), taken[first] == nil {
-            removeRetry(of: slot)
+        let level = Int(message.level)
+        while let first = retries.first(of: slot, level: level), taken[first] == nil {
+            retries.popFirst(of: slot, level: level)
         }
         update(slot, now)
     }
@@ -162,6 +171,12 @@ struct FairScheduler {
     func isBlocking(_ sequence: Sequence) -> Bool {
         guard let slot = taken[sequence].map({ Int($0.slot) }) else { return false }
         return isFull(slot) && waitingLevels(of: slot) != 0
+    }
+
+    /// Returns whether the key of a message in flight has more of them than its limit allows.
+    func exceedsLimit(_ sequence: Sequence) -> Bool {
+        guard let slot = taken[sequence].map({ Int($0.slot) }), isFull(slot) else { return false }
+        return keys[slot].inFlight > limits(of: slot).inFlightMax(in: settings) ?? .max
     }
 
     // MARK: Waiting retries
@@ -176,17 +191,17 @@ struct FairScheduler {
     mutating func setHasWaitingRetries(_ hasAny: Bool, for key: MessageKey, now: Instant) {
         guard let slot = slots.slot(of: key), keys[slot].hasWaitingRetries != hasAny else { return }
         keys[slot].hasWaitingRetries = hasAny
-        while !hasAny, !keys[slot].due.isEmpty { retries.removeFirst(of: &keys[slot].due) }
+        if !hasAny { due.removeAll(of: slot) }
         update(slot, now)
     }
 
     /// Lets a due entry of the table go before the key's waiting messages.
     mutating func add(due retry: WaitingRetry, now: Instant) {
         let slot = makeSlot(for: retry.key)
-        let others = keys[slot].due.isEmpty ? .max : keys[slot].dueLevel
+        let others = due.hasAny(of: slot) ? keys[slot].dueLevel : .max
         keys[slot].dueLevel = min(others, UInt8(level(of: retry.key)))
         keys[slot].hasWaitingRetries = true
-        retries.append(retry.sequence, to: &keys[slot].due)
+        due.append(retry.sequence, to: slot, level: level(of: retry.key))
         update(slot, now)
     }
 
@@ -204,18 +219,14 @@ struct FairScheduler {
     func next(allowsFirst: Bool) -> Turn? {
         let line = allowsFirst && !ready.isEmpty ? share.choice(among: ready.occupied) : nil
         guard let slot = line.flatMap(ready.first) ?? retrying.first() else { return nil }
-        if let sequence = retries.first(of: keys[slot].retries) {
-            return Turn(sequence: sequence, isRetry: true, slot: slot, level: 0, line: line)
+        let level = retryLevel(of: slot, allowsFirst: line != nil)
+        if let sequence = retries.first(of: slot, level: level) {
+            return Turn(sequence: sequence, isRetry: true, slot: slot, level: level, line: line)
         }
-        if let due = retries.first(of: keys[slot].due) {
-            return Turn(
-                sequence: due,
-                isRetry: false,
-                slot: slot,
-                level: 0,
-                line: line,
-                isFromTable: true
-            )
+        if let first = due.first(of: slot, level: level) {
+            var turn = Turn(sequence: first, isRetry: false, slot: slot, level: level, line: line)
+            turn.isFromTable = true
+            return turn
         }
         return nextWaiting(of: slot).map {
             Turn(sequence: $1.sequence, isRetry: false, slot: slot, level: $0, line: line)
@@ -225,9 +236,9 @@ struct FairScheduler {
     /// Drops the message that `next` has just returned, and lets its key keep the turn.
     mutating func discard(_ turn: Turn, now: Instant) {
         if turn.isRetry {
-            removeRetry(of: turn.slot)
+            removeRetry(of: turn)
         } else if turn.isFromTable {
-            retries.removeFirst(of: &keys[turn.slot].due)
+            due.popFirst(of: turn.slot, level: turn.level)
         } else {
             queues.removeFirst(of: turn.slot * levelCount + turn.level)
         }
@@ -241,12 +252,19 @@ struct FairScheduler {
         var message = Taken(slot: Int32(slot), level: UInt8(turn.level))
         let seconds = queues.first(of: slot * levelCount + turn.level)?.seconds ?? 0
         message.before = (seconds, share, keys[slot].share)
+        message.usedTurnsBefore = keys[slot].usedTurns
         if let line = turn.line { share.didChoose(line, among: ready.occupied) }
+        if !turn.isRetry || ranksRetries {
+            keys[slot].share.didChoose(turn.level, among: competingLevels(of: slot))
+        }
+        if keys[slot].hasRecord {
+            keys[slot].usedTurns = (keys[slot].usedTurns + 1) % limits(of: slot).weight
+            if JobMutant.keyWeightIgnored.isOn { keys[slot].usedTurns = 0 }
+        }
         if turn.isRetry {
-            removeRetry(of: slot)
+            removeRetry(of: turn)
             message = taken[turn.sequence] ?? message
         } else {
-            keys[slot].share.didChoose(turn.level, among: waitingLevels(of: slot))
             queues.removeFirst(of: slot * levelCount + turn.level)
             keys[slot].inFlight += 1
         }
@@ -268,6 +286,7 @@ struct FairScheduler {
         let entry = KeyQueues.Entry(sequence: sequence, seconds: message.before.seconds)
         queues.prepend(entry, to: slot * levelCount + Int(message.level))
         (share, keys[slot].share) = (message.before.share, message.before.ownShare)
+        keys[slot].usedTurns = message.usedTurnsBefore % limits(of: slot).weight
         close(sequence, now: now)
         ready.moveToFront(slot)
     }
@@ -280,7 +299,8 @@ struct FairScheduler {
         defer { round.number &+= 1 }
         guard keyCount > Self.sortedKeyCount else { return }
         for line in 0..<levelCount {
-            let served = ready.members(ofLine: line).filter { keys[$0].round == round.number }
+            let served = ready.members(ofLine: line)
+                .filter { keys[$0].round == round.number && keys[$0].usedTurns == 0 }
                 .map { (start: nextWaiting(of: $0)?.entry.sequence ?? .zero, slot: $0) }
             for (_, slot) in served.sorted(by: { $0.start < $1.start }) {
                 ready.remove(slot)
@@ -320,10 +340,10 @@ struct FairScheduler {
 
     /// Puts a key into the right lines, or forgets it if nothing is left of it.
     private mutating func update(_ slot: Int, _ now: Instant) {
-        let retry = retries.first(of: keys[slot].retries)
-        var levels = waitingLevels(of: slot)
-        if !keys[slot].due.isEmpty { levels |= 1 << keys[slot].dueLevel }
-        guard retry != nil || !isFull(slot) && wantsPlace(slot) else {
+        let hasRetry = retries.hasAny(of: slot)
+        var levels = competingLevels(of: slot)
+        if !ranksRetries, due.hasAny(of: slot) { levels |= 1 << keys[slot].dueLevel }
+        guard hasRetry || !isFull(slot) && wantsPlace(slot) else {
             leaveLines(slot)
             guard levels == 0, keys[slot].inFlight == 0 else { return }
             if Mutant.idleKeyForgetsRate.isOn { return release(slot) }
@@ -335,13 +355,14 @@ struct FairScheduler {
             leaveLines(slot)
             return wake(slot, at: until)
         }
-        if let retry {
+        if hasRetry, !ranksRetries, let retry = retries.first(of: slot, level: 0) {
             levels |= 1 << (taken[retry]?.level ?? UInt8(levelCount - 1))
-            retrying.add(slot)
-        } else {
-            retrying.remove(slot)
         }
+        if hasRetry { retrying.add(slot) } else { retrying.remove(slot) }
+        // A key keeps the rest of its turns while a limit holds it back.
+        let resumes = keys[slot].usedTurns > 0 && !ready.contains(slot)
         ready.add(slot, toLine: levels.trailingZeroBitCount)
+        if resumes { ready.moveToFront(slot) }
     }
 
     private mutating func wake(_ slot: Int, at time: Instant) {
@@ -355,10 +376,8 @@ struct FairScheduler {
         retrying.remove(slot)
     }
 
-    private mutating func removeRetry(of slot: Int) {
-        guard let sequence = retries.first(of: keys[slot].retries) else { return }
-        retries.removeFirst(of: &keys[slot].retries)
-        retryCount -= 1
+    private mutating func removeRetry(of turn: Turn) {
+        guard let sequence = retries.popFirst(of: turn.slot, level: turn.level) else { return }
         taken[sequence]?.isListedAsRetry = false
     }
 
@@ -377,6 +396,8 @@ struct FairScheduler {
         if slot == keys.count {
             keys.append(Key())
             queues.addQueues(levelCount)
+            retries.addSlot()
+            due.addSlot()
         }
         keys[slot] = Key(hasLimits: key.hash != nil)
         keys[slot].hasRecord = key.hash.flatMap { ownLimits[$0] } != nil
@@ -438,18 +459,16 @@ extension FairScheduler {
             found[Int(message.slot)].inFlight += 1
             if message.isUnsent { found[Int(message.slot)].unsent += 1 }
         }
-        var listed = (retries: 0, due: 0)
         for (slot, key) in keys.enumerated() {
             checkCount("messages in flight", kept: key.inFlight, found: found[slot].inFlight)
             checkCount("unsent messages", kept: key.unsent, found: found[slot].unsent)
-            listed.retries += Int(key.retries.count)
-            listed.due += Int(key.due.count)
-            let hasTurn = ready.contains(slot) || retrying.contains(slot)
+            let hasTurn = ready.contains(slot) || retries.hasAny(of: slot) || due.hasAny(of: slot)
             let isIdle = !hasTurn && key.inFlight == 0 && waitingLevels(of: slot) == 0
+            invariant(key.isUsed || !retrying.contains(slot), "the free slot \(slot) has a turn")
             invariant(key.isUsed || isIdle, "the free slot \(slot) has messages")
         }
-        checkCount("redeliveries", kept: retryCount, found: listed.retries)
-        checkCount("due messages", kept: retries.usedCount, found: listed.retries + listed.due)
+        retries.checkConsistency()
+        due.checkConsistency()
         checkCount("keys", kept: keyCount, found: keys.count(where: \.isUsed))
         slots.checkConsistency()
         queues.checkConsistency()

@@ -50,11 +50,12 @@ final class ReadAhead {
     private var keylessStreak: UInt64 = 0
     private var hasSeenKey = false
 
-    init(_ settings: Scheduling, _ tracker: borrowing ProgressTracker, now: Instant) {
-        scheduler = FairScheduler(settings)
+    init(_ settings: Scheduling, _ tracker: borrowing ProgressTracker, _ host: any DispatchHost) {
+        let now = host.now
+        scheduler = FairScheduler(settings, isJobQueue: host.isJobQueue)
         prunedCount = tracker.deletedWaitingCount
         for record in tracker.progress.keyRecords.all {
-            if Mutant.keyRecordsForgotten.isOn { break }
+            if JobMutant.keyRecordsForgotten.isOn { break }
             scheduler.setLimits(record.limits, of: record.key, now: now)
         }
         if settings.hasPriorities { headStartEnd = now + Self.headStart }
@@ -140,6 +141,23 @@ final class ReadAhead {
         noteEnded(&tracker, now: now)
     }
 
+    /// Moves the job of a redelivery to the table, and returns `true`, if its key has no place for it.
+    ///
+    /// A revived lease can exceed the key's limit, but the next delivery must not.
+    func postpones(
+        _ step: DeliveryStep,
+        _ tracker: inout ProgressTracker,
+        _ host: any DispatchHost
+    ) -> Bool {
+        guard case .deliverOpen(let position) = step, host.isJobQueue,
+            case let sequence = tracker.progress.open[position].sequence,
+            scheduler.exceedsLimit(sequence)
+        else { return false }
+        tracker.moveToTable(at: position, scheduler.key(ofInFlight: sequence), dueAt: host.time)
+        endReadmission(&tracker, now: host.now)
+        return true
+    }
+
     // MARK: Turns
 
     /// Returns the next step, or `nil` if all messages have been read, and none may have a turn.
@@ -193,6 +211,7 @@ final class ReadAhead {
         guard tracker.progress.open[position].deliveries == 0 else {
             return scheduler.retry(sequence, now: now)
         }
+        guard tracker.progress.open[position].stage != .dead else { return }  // It has expired.
         giveBack(at: position, &tracker, now: now)
     }
 

@@ -3,9 +3,11 @@ import WiberBase
 /// The pause and the limits that an operator has set for one key of a consumer (decision 127).
 ///
 ///     field     encoding
-///     flags     u8: 1 paused, 2 no rate, 4 own rate, 8 no in-flight limit, 16 own in-flight limit
+///     flags     u8: 1 paused, 2 no rate, 4 own rate, 8 no in-flight limit,
+///               16 own in-flight limit, 32 own weight
 ///     rate      only with flag 4: count u32, period in milliseconds u32
 ///     inFlight  only with flag 16: u32
+///     weight    only with flag 32: u8
 public struct KeyLimits: Equatable, Sendable {
     /// One limit of a key.
     public enum Limit<Value: Equatable & Sendable>: Equatable, Sendable {
@@ -42,12 +44,17 @@ public struct KeyLimits: Equatable, Sendable {
         }
     }
 
+    /// The weights that a key may have.
+    public static let weights: ClosedRange<UInt8> = 1...100
+
     /// Whether no message of the key is delivered.
     public var isPaused = false
     /// The limit on the key's deliveries, including redeliveries.
     public var rate = Limit<MessageRate>.inherited
     /// The limit on the key's unacknowledged messages.
     public var inFlight = Limit<UInt32>.inherited
+    /// The number of the key's turns in each round, which is among the ``weights``.
+    public var weight: UInt8 = 1
 
     /// Creates the limits of a key that follows its consumer's settings.
     public init() {}
@@ -64,12 +71,14 @@ public struct KeyLimits: Equatable, Sendable {
 
     var encoded: [UInt8] {
         let pause: UInt8 = isPaused ? 1 : 0
-        var bytes: [UInt8] = [pause | rate.code << 1 | inFlight.code << 3]
+        let weighted: UInt8 = weight == 1 ? 0 : 32
+        var bytes: [UInt8] = [pause | rate.code << 1 | inFlight.code << 3 | weighted]
         if case .own(let rate) = rate {
             bytes.appendInteger(UInt32(rate.count))
             bytes.appendInteger(UInt32(rate.period / 1_000_000))
         }
         if case .own(let most) = inFlight { bytes.appendInteger(most) }
+        if weight != 1 { bytes.append(weight) }
         return bytes
     }
 
@@ -86,6 +95,9 @@ public struct KeyLimits: Equatable, Sendable {
         }
         if flags & 8 != 0 { inFlight = .unlimited }
         if flags & 16 != 0 { inFlight = .own(try reader.integer(UInt32.self)) }
-        guard encoded.first == flags, inFlight != .own(0) else { throw invalid }
+        if flags & 32 != 0 { weight = try reader.integer() }
+        guard encoded.first == flags, inFlight != .own(0), Self.weights.contains(weight) else {
+            throw invalid
+        }
     }
 }

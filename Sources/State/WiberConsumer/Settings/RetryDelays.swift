@@ -7,6 +7,7 @@ public struct RetryDelays: Equatable, Sendable {
     /// A description of the texts that ``init(_:)`` accepts, for errors.
     public static let syntax =
         "the first and the longest delay, from 1ms to 365d, such as 5s..1h, or a single delay"
+        + " from 0s"
 
     private static let range: ClosedRange<UInt64> = 1_000_000...365 * 86_400_000_000_000
 
@@ -22,7 +23,7 @@ public struct RetryDelays: Equatable, Sendable {
         guard let low = DurationText.parse(Array(bytes[..<(dots ?? bytes.count)]))?.nanoseconds,
             let high = DurationText.parse(dots.map { Array(bytes[($0 + 2)...]) } ?? bytes)?
                 .nanoseconds,
-            Self.range.contains(low), Self.range.contains(high), low <= high
+            high == 0 || Self.range.contains(low) && Self.range.contains(high), low <= high
         else { return nil }
         first = low
         longest = high

@@ -33,7 +33,7 @@ public struct CheckpointPiece: Sendable {
             case .position(let key, let position, let awaitsChunk):
                 try Self.check(position.next.rawValue, position.lastTime.rawValue)
                 if awaitsChunk { throw .invalid(field: "position", value: key) }
-            case .delete(let id), .outcomes(let id, _), .clear(let id):
+            case .delete(let id), .outcomes(let id, _), .clear(let id), .undone(let id, _):
                 throw .invalid(field: "record", value: id)
             case .errorText(let id, _, let entry):
                 guard id == self.id ?? id else { throw .invalid(field: "error", value: id) }
@@ -103,7 +103,9 @@ public struct CheckpointPiece: Sendable {
             memoryBytes += 16 + Int(run.length) / 4
         } else {
             ends.open = run.end
-            let each = MemoryLayout<OpenMessage>.stride + (run.cause?.memoryBytes ?? 0)
+            let each =
+                MemoryLayout<OpenMessage>.stride + (run.cause?.memoryBytes ?? 0)
+                + (run.recipient == nil ? 0 : 48)
             memoryBytes += Int(run.length) * each
         }
     }

@@ -20,8 +20,10 @@ public struct JobProgress: Equatable, Sendable {
 
     /// The stage of the message.
     public var phase = Phase.waiting
-    /// The number of deliveries, without a reserved one.
+    /// The number of deliveries, without a reserved one and those that were handed back.
     public var attempts: UInt64 = 0
+    /// The number of deliveries that were handed back.
+    public var releases: UInt64 = 0
     /// The end of the lease or of the delay; zero if there is none.
     public var dueAt = Timestamp.zero
 }
@@ -41,12 +43,28 @@ extension ConsumerProgress {
     /// Describes a message that the topic stores.
     public func job(_ sequence: Sequence) -> JobProgress {
         guard sequence < marks.cursor, !waiting.contains(sequence) else { return JobProgress() }
-        if let position = open.position(of: sequence) {
-            let job = open[position]
-            return JobProgress(phase: job.phase, attempts: UInt64(job.deliveries), dueAt: job.dueAt)
-        }
-        guard let job = retry(of: sequence) else { return JobProgress(phase: .finished) }
-        return JobProgress(phase: .retrying, attempts: UInt64(job.deliveries), dueAt: job.dueAt)
+        guard let job = unfinished(sequence) else { return JobProgress(phase: .finished) }
+        return JobProgress(
+            phase: job.phase,
+            attempts: UInt64(job.attempts),
+            releases: UInt64(job.terms.releases),
+            dueAt: job.dueAt
+        )
+    }
+
+    /// Returns the count and the chosen lease of a job's last delivery, which may be only reserved.
+    public func lastDelivery(
+        of sequence: Sequence
+    ) -> (count: UInt64, lease: UInt64?, isReserved: Bool) {
+        guard var job = unfinished(sequence) else { return (0, nil, false) }
+        if job.wait == .send { job.countDelivery() }
+        return (UInt64(job.deliveries), job.terms.lease, job.wait == .send)
+    }
+
+    /// Returns a message that is open or waits for a retry.
+    func unfinished(_ sequence: Sequence) -> OpenMessage? {
+        if let position = open.position(of: sequence) { return open[position] }
+        return retryTable[sequence].map { OpenMessage($0) }
     }
 
     /// Returns the first messages from `start` up to the cursor that are in one of `phases`.

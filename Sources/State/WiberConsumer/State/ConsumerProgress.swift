@@ -99,6 +99,9 @@ struct ProgressRun: Equatable, Sendable {
     var priority = MessagePriority.normal
     /// Whether the message of such a run was late for event-time order.
     var wasLate = false
+    var terms = JobTerms()
+    /// The recipient of the first job; each later one has the next number.
+    var recipient: Recipient?
 
     init(_ kind: Kind, first: Sequence, end: Sequence) {
         self.kind = kind
@@ -116,6 +119,8 @@ struct ProgressRun: Equatable, Sendable {
         deliveries = message.deliveries
         (wait, dueAt) = (message.wait, message.dueAt)
         error = open.error(of: message.sequence)
+        terms = message.terms
+        recipient = open.recipient(of: message.sequence)
         guard message.stage == .dead else { return }
         (kind, cause) = (.dead, open.cause(ofDeath: message.sequence))
         if Mutant.deadLoggedAsDone.isOn { self = Self(.done, first: first, end: end) }
@@ -124,13 +129,19 @@ struct ProgressRun: Equatable, Sendable {
     var length: UInt64 { end.rawValue - first.rawValue }
 
     /// An upper estimate of the run's size in a record, in bytes.
-    var encodedBytes: Int { (error == .absent ? 32 : 40) + (cause?.textLength ?? 0) }
+    var encodedBytes: Int {
+        (error == .absent ? 32 : 40) + (cause?.textLength ?? 0) + (hasTerms ? 9 : 0)
+            + (recipient == nil ? 0 : 24)
+    }
+
+    var hasTerms: Bool { terms != JobTerms() || recipient != nil }
 
     /// Extends the run by the one that follows it, if the two make the same statement.
     mutating func merge(_ next: ProgressRun) -> Bool {
         guard next.first == end, next.kind == kind, length + next.length <= Self.lengthMax,
             next.deliveries == deliveries, next.wait == wait, next.dueAt == dueAt,
             next.cause == cause, next.error == error, kind != .retrying,
+            next.terms == terms, next.recipient == recipient?.advanced(by: length),
             next.firstDelivery == (firstDelivery == 0 ? 0 : firstDelivery &+ length)
         else { return false }
         end = next.end
@@ -156,6 +167,8 @@ public struct ConsumerProgress: Sendable {
     var exhausted = SequenceBitmap()
     var retryTable = RetryTable()
     var errors = ErrorTexts()
+    /// `nil` unless a leader of this cluster has run the consumer as that of a queue.
+    var undone: UndoneJobs?
     /// The keys that are paused, or have their own limits.
     public internal(set) var keyRecords = KeyRecords()
     /// The numbers of dead messages that were copied or lost.
@@ -235,7 +248,10 @@ public struct ConsumerProgress: Sendable {
     public func deadLetter(_ sequence: Sequence) -> DeadLetter? {
         guard let cause = open.cause(ofDeath: sequence), let position = open.position(of: sequence)
         else { return nil }
-        return DeadLetter(cause: cause, deliveries: UInt64(open[position].deliveries))
+        let job = open[position]
+        var letter = DeadLetter(cause: cause, deliveries: UInt64(job.deliveries))
+        if undone != nil { letter.receipt = job.receipt }
+        return letter
     }
 
     /// Whether a message will never be delivered again.
@@ -251,6 +267,7 @@ public struct ConsumerProgress: Sendable {
     mutating func rewind(to start: Sequence) {
         if start < marks.scanFrom { marks.scanFrom = .zero }
         guard start < marks.cursor else { return }
+        undone = nil
         open.remove(from: start, to: Sequence(.max)) { _ in }
         exhausted.remove(from: start, to: Sequence(.max))
         waiting.remove(from: start, to: Sequence(.max))
@@ -300,7 +317,9 @@ public struct ConsumerProgress: Sendable {
                 (message.wait, message.dueAt) = (run.wait, run.dueAt)
                 message.mark =
                     run.kind == .canceling ? .canceling : run.kind == .late ? .late : .plain
+                message.terms = run.terms
                 open.insert(message)
+                open.setRecipient(run.recipient?.advanced(by: offset), of: message.sequence)
                 open.setError(run.error, of: message.sequence)
                 if let cause = run.cause, let position = open.position(of: message.sequence) {
                     open.markDead(at: position, cause)

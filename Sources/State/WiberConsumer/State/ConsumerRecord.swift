@@ -18,6 +18,8 @@ public import WiberBase
 ///     clear     12, id u64
 ///     keys      15, id u64, count u8, each with length u8, key and `KeyLimits`
 ///     position  16, key u64, origin u64, next u64, lastTime u64, awaitsChunk u8
+///     undone    17, id u64, floor u64, then the added and the removed sequences, each
+///               list as a count u16 and u64s
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
 ///                                   for `exhausted`: length u16
@@ -29,8 +31,8 @@ public import WiberBase
 ///               and then for `dead`: 0 if exhausted, or 1 and the client's text as a blob,
 ///                                    or 2 and the last error as a blob
 ///
-/// Bits 4 to 6 of a run's kind are its ``RetryTimer/Wait``. With bit 7, an error u64 follows the
-/// kind.
+/// Bits 4 and 5 of a run's kind are its ``RetryTimer/Wait``. With bit 7, an error u64 follows the
+/// kind. With bit 6, the ``JobTerms`` come next, and then 0, or 1 and a ``Recipient`` as three u64.
 enum ConsumerRecord: Equatable {
     /// Creates or updates the consumer with this ID, and replaces any other of the same name.
     case define(ConsumerDefinition)
@@ -51,6 +53,8 @@ enum ConsumerRecord: Equatable {
     case keys(id: UInt64, [KeyRecords.Entry])
     /// Moves a mirror or a source on; see ``CopyPositions``.
     case position(key: UInt64, CopyPosition, awaitsChunk: Bool)
+    /// Changes the ``UndoneJobs`` of a queue. It is skipped if the ID is unknown.
+    case undone(id: UInt64, UndoneJobs.Change)
 
     /// The maximum number of runs in one record.
     static let runsMax = 4_096
@@ -87,6 +91,10 @@ enum ConsumerRecord: Equatable {
             bytes.append(15)
             bytes.appendInteger(id)
             KeyRecords.encode(entries, into: &bytes)
+        case .undone(let id, let change):
+            bytes.append(17)
+            bytes.appendInteger(id)
+            change.encode(into: &bytes)
         case .delete(let id):
             bytes.append(2)
             bytes.appendInteger(id)
@@ -118,9 +126,10 @@ enum ConsumerRecord: Equatable {
     }
 
     private static func encode(_ run: ProgressRun, into bytes: inout [UInt8]) {
-        let flag: UInt8 = run.error == .absent ? 0 : 0x80
+        let flag: UInt8 = (run.error == .absent ? 0 : 0x80) | (run.hasTerms ? 0x40 : 0)
         bytes.append(run.kind.rawValue | run.wait.rawValue << 4 | flag)
         if run.error != .absent { bytes.appendInteger(run.error.rawValue) }
+        if run.hasTerms { run.encodeTerms(into: &bytes) }
         bytes.appendInteger(run.first.rawValue)
         guard run.kind != .done else { return bytes.appendInteger(run.end.rawValue) }
         guard run.kind != .retrying else {
@@ -136,8 +145,13 @@ enum ConsumerRecord: Equatable {
         bytes.appendInteger(run.firstDelivery)
         bytes.appendInteger(run.dueAt.rawValue)
         guard run.kind == .dead else { return }
-        guard let cause = run.cause, cause != .exhausted else { return bytes.append(0) }
-        bytes.append(cause.isExhaustion ? 2 : 1)
+        let cause = run.cause ?? .exhausted
+        switch cause {
+        case .exhausted: return bytes.append(0)
+        case .terminated: bytes.append(1)
+        case .failed: bytes.append(2)
+        case .expired: bytes.append(3)
+        }
         bytes.appendBlob(Array(cause.text.utf8))
     }
 
@@ -192,6 +206,7 @@ enum ConsumerRecord: Equatable {
                 lastTime: try reader.identifier()
             )
             return .position(key: id, position, awaitsChunk: try reader.integer(UInt8.self) != 0)
+        case 17: return .undone(id: id, try UndoneJobs.Change(from: &reader))
         default: throw .invalid(field: "record", value: UInt64(tag))
         }
     }
@@ -199,11 +214,13 @@ enum ConsumerRecord: Equatable {
     private static func run(_ reader: inout ByteReader) throws(CodecError) -> ProgressRun {
         let number = try reader.integer(UInt8.self)
         guard let kind = ProgressRun.Kind(rawValue: number & 15),
-            let wait = RetryTimer.Wait(rawValue: number >> 4 & 7)
+            let wait = RetryTimer.Wait(rawValue: number >> 4 & 3)
         else { throw .invalid(field: "run", value: UInt64(number)) }
         let error = number & 0x80 == 0 ? .absent : try errorID(&reader)
+        let terms = number & 0x40 == 0 ? JobTerms() : try JobTerms(from: &reader)
+        let recipient = number & 0x40 == 0 ? nil : try Recipient(from: &reader)
         let first = try sequence(&reader)
-        guard kind != .retrying else { return try retry(of: first, error, &reader) }
+        guard kind != .retrying else { return try retry(of: first, error, terms, &reader) }
         let end =
             kind == .done
             ? try sequence(&reader)
@@ -217,10 +234,14 @@ enum ConsumerRecord: Equatable {
         run.deliveries = try reader.integer()
         run.firstDelivery = try reader.integer()
         run.wait = wait
+        run.terms = terms
+        run.recipient = recipient
         run.dueAt = try reader.identifier()
         guard kind == .dead else { return run }
-        guard run.deliveries > 0 else { throw .invalid(field: "deliveries", value: 0) }
         run.cause = try cause(&reader)
+        guard run.deliveries > 0 || run.cause == .expired("") else {
+            throw .invalid(field: "deliveries", value: 0)
+        }
         return run
     }
 
@@ -228,20 +249,22 @@ enum ConsumerRecord: Equatable {
         let tag = try reader.integer(UInt8.self)
         guard tag != 0 else { return .exhausted }
         let length = Int(try reader.integer(UInt32.self))
-        guard tag <= 2, length <= DeathCause.textLengthMax else {
+        guard tag <= 3, length <= DeathCause.textLengthMax else {
             throw .invalid(field: "cause", value: UInt64(tag))
         }
         let text = String(decoding: try reader.slice(length), as: UTF8.self)
-        return tag == 1 ? .terminated(text) : .failed(text)
+        return tag == 1 ? .terminated(text) : tag == 2 ? .failed(text) : .expired(text)
     }
 
     private static func retry(
         of sequence: Sequence,
         _ error: ErrorID,
+        _ terms: JobTerms,
         _ reader: inout ByteReader
     ) throws(CodecError) -> ProgressRun {
         var run = ProgressRun(.retrying, first: sequence, end: sequence.next)
         run.error = error
+        run.terms = terms
         run.deliveries = try reader.integer()
         run.dueAt = try reader.identifier()
         run.keyHash = Int(truncatingIfNeeded: try reader.integer(UInt64.self))
@@ -276,7 +299,7 @@ enum ConsumerRecord: Equatable {
         ConsumerPosition(consumer: try reader.integer(), stream: try sequence(&reader))
     }
 
-    private static func sequence(_ reader: inout ByteReader) throws(CodecError) -> Sequence {
+    static func sequence(_ reader: inout ByteReader) throws(CodecError) -> Sequence {
         let value = try reader.integer(UInt64.self)
         guard value < sequenceMax else { throw .invalid(field: "sequence", value: value) }
         return Sequence(value)
@@ -348,7 +371,7 @@ public struct RecordWriter {
         id: UInt64,
         from start: Sequence
     ) -> Sequence? {
-        if Mutant.retriesNotCheckpointed.isOn { return nil }
+        if JobMutant.retriesNotCheckpointed.isOn { return nil }
         let runs = progress.retries(from: start, limit: max(1, pieceBytes / 40)).map {
             ProgressRun($0)
         }
@@ -363,6 +386,9 @@ public struct RecordWriter {
         append(.define(definition))
         for record in KeyRecords.records(of: progress.keyRecords.all, id: definition.id) {
             append(record)
+        }
+        if let undone = progress.undone {
+            append(.undone(id: definition.id, .init(floor: undone.floor, added: undone.all)))
         }
         append(id: definition.id, progress.marks, progress.allRuns) { _ in progress.marks }
         if let counts = progress.outcomeCounts {

@@ -22,6 +22,7 @@ public struct StoredConsumer: Sendable {
     /// Drops the state that holds only in this cluster.
     mutating func dropLocalState() {
         (definition.servesLeaves, progress.outcomeCounts) = (false, nil)
+        progress.undone = nil
     }
 }
 
@@ -163,6 +164,7 @@ public struct ConsumerState: Sendable {
             }
         case .errorText(let id, let error, let entry):
             consumers[id]?.progress.errors.set(error, to: entry)
+        case .undone(let id, let change): consumers[id]?.progress.apply(change)
         case .clear(let id): consumers[id]?.progress.keepOnlyMessages()
         case .keys(let id, let entries):
             for entry in entries { consumers[id]?.progress.keyRecords.apply(entry) }
@@ -198,6 +200,6 @@ extension StoredConsumer {
     public var memoryBytes: Int {
         progress.open.count * MemoryLayout<OpenMessage>.stride + Int(progress.exhausted.count) / 4
             + progress.deathBytes + progress.waitingBytes + progress.keyRecords.memoryBytes
-            + progress.retryBytes
+            + progress.retryBytes + (progress.undone?.memoryBytes ?? 0)
     }
 }

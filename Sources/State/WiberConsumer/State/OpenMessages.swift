@@ -43,6 +43,7 @@ struct OpenMessage: Sendable {
     var length: UInt32 = 0
     /// The time of the first delivery, if this leader has made it.
     var firstSent = CoarseInstant()
+    var terms = JobTerms()
     var mark = Mark.plain
     var wait = RetryTimer.Wait.ack
     var stage = Stage.waiting
@@ -50,6 +51,8 @@ struct OpenMessage: Sendable {
     var isChanged = false
 
     var isLate: Bool { mark == .late }
+    /// Whether a worker has the message, and its ack wait is running.
+    var isLeased: Bool { isTimed && wait != .delay }
     /// Whether the message was delivered, and its ``deadline`` is running.
     var isTimed: Bool { deliveries > 0 && (stage == .waiting || stage == .inherited) }
 }
@@ -59,9 +62,9 @@ struct CoarseInstant: Sendable {
     private static let tick: UInt64 = 100_000_000
 
     /// The number of the tick, from 1.
-    private var number: UInt32 = 0
+    let number: UInt32
 
-    init() {}
+    init(number: UInt32 = 0) { self.number = number }
 
     init(_ instant: Instant) { number = UInt32(clamping: instant.nanoseconds / Self.tick + 1) }
 
@@ -90,13 +93,15 @@ struct OpenMessages: Sendable {
     private(set) var deathBytes = 0
     /// The last errors of the messages that have failed.
     private var errors: [Sequence: ErrorID] = [:]
+    /// The recipients of a queue's jobs, by raw sequence.
+    private var recipients: [UInt64: Recipient] = [:]
 
     var isEmpty: Bool { count == 0 }
     /// The number of messages that wait for an acknowledgement.
     var deliveredCount: Int { count - heldCount }
     var memoryBytes: Int {
-        room.slots(for: entries.count) * MemoryLayout<OpenMessage>.stride + deathBytes + errors
-            .count * 32
+        room.slots(for: entries.count) * MemoryLayout<OpenMessage>.stride + deathBytes
+            + errors.count * 32 + recipients.count * 48
     }
     var first: OpenMessage? { head < entries.count ? entries[head] : nil }
 
@@ -112,6 +117,15 @@ struct OpenMessages: Sendable {
     /// Sets the error of an open message, which keeps it until it is removed or replaced.
     mutating func setError(_ error: ErrorID, of sequence: Sequence) {
         if error != .absent { errors[sequence] = error }
+    }
+
+    func recipient(of sequence: Sequence) -> Recipient? {
+        recipients.isEmpty ? nil : recipients[sequence.rawValue]
+    }
+
+    /// Sets the recipient of an open job, which keeps it until it is removed or replaced.
+    mutating func setRecipient(_ recipient: Recipient?, of sequence: Sequence) {
+        if recipient != nil || !recipients.isEmpty { recipients[sequence.rawValue] = recipient }
     }
 
     /// The position of an open message.
@@ -197,6 +211,7 @@ struct OpenMessages: Sendable {
     private mutating func forget(_ message: OpenMessage) {
         tally(message, -1)
         if !errors.isEmpty { errors[message.sequence] = nil }
+        setRecipient(nil, of: message.sequence)
         guard message.stage == .dead else { return }
         deathBytes -= deaths.removeValue(forKey: message.sequence)?.memoryBytes ?? 0
         if deaths.isEmpty { deaths = [:] }
@@ -218,6 +233,7 @@ struct OpenMessages: Sendable {
         entries.removeAll { $0.stage == .done }
         if room.slots(for: count) > 8 * count + 2_048 {
             (entries, room) = (entries.map { $0 }, CapacityEstimate())
+            recipients = recipients.filter { _ in true }
         }
         head = 0
     }
@@ -267,6 +283,8 @@ extension OpenMessages {
         checkCount("redelivered messages", kept: redeliveredCount, found: found.redeliveredCount)
         checkCount("dead messages", kept: deaths.count, found: dead)
         checkCount("failed messages", kept: errors.count, found: failed)
+        let isOwned = recipients.keys.allSatisfy { position(of: Sequence($0)) != nil }
+        invariant(isOwned, "a job that is not open has a recipient")
         let bytes = deaths.values.reduce(0) { $0 + $1.memoryBytes }
         checkCount("bytes of causes", kept: deathBytes, found: bytes)
     }

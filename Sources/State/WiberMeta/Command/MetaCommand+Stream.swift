@@ -56,7 +56,7 @@ extension MetaCommand {
     private static let savedTag: UInt8 = 138
     /// The tag of one of the three topics of a job queue, in a backup of commit c7260db3.
     private static let formerQueueTag: UInt8 = 139
-    /// The tag of a job queue: the key's token and the age of dead jobs.
+    /// The tag of a job queue: the key's token, the age of dead jobs, and `expire_after` if set.
     private static let queueTag: UInt8 = 140
     private static let overheadMax: UInt64 = 1 << 10
 
@@ -103,6 +103,7 @@ extension MetaCommand {
         if let queue = stream.queue {
             var value = [queue.keyToken]
             value.appendInteger(queue.deadMaxAge)
+            if queue.expireAfter > 0 { value.appendInteger(queue.expireAfter) }
             settings.append((queueTag, value))
         }
         bytes.appendInteger(UInt32(settings.count))
@@ -203,6 +204,10 @@ extension MetaCommand {
         queue.deadMaxAge = try reader.integer()
         guard queue.deadMaxAge <= Int64.max else {
             throw .invalid(field: "age of dead jobs", value: queue.deadMaxAge)
+        }
+        if reader.remaining > 0 { queue.expireAfter = try reader.integer() }
+        guard queue.expireAfter <= Int64.max else {
+            throw .invalid(field: "expiry of jobs", value: queue.expireAfter)
         }
         return queue
     }

@@ -22,6 +22,7 @@ public struct DedupRule {
         guard let jobs, !body.isRemnant else { return key.digest(of: body, digester) }
         // A job that has moved has no ID in its body, so only its first form has a digest.
         guard let id = body.id else { return nil }
+        if let job = JobResult.job(of: body) { return job.digest(.done, digester) }
         var digest: Digest128?
         jobs.withIndexName(of: body, id: id) { digest = digester($0) }
         return digest

@@ -22,9 +22,9 @@ public struct MessageTimer: Comparable, Sendable {
 ///
 /// When memory is short, a delay queue or a job queue forgets the later half. It reads its log again
 /// once the rest is gone, so only the disk limits the number of delayed messages.
-struct Timers {
+package struct Timers {
     /// The worst-case memory per timer in bytes, just after the array has doubled.
-    static let entrySize = 32
+    package static let entrySize = 32
     /// The number of timers up to which no full scan for deleted messages runs.
     private static let scanMin = 1_024
 
@@ -34,22 +34,29 @@ struct Timers {
     /// The number of timers after the last full scan for deleted messages.
     private var countAtScan = 0
 
-    var count: Int { heap.count }
-    var first: MessageTimer? { heap.first }
+    /// Creates an empty set.
+    package init() {}
+
+    /// The number of tracked timers.
+    package var count: Int { heap.count }
+    /// The earliest timer.
+    package var first: MessageTimer? { heap.first }
     /// Whether the next timer is one that was forgotten.
-    var isExhausted: Bool { heap.isEmpty && horizon != nil }
+    package var isExhausted: Bool { heap.isEmpty && horizon != nil }
 
     /// Whether the timer after the next one was forgotten.
     var isAtLast: Bool { heap.count == 1 && horizon != nil }
 
-    mutating func insert(_ timer: MessageTimer) {
+    /// Tracks a timer, unless an earlier one was forgotten.
+    package mutating func insert(_ timer: MessageTimer) {
         if horizon.map({ timer < $0 }) ?? true { heap.insert(timer) }
     }
 
-    mutating func popFirst() -> MessageTimer? { heap.popFirst() }
+    /// Removes and returns the earliest timer.
+    package mutating func popFirst() -> MessageTimer? { heap.popFirst() }
 
     /// Forgets about half of the timers, if there are more than `kept`.
-    mutating func shed(over kept: Int) {
+    package mutating func shed(over kept: Int) {
         guard heap.count > kept else { return }
         let middle = heap.sampledMedian
         horizon = middle
@@ -64,7 +71,8 @@ struct Timers {
         removeAll(where: isGone)
     }
 
-    mutating func removeAll(where isGone: (Sequence) -> Bool) {
+    /// Forgets all deleted messages.
+    package mutating func removeAll(where isGone: (Sequence) -> Bool) {
         heap.removeAll { isGone($0.sequence) }
         countAtScan = heap.count
     }

@@ -58,6 +58,11 @@ public struct SequenceRuns: Sendable {
         run(from: start.rawValue).map { Sequence(max($0.start, start.rawValue)) }
     }
 
+    /// Returns the size of a message in bytes, or `nil` if the set lacks it.
+    public func length(of sequence: Sequence) -> UInt32? {
+        run(from: sequence.rawValue).flatMap { $0.start <= sequence.rawValue ? $0.length : nil }
+    }
+
     /// Returns the first `limit` messages in a range.
     public func first(_ limit: Int, in range: Range<Sequence>) -> [Sequence] {
         var found: [Sequence] = []

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The delayed jobs, the dead jobs and the schedules in a job queue's committed log (decision 146).
+/// The delayed jobs, dead jobs, schedules and results in a queue's committed log (decision 146).
 ///
 /// Every replica derives them from the tables of chunks, as it does with the deleted messages. A new
 /// leader therefore knows at once which messages its workers must not get.
@@ -11,18 +11,26 @@ public struct StoredForms: Sendable {
     public private(set) var dead = SequenceRuns()
     /// The schedules.
     public private(set) var schedules = SequenceRuns()
+    /// The results of finished jobs.
+    public private(set) var results = SequenceRuns()
+    /// The ready and delayed jobs whose headers state a deadline, which is not a form.
+    public private(set) var statedDeadlines = SequenceRuns()
 
     init() {}
 
     /// The number of all forms.
-    public var count: UInt64 { delayed.count + dead.count + schedules.count }
+    public var count: UInt64 { delayed.count + dead.count + schedules.count + results.count }
 
     /// The approximate memory in use, and an upper bound of the encoding, in bytes.
-    var byteCount: Int { 12 + delayed.byteCount + dead.byteCount + schedules.byteCount }
+    var byteCount: Int {
+        20 + delayed.byteCount + dead.byteCount + schedules.byteCount + results.byteCount
+            + statedDeadlines.byteCount
+    }
 
     /// Returns the form of a message, or `nil` if it is ready or deleted.
     public func form(of sequence: Sequence) -> JobForm? {
         if delayed.contains(sequence) { return .delayed }
+        if results.contains(sequence) { return .result }
         return dead.contains(sequence) ? .dead : schedules.contains(sequence) ? .schedule : nil
     }
 
@@ -30,7 +38,7 @@ public struct StoredForms: Sendable {
     public func count(from start: Sequence, to end: Sequence) -> UInt64 {
         guard count > 0 else { return 0 }
         return delayed.count(from: start, to: end) + dead.count(from: start, to: end)
-            + schedules.count(from: start, to: end)
+            + schedules.count(from: start, to: end) + results.count(from: start, to: end)
     }
 
     /// Returns the first message from `start` on that can have a timer.
@@ -43,7 +51,9 @@ public struct StoredForms: Sendable {
         var first = deleted.firstAbsent(from: start)
         while count > 0 {
             let next = schedules.firstAbsent(
-                from: dead.firstAbsent(from: delayed.firstAbsent(from: first))
+                from: dead.firstAbsent(
+                    from: delayed.firstAbsent(from: results.firstAbsent(from: first))
+                )
             )
             guard next > first else { break }
             first = deleted.firstAbsent(from: next)
@@ -51,11 +61,12 @@ public struct StoredForms: Sendable {
         return first
     }
 
-    /// Returns a topic's usage without the dead jobs and the schedules, which no quota counts.
+    /// Returns a topic's usage without the dead jobs, schedules and results, which no quota counts.
     func counted(_ usage: Usage) -> Usage {
         Usage(
-            messages: usage.messages - min(usage.messages, dead.count + schedules.count),
-            bytes: usage.bytes - min(usage.bytes, dead.bytes &+ schedules.bytes)
+            messages: usage.messages
+                - min(usage.messages, dead.count + schedules.count + results.count),
+            bytes: usage.bytes - min(usage.bytes, dead.bytes &+ schedules.bytes &+ results.bytes)
         )
     }
 
@@ -67,9 +78,13 @@ public struct StoredForms: Sendable {
             case .delayed: delayed.insert(sequence, length: 0)
             case .dead: dead.insert(sequence, length: length)
             case .schedule: schedules.insert(sequence, length: length)
+            case .result: results.insert(sequence, length: length)
             }
         }
-        guard count > 0 else { return }
+        chunk.forEachStatedDeadline { sequence in
+            if !deleted.contains(sequence) { statedDeadlines.insert(sequence, length: 0) }
+        }
+        guard count > 0 || statedDeadlines.count > 0 else { return }
         for removal in chunk.removals { remove(removal.first..<removal.end) }
         for gap in Relocation(chunk)?.gaps ?? [] { remove(gap) }
         remove(.zero..<chunk.header.firstSequence)
@@ -79,6 +94,8 @@ public struct StoredForms: Sendable {
         delayed.remove(range)
         dead.remove(range)
         schedules.remove(range)
+        results.remove(range)
+        statedDeadlines.remove(range)
     }
 }
 
@@ -88,10 +105,14 @@ extension StoredForms {
         delayed = try SequenceRuns(from: &reader)
         dead = try SequenceRuns(from: &reader)
         schedules = try SequenceRuns(from: &reader)
+        results = try SequenceRuns(from: &reader)
+        statedDeadlines = try SequenceRuns(from: &reader)
     }
 
     func encode(into bytes: inout [UInt8]) {
-        for runs in [delayed, dead, schedules] { runs.encode(into: &bytes) }
+        for runs in [delayed, dead, schedules, results, statedDeadlines] {
+            runs.encode(into: &bytes)
+        }
     }
 }
 

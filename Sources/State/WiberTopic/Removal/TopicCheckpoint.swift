@@ -5,12 +5,12 @@ public import WiberBase
 /// A checkpoint shares its storage with the topic, so it is cheap to take, and another thread can
 /// encode it. Integers are little-endian, and have 64 bits unless stated. Ranges exclude their end.
 ///
-///     version      u8: 2
+///     version      u8: 3
 ///     deleted      the first sequence that the set tracks
 ///                  count u32, then ranges of full blocks of 4,096 sequences: first, end
 ///                  count u32, then other blocks in order: number, count u8 of the sequences that it
 ///                  lacks, and their offsets as u16; or with a count of 0, a bitmap of 512 bytes
-///     forms        for delayed jobs, dead jobs and schedules:
+///     forms        for delayed jobs, dead jobs, schedules, results and jobs that state a deadline:
 ///                  count u32, then runs in order: first, count u32, size of each message u32
 ///     relocations  count u32, then entries: index, first, end, last sequence, last time
 ///     erasures     count u16, then ranges: first, end, index
@@ -18,7 +18,7 @@ public import WiberBase
 ///     archive      the index of the last entry that made an object out of date
 ///     swept limit  index, limit, start of the hold, or zeros if it is unknown
 public struct TopicCheckpoint: Sendable {
-    private static let version: UInt8 = 2
+    private static let version: UInt8 = 3
 
     let deleted: SequenceSet
     private let forms: StoredForms

@@ -180,7 +180,8 @@ extension ArraySlice<ImportedMessage> {
                 hasTimeToLive: body.timeToLive != nil,
                 time: message.time,
                 digest: rule.digest(of: body, digester),
-                form: rule.jobs == nil ? nil : body.jobForm
+                form: rule.jobs == nil ? nil : body.jobForm,
+                statesDeadline: rule.jobs != nil && JobDeadline.isStated(in: body)
             )
             return true
         }

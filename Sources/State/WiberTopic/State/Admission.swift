@@ -7,7 +7,8 @@ public enum Admission: Equatable, Sendable {
     /// The message repeats an earlier one, which is in the log entry at this index.
     ///
     /// Reply only after that entry is committed. The index is ``TopicState/open`` if the original
-    /// is still in the open chunk.
+    /// is still in the open chunk, or is an unfinished job. The reply is then a read, as for
+    /// `conflict`.
     case duplicate(of: Sequence, at: LogIndex)
     /// The message is not stored, because the last sequence is not the expected one.
     ///
@@ -84,6 +85,8 @@ public struct PublishConditions: Equatable, Sendable {
     public var rollup: Rollup?
     /// The message that is deleted in the same log entry, if any.
     public var replaced: Replaced?
+    /// The unfinished job with the message's ID, which makes the message a duplicate.
+    public var unfinishedJob: Sequence?
     /// Whether no duplicate, quota or memory budget refuses the message.
     ///
     /// It takes the place of another message, or was checked earlier. If it cannot have its rollup,

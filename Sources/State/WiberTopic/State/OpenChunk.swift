@@ -34,11 +34,17 @@ struct OpenChunk {
     mutating func append(
         _ body: MessageBody,
         _ digest: Digest128?,
-        _ form: JobForm?,
+        _ isOfQueue: Bool,
         time: Timestamp,
         rollsUpAll: Bool
     ) -> Int {
-        let length = builder.append(body, time: time, digest: digest, form: form)
+        let length = builder.append(
+            body,
+            time: time,
+            digest: digest,
+            form: isOfQueue ? body.jobForm : nil,
+            statesDeadline: isOfQueue && JobDeadline.isStated(in: body)
+        )
         if rollsUpAll { rollup = (next, bodyBytes) }
         lastID.set(body.id, of: next)
         next = next.next

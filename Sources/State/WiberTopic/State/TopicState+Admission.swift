@@ -56,8 +56,8 @@ extension TopicState {
             removals.addRolledUp(MessageIndex.Row(sequence: old.sequence, length: old.length))
             subjects.index?.goneFromWithin()
         }
-        let form = subjects.jobs == nil ? nil : body.jobForm
-        let length = openChunk.append(body, digest, form, time: time, rollsUpAll: rollup == .all)
+        let isJob = subjects.jobs != nil
+        let length = openChunk.append(body, digest, isJob, time: time, rollsUpAll: rollup == .all)
         if let digest { ids.addOpen(digest, of: sequence, at: time) }
         if mayTrim {
             let row = HeadCursor.Row(sequence: sequence, time: time, length: UInt32(length))
@@ -101,6 +101,7 @@ extension TopicState {
         _ conditions: PublishConditions,
         _ body: MessageBody
     ) throws(AdmissionRefusal) -> Admission? {
+        if let job = conditions.unfinishedJob { return .duplicate(of: job, at: Self.open) }
         if conditions.replaced != nil, !mayReplace { return .refused(.subjectsUnknown) }
         if conditions.needsIndex || configuration.stream.discardsNewPerSubject {
             if awaitsIndex() || !isIndexComplete { return .refused(.subjectsUnknown) }

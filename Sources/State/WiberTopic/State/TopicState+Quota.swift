@@ -5,7 +5,8 @@ import WiberSubject
 ///
 /// Usage is measured at the end of the log, including uncommitted entries and the open chunk. It
 /// excludes messages that the leader has decided to delete, that the publish itself replaces, or
-/// that the retention limits on messages and bytes will delete. Nor do dead jobs and schedules count.
+/// that the retention limits on messages and bytes will delete. Dead jobs, schedules and results
+/// do not count either.
 extension TopicState {
     /// Throws the refusal for a publish that exceeds a quota.
     ///

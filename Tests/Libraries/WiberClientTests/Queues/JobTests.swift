@@ -41,7 +41,8 @@ struct JobTests {
             let second = try await workers.take()
             await expectError(.refused) { try await job.retry() }
             #expect(try await job.cancel().state == .canceling)
-            try await second.nak(confirmed: true)
+            #expect(try await second.extend() == .canceled)
+            #expect(try await second.nak(confirmed: true) == .canceled)
             try await eventually("The job's end") { try await job.status().state == .canceled }
 
             for key in ["", "*", ">", "acme.x", "a b"] {
@@ -52,7 +53,67 @@ struct JobTests {
             }
             #expect(try await job.message() == nil)
             try await changeDelayedJobs(in: queue, client.jetStream)
+            try await addUniqueJobs(to: queue, client.jetStream)
+            try await answerOneJob(in: queue, client.jetStream)
+            try await refuseFeaturesOfQueues(client.jetStream)
         }
+    }
+
+    private func addUniqueJobs(to queue: Queue, _ jetStream: JetStream) async throws {
+        func add() async throws -> PublishReceipt {
+            try await jetStream.publish("mail.once.sync", "x", options: .init(uniqueID: "user-7"))
+        }
+        for _ in 0..<2 {
+            let receipt = try await add()
+            #expect(receipt.jobID == "user-7" && !receipt.isDuplicate)
+            #expect(try await add().isDuplicate)
+            #expect(try await queue.job("user-7", key: "once").cancel().state == .canceled)
+        }
+    }
+
+    private func answerOneJob(in queue: Queue, _ jetStream: JetStream) async throws {
+        let workers = try await queue.workers()
+        let job = try queue.job(await jetStream.publish("mail.acme.send", "x").jobID, key: "acme")
+        let wait = Duration.seconds(30)
+        let first = try #require(try await workers.next(within: wait, id: "pull-1"))
+        let repeated = try await workers.fetch(2, within: .seconds(1), id: "pull-1")
+        #expect(repeated.map(\.jobID) == [job.id] && repeated.map(\.deliveryCount) == [1])
+        #expect(try await first.release() == .applied)
+
+        let second = try #require(try await workers.next(within: wait, lease: .seconds(3_600)))
+        #expect(second.deliveryCount == 2 && second.attempt == 1)
+        let status = try await job.status()
+        #expect(status.releases == 1)
+        let start = try #require(status.stored).nanoseconds
+        #expect(try #require(status.next).nanoseconds > start + 3_000_000_000_000)
+        #expect(try await first.term(confirmed: true) == .stale)
+        #expect(try await second.extend(lease: wait, progress: ["percent": 40]) == .applied)
+        #expect(try await job.status().progress == #"{"percent":40}"#)
+        await expectError(.refused) { try await second.extend(lease: .seconds(13 * 3_600)) }
+        #expect(try await second.nak(after: .zero, confirmed: true) == .applied)
+
+        let third = try await workers.take()
+        #expect(third.attempt == 2)
+        let tooLarge = String(repeating: "x", count: 20_000)
+        await expectError(.refused) { try await third.ack(result: tooLarge) }
+        #expect(try await job.status(waitingUpTo: .milliseconds(100)).state == .running)
+        async let end = job.status(waitingUpTo: wait)
+        #expect(try await third.ack(result: ["sent": ["a\",}": true]]) == .applied)
+        let done = try await end
+        #expect(done.state == .done && done.attempts == 2 && done.releases == 1)
+        #expect(done.result == #"{"sent":{"a\",}":true}}"#)
+    }
+
+    private func refuseFeaturesOfQueues(_ jetStream: JetStream) async throws {
+        let consumer = try await jetStream.createTopic("plain").createConsumer("workers")
+        try await jetStream.publish("plain", "x")
+        await expectError(.unsupported) { try await consumer.next(lease: .seconds(1)) }
+        await expectError(.unsupported) { try await consumer.next(id: "pull-1") }
+        let message = try await consumer.take()
+        await expectError(.unsupported) { try await message.release() }
+        await expectError(.unsupported) { try await message.extend() }
+        await expectError(.unsupported) { try await message.ack(result: 1) }
+        #expect(try await message.ack(confirmed: true) == nil)
     }
 
     private func changeDelayedJobs(in queue: Queue, _ jetStream: JetStream) async throws {
@@ -71,5 +132,10 @@ struct JobTests {
         #expect(try await queue.cancelJobs(in: nil, key: "hooli").changed == 2)
         #expect(try await job.erase().state == .canceled)
         #expect(try await job.message() == nil)
+
+        let dated = PublishOptions(delay: later.delay, expires: .after(.seconds(7_200)))
+        let id = try await jetStream.publish("mail.acme.send", "x", options: dated).jobID
+        #expect(try await queue.job(id, key: "acme").message()?.headers["Wiber-Expires"] != nil)
+        #expect(try await queue.job(id, key: "acme").cancel().state == .canceled)
     }
 }

@@ -76,12 +76,18 @@ struct SettingPageTests {
             "The subject token that is the key of a queue's jobs."
         )
         page += row(
+            "`wiber.queue.expire_after`",
+            "Stream",
+            "[`expire_after`](queue-settings.md)",
+            "Give the jobs of a queue up this long after they first became due."
+        )
+        page += row(
             "`wiber.queue.dead_max_age`",
             "Stream",
             "[`dead_max_age`](queue-settings.md)",
             "Keep the dead jobs of a queue for this long."
         )
-        try expect(page, in: "headers.md")
+        try ReferencePage.expect(page, in: "headers.md")
     }
 
     @Test func `the page of consumer settings is current`() throws {
@@ -101,7 +107,7 @@ struct SettingPageTests {
                 )
             }
         }
-        try expect(page, in: "consumer-settings.md")
+        try ReferencePage.expect(page, in: "consumer-settings.md")
     }
 
     private func table(_ section: Header.Section) -> String {
@@ -124,8 +130,10 @@ struct SettingPageTests {
     }
 
     private func row(_ cells: String...) -> String { "| \(cells.joined(separator: " | ")) |\n" }
+}
 
-    private func expect(_ page: String, in name: String) throws {
+enum ReferencePage {
+    static func expect(_ page: String, in name: String) throws {
         let root = (1...5).reduce(URL(filePath: #filePath)) { url, _ in
             url.deletingLastPathComponent()
         }

@@ -134,6 +134,10 @@ def check_imports():
     client.refused("POST /v1/publish/jobs.new", 403, "forbidden", "x", Wiber_Delay="1s")
     client.refused("POST /v1/publish/bare", 502, "not_stored", "x")
     client.refused(f"GET {EVENTS}", 404, "no_topic")
+    client.refused(NEXT + "?lease=1s", 400, "bad_request")
+    receipt = client.ok(NEXT).headers["Wiber-Receipt"]
+    client.refused(f"POST /v1/receipts/{receipt}/ack", 400, "bad_request", "1")
+    client.refused(f"POST /v1/receipts/{receipt}/release", 409, "conflict")
     receipt = client.ok(NEXT).headers["Wiber-Receipt"]
     client.ok(f"POST /v1/receipts/{receipt}/ack", status=204)
     client.refused(f"POST /v1/receipts/{receipt}/extend", 410, "stale_receipt")

@@ -3,15 +3,20 @@
 Usage: python -m wibertests.apps.jobs CHECK
 """
 
+import json
 import os
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import nats
 
 from wibertests.apps.support import start_cluster
 from wibertests.rig.checks import expect, run_check, until
 from wibertests.rig.nodes import spawn
 from wibertests.rig.paths import ROOT
+from wibertests.rig.tasks import run_async
 from wibertests.rig.web import HTTPClient
 
 JOBS = "/v1/queues/mail/jobs"
@@ -67,8 +72,8 @@ def check_routes():
     [second] = ops.ok(f"{WORKERS}/pull?wait=40s").json["messages"]
     expect((second["job_id"], second["deliveries"]), ("a/1", 2))
     expect(acme.ok(f"POST {job}/cancel?key=acme").json["state"], "canceling")
-    ops.refused(f"POST /v1/receipts/{second['receipt']}/extend", 410, "stale_receipt")
-    ops.ok(f"POST /v1/receipts/{second['receipt']}/terminate", status=204)
+    ops.refused(f"POST /v1/receipts/{second['receipt']}/extend", 410, "job_canceled")
+    ops.refused(f"POST /v1/receipts/{second['receipt']}/terminate", 410, "job_canceled")
     until(lambda: status()["state"] == "canceled", "the job's end")
 
     assert not initech.ok("POST /v1/publish/mail.initech.send", "x", Idempotency_Key="a/1").json["duplicate"]
@@ -76,6 +81,55 @@ def check_routes():
         generated = acme.ok(publish, "x", **fields).json["job_id"]
         expect(acme.ok(f"GET {JOBS}/{generated}?key=acme").json["subject"], "mail.acme.send")
     manage_the_queue(ops, acme, generated)
+    cluster.api("POST", "/api/queues", {"name": "images", "attempts": "3", "retry": "1h", "ack_wait": "1h"})
+    ops.ok("POST /v1/publish/images.resize", "x", Idempotency_Key="logo")
+    run_async(work_with_nats_py(cluster.first.port, lambda: ops.ok("GET /v1/queues/images/jobs/logo").json))
+    wait_for_a_result(cluster, ops)
+
+
+def wait_for_a_result(cluster, ops):
+    """A wait outlasts the deadlines of ordinary requests on both HTTP ports."""
+    ops.ok("POST /v1/publish/images.resize", "x", Idempotency_Key="icon")
+    path = "/queues/images/jobs/icon?wait=40s"
+    with ThreadPoolExecutor() as pool:
+        waits = [
+            pool.submit(cluster.api, "GET", f"/api{path}"),
+            pool.submit(lambda: HTTPClient(cluster.first.app, "ops").ok(f"GET /v1{path}").json),
+        ]
+        expect(ops.ok("GET /v1/queues/images/jobs/icon?wait=9s").json["state"], "waiting")
+        run_async(return_a_result(cluster.first.port))
+        expect([wait.result()["result"] for wait in waits], [{"width": 64}] * 2)
+    ops.refused("GET /v1/queues/images/jobs/icon?wait=3m", 400, "bad_request")
+
+
+async def return_a_result(port):
+    client = await nats.connect(f"nats://127.0.0.1:{port}", token="ops")
+    queue = await client.jetstream().pull_subscribe_bind("workers", stream="images")
+    [job] = await queue.fetch(1, timeout=40)
+    await client.request(job.reply, b'+ACK {"result":{"width":64}}', timeout=40)
+    await client.close()
+
+
+async def work_with_nats_py(port, status):
+    """An unchanged client can give every answer, and its own methods work as before."""
+    client = await nats.connect(f"nats://127.0.0.1:{port}", token="ops")
+    queue = await client.jetstream().pull_subscribe_bind("workers", stream="images")
+
+    async def answer(job, text):
+        return json.loads((await client.request(job.reply, text.encode(), timeout=40)).data)
+
+    [first] = await queue.fetch(1, timeout=40)
+    expect(await answer(first, '-NAK {"release":true}'), {"outcome": "applied"})
+    [second] = await queue.fetch(1, timeout=40)
+    expect((second.metadata.num_delivered, second.headers["Wiber-Attempt"]), (2, "1"))
+    expect(await answer(first, "+TERM"), {"outcome": "stale"})
+    expect((await answer(second, "+ACK done"))["error"]["code"], 400)
+    await second.in_progress()
+    await second.nak(delay=0.01)
+    [third] = await queue.fetch(1, timeout=40)
+    await third.ack_sync(timeout=40)
+    expect((status()["state"], status()["attempts"]), ("done", 2))
+    await client.close()
 
 
 def manage_the_queue(ops, acme, delayed):

@@ -201,6 +201,8 @@ def a_pod_of_the_official_chart():
 
 @scenario
 def a_schedule_in_a_time_zone():
+    assert (image.root / "usr/share/zoneinfo/Europe/Berlin").read_bytes().startswith(b"TZif")
+    assert (image.root / "usr/share/zoneinfo/tzdata.zi").read_text().startswith("# version ")
     server = serve()
     request(server, "$JS.API.STREAM.CREATE.cron", '{"name":"cron","subjects":["cron.*"],"allow_msg_schedules":true}')
     # Berlin is one or two hours ahead, so these hours include its present one and not that of UTC.

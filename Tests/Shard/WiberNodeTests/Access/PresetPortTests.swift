@@ -17,6 +17,7 @@ struct PresetPortTests {
         "$JS.API.CONSUMER.MSG.NEXT.payroll.workers", "$JS.API.STREAM.PURGE.payroll",
         "$JS.API.STREAM.DELETE.mail", "$JS.API.JOB.CANCEL.mail.bob", "$JS.API.STREAM.EXPORT.mail",
         "$JS.API.JOB.GET.payroll", "$JS.API.JOB.ERASE.mail.ann",
+        "$JS.API.CONSUMER.KEY.LIMIT.mail.workers",
         "$JS.API.STANDBY.CLOSE", "$JS.API.STREAM.CREATE.$STANDBY",
     ]
     private static let secrets = ["commands.door", "_INBOX_bob.x", "_INBOX.x", "mail.bob.send"]

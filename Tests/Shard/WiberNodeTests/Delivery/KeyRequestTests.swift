@@ -39,6 +39,9 @@ struct KeyRequestTests {
             ("LIMIT", Self.key, "Give the key a rate"),
             ("LIMIT", #"{"key":"a","rate":"0/s"}"#, "Invalid rate"),
             ("LIMIT", #"{"key":"a","in_flight":"2"}"#, "The keys are ordered"),
+            ("LIMIT", #"{"key":"a","weight":"0"}"#, "Invalid weight"),
+            ("LIMIT", #"{"key":"a","weight":"101"}"#, "Invalid weight"),
+            ("RESUME", #"{"key":"a","weight":"3"}"#, "Only CONSUMER.KEY.LIMIT"),
             ("INFO", Self.key, #""own_limits":false"#),
         ]
         for (verb, payload, text) in cases {

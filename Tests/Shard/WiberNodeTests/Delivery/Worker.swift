@@ -30,8 +30,11 @@ struct Worker {
         client.replies.filter { $0.hasPrefix("NATS/1.0 ") }.map { String($0.dropFirst(9)) }
     }
 
-    /// The number of empty messages, which confirm acknowledgements.
-    var confirmations: Int { client.messages.count { $0 == "MSG \(inbox) 1 0" } }
+    /// The number of empty messages and outcomes, which confirm acknowledgements.
+    var confirmations: Int {
+        client.messages.count { $0 == "MSG \(inbox) 1 0" }
+            + client.replies.count { $0.hasPrefix(#"{"outcome":"#) }
+    }
 
     func send(_ text: String) { harness.send(client, Array(text.utf8)) }
 

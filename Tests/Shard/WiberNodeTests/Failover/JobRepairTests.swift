@@ -63,18 +63,20 @@ struct JobRepairTests {
 
     @Test(arguments: [false, true])
     func `the repair spares another job with the same ID`(isForced: Bool) throws {
-        try sites.addQueue(["key": "subject:2", "dedup_window": "1s"])
-        sites.publish("mail.a.x", header: "Nats-Msg-Id: one")
-        harness.run(for: .seconds(2))
-        sites.publish("mail.a.x", header: "Nats-Msg-Id: one\r\nWiber-Delay: 1h")
+        try sites.addQueue(["key": "subject:2"])
+        for _ in 1...2 {
+            sites.publish("mail.a.x", header: "Wiber-Unique-Id: one")
+            terminateNext()
+            harness.run(for: .seconds(1))
+        }
         sites.follow()
         sites.passesOutlines = false
-        terminateNext()
+        sites.publish("$JS.API.JOB.RETRY.mail.a", #"{"state":"dead"}"#)
         harness.run(for: .seconds(2))
         try promote(isForced: isForced)
         var expected = JobCounts()
         expected.dead = 1
-        expected.delayed = 1
+        expected.waiting = 1
         #expect(sites.queue?.jobs == expected)
     }
 

@@ -56,12 +56,13 @@ struct ForgedTopic {
         let field = own.map { "Wiber-Job-Subject: \($0)\r\n" } ?? ""
         var bytes = Array("\(subject)NATS/1.0\r\nWiber-Job-Id: a\r\n\(field)\r\n".utf8)
         bytes.appendInteger(origin ?? 0)
+        bytes.appendInteger(UInt64(1))  // The time of the publish.
         var encoded: [UInt8] = []
         bytes.withUnsafeBytes { bytes in
             var body = MessageBody(payload: .init(rebasing: bytes.prefix(1)))
             body.subject = .init(rebasing: bytes.prefix(subject.utf8.count))
-            body.headers = .init(rebasing: bytes.dropFirst(subject.utf8.count).dropLast(8))
-            if origin != nil { body.internalID = .init(rebasing: bytes.suffix(8)) }
+            body.headers = .init(rebasing: bytes.dropFirst(subject.utf8.count).dropLast(16))
+            if origin != nil { body.internalID = .init(rebasing: bytes.suffix(16)) }
             body.encode(into: &encoded)
         }
         add()

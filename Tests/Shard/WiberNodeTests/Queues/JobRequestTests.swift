@@ -19,7 +19,8 @@ struct JobRequestTests {
             case .delayed, .waiting: (.canceled, 0)
             case .retrying, .dead: (.canceled, 1)
             case .running, .canceling: (.canceling, 1)
-            case .done, .canceled, .unknown: (state, nil)
+            case .done: (.done, 1)
+            case .canceled, .unknown: (state, nil)
             }
         let canceled = try #require(desk.job("CANCEL", "a"))
         #expect(canceled.state == expected)

@@ -231,7 +231,8 @@ struct JobStoreTests {
         #expect(desk.counts.values.reduce(0, +) == 20)
     }
 
-    @Test func `an ID is a duplicate in every state, until its window ends`() {
+    @Test func `an ID is a duplicate in every state, and after its window while it is unfinished`()
+    {
         let desk = JobDesk(["dedup_window": "30s"])
         let states: [JobState] = [.done, .dead, .canceled, .delayed, .waiting]
         for state in states { desk.add(state.rawValue, in: state) }
@@ -243,7 +244,13 @@ struct JobStoreTests {
         }
         #expect(!desk.publish("x", key: "zeta", "Nats-Msg-Id: delayed").contains("duplicate"))
         desk.harness.run(for: .seconds(31))
-        #expect(!desk.publish("x", "Nats-Msg-Id: delayed").contains("duplicate"))
+        for state in states {
+            let reply = desk.publish("x", "Nats-Msg-Id: \(state.rawValue)")
+            #expect(
+                reply.contains("duplicate") == [.delayed, .waiting].contains(state),
+                "\(state)"
+            )
+        }
     }
 
     @Test func `a priority that would have no effect is refused`() {

@@ -18,28 +18,41 @@ struct CronTests {
         ("0 0 0 13 * 5", "2027-01-13T00:00:00Z", "2027-01-15T00:00:00Z"),
         ("10/20 5,7 1-3 31 * *", "2027-04-01T00:00:00Z", "2027-05-31T01:05:10Z"),
     ])
-    func `the next run is the first matching second`(text: String, from: String, next: String) {
-        #expect(Cron(text.utf8)?.next(after: seconds(from)) { _ in 0 } == seconds(next))
+    func `the next run is the first matching second`(
+        text: String,
+        from: String,
+        next: String
+    )
+        throws
+    {
+        #expect(try Cron(text.utf8).next(after: seconds(from)) { _ in 0 } == seconds(next))
     }
 
     @Test func `daylight saving time skips and repeats local times, and keeps midnight`() {
         let summer = seconds("2027-03-28T01:00:00Z")..<seconds("2027-10-31T01:00:00Z")
         func next(_ text: String, _ from: String) -> Int? {
-            Cron(text.utf8)?.next(after: seconds(from)) { summer.contains($0) ? 7_200 : 3_600 }
+            try? Cron(text.utf8).next(after: seconds(from)) { summer.contains($0) ? 7_200 : 3_600 }
         }
         #expect(next("0 30 2 * * *", "2027-03-27T12:00:00Z") == seconds("2027-03-29T00:30:00Z"))
         #expect(next("0 30 2 * * *", "2027-10-31T00:30:00Z") == seconds("2027-10-31T01:30:00Z"))
         #expect(next("0 0 0 * * mon", "2027-03-27T23:30:00Z") == seconds("2027-03-28T22:00:00Z"))
     }
 
-    @Test func `a date that never comes ends the search`() {
-        #expect(Cron("0 0 0 31 4 *".utf8)?.next(after: 0) { _ in 0 } == nil)
+    @Test func `a date that never comes ends the search`() throws {
+        #expect(try Cron("0 0 0 31 4 *".utf8).next(after: 0) { _ in 0 } == nil)
+    }
+
+    @Test(arguments: ["* * sat-sun", "* * 7", "L * *", "* * 5L", "* * 1#1"])
+    func `a schedule of NATS refuses what nats-server refuses`(days: String) throws {
+        let text = "0 0 0 \(days)".utf8
+        #expect(throws: Cron.Problem.self) { _ = try Cron(text) }
+        _ = try Cron(text, .extended)
     }
 
     @Test(arguments: ["0 0 0 31 2,4,6,9,11 *", "59 59 23 29 2 *"])
-    func `a search asks for only a few offsets`(text: String) {
+    func `a search asks for only a few offsets`(text: String) throws {
         var count = 0
-        _ = Cron(text.utf8)?.next(after: seconds("2096-03-01T00:00:00Z")) { _ in
+        _ = try Cron(text.utf8).next(after: seconds("2096-03-01T00:00:00Z")) { _ in
             count += 1
             return -18_000
         }

@@ -92,6 +92,7 @@ struct NamedScheduleTests {
             ("mail.a", settings("0 0 31 4 *"), "matches no date"),
             ("mail.a", #"{"cron":"@daily","subject":"mail.a","zone":"Mars"}"#, "time zone"),
             ("mail.a", #"{"cron":"@daily","subject":"mail.a","payload":"\#(large)"}"#, "too large"),
+            ("mail.a", #"{"cron":"@daily","subject":"mail.a","overlap":"no"}"#, "`allow` or"),
             ("mail.a:b", settings("@daily"), "Invalid schedule name"),
             ("mail.a", settings("@daily", "$JOB.dead.a"), "Invalid subject"),
             ("S.a", settings("@daily"), "job queue"),
@@ -125,7 +126,8 @@ struct NamedScheduleTests {
     @Test func `a record is paused in a queue of another name`() throws {
         let stored =
             #"{"queue":"mail","schedule":{"name":"a","config":{"cron":"@daily","subject":"mail.a"},"#
-            + #""paused":false,"next_run":"2027-01-02T00:00:00Z","missed_runs":0}}"#
+            + #""paused":false,"next_run":"2027-01-02T00:00:00Z","missed_runs":0,"#
+            + #""skipped_runs":0},"next_offset":-25200}"#
         let record = try ScheduleRecord.table.decode(Array(stored.utf8))
         #expect(ScheduleRecord.table.encode(record) == Array(stored.utf8))
         #expect(!record.schedule(in: "mail").isPaused)

@@ -10,13 +10,6 @@ struct JobCheckTests {
     private let world = World(Settings(seed: 1, nodes: 1))
     private let checker = JobChecker(.ordered)
     private let job: JobRecord
-    private let delivery = Delivery(
-        count: 1,
-        sequence: Sequence(1),
-        consumerSequence: 1,
-        time: .zero,
-        pending: 0
-    )
 
     init() {
         job = checker.add(tenant: "a", id: "j1", world)
@@ -31,12 +24,40 @@ struct JobCheckTests {
         world.run(until: world.now + milliseconds * 1_000_000)
     }
 
-    private func commit(_ phase: JobPhase, of other: JobRecord? = nil) {
-        checker.attempts.advance(other ?? job, to: phase, among: checker.jobs, world)
+    private func commit(_ phase: JobPhase, releases: UInt64 = 0, of other: JobRecord? = nil) {
+        let count = phase == .dying ? job.delivery?.count ?? 0 : phase.attempts + releases
+        let logged = LoggedJob(phase: phase, deliveries: count, releases: releases)
+        checker.attempts.advance(other ?? job, to: logged, among: checker.jobs, world)
+    }
+
+    /// Commits the first attempt, and lets it reach a worker.
+    @discardableResult
+    private func start(lease: UInt64? = nil) throws -> DeliveryRecord {
+        commit(.running(attempt: 1))
+        let delivery = try #require(job.delivery)
+        var request = PullRequest()
+        request.lease = lease
+        arrive(delivery, for: JobPull(request, on: nil))
+        return delivery
+    }
+
+    private func arrive(_ delivery: DeliveryRecord, for pull: JobPull) {
+        pull.sendCount += 1
+        let message = NATSSession.Message(subject: "", headers: "", payload: [])
+        checker.attempts.deliveries.arrived(
+            delivery,
+            as: message,
+            for: pull,
+            sentAt: world.now,
+            world
+        )
     }
 
     private func end(by request: JobRecord.Request) {
         job.willSend(request, world)
+        if request == .ack, let delivery = try? start() {
+            _ = AnswerChecker(willSend: .done(result: nil), for: delivery, world)
+        }
         checker.removed(1, world)
         pass(milliseconds: 1)
     }
@@ -54,8 +75,25 @@ struct JobCheckTests {
         #expect(world.checker.violation?.text.hasSuffix("1001 ms is ended at sequence 1") == true)
     }
 
+    @Test(arguments: [false, true])
+    func `only a dead job may share its ID with an unfinished one`(isDead: Bool) {
+        if isDead { die() }
+        let second = checker.add(tenant: job.tenant, id: job.id, world)
+        checker.stored(second, as: .waiting, at: 3, world)
+        UniqueJobChecker.stored(second, among: checker.jobs, world)
+        #expect(failedCheck == (isDead ? nil : UniqueJobChecker.check))
+    }
+
+    @Test func `a duplicate of a job that had ended is reported`() {
+        end(by: .ack)
+        let second = checker.add(tenant: job.tenant, id: job.id, world)
+        UniqueJobChecker.suppressed(second, among: checker.jobs, since: world.now, world)
+        #expect(failedCheck == UniqueJobChecker.check)
+    }
+
     private func die() {
         commit(.running(attempt: PlannedQueue.attemptsMax))
+        pass(milliseconds: 1_000)
         commit(.dying)
         checker.stored(job, as: .dead, at: 2, world)
         checker.removed(1, world)
@@ -119,12 +157,13 @@ struct JobCheckTests {
         #expect(failedCheck == JobReplyChecker.statusCheck)
     }
 
-    @Test func `a cancel allows a late delivery, but no new attempt`() {
+    @Test func `a cancel allows a late delivery, but no new attempt`() throws {
         commit(.running(attempt: 1))
         job.willSend(.cancel, world)
         replies.canceled(job, status(.canceling), world)
-        #expect(checker.attempts.delivered(delivery, pulledAt: nil, world) === job)
+        checker.attempts.delivered(try #require(job.delivery), pulledAt: nil, world)
         #expect(failedCheck == nil)
+        pass(milliseconds: 2_000)
         commit(.running(attempt: 2))
         #expect(failedCheck == JobReplyChecker.cancelCheck)
     }
@@ -136,12 +175,74 @@ struct JobCheckTests {
     }
 
     @Test(arguments: [400, 600] as [UInt64])
-    func `a retry waits for the delay of the policy`(milliseconds: UInt64) {
-        commit(.running(attempt: 1))
-        checker.attempts.willFail(delivery, delay: nil, world)
+    func `a retry waits for the delay of the policy`(milliseconds: UInt64) throws {
+        _ = AnswerChecker(willSend: .failed(delay: nil, error: ""), for: try start(), world)
         pass(milliseconds: milliseconds)
         commit(.running(attempt: 2))
         #expect(failedCheck == (milliseconds < 600 ? AttemptChecker.retryCheck : nil))
+    }
+
+    @Test(arguments: [AnswerOutcome.applied, .stale])
+    func `a confirmed lease must not end early`(outcome: AnswerOutcome) throws {
+        let delivery = try start(lease: 300_000_000)
+        pass(milliseconds: 300)
+        let report = JobAnswer.extend(lease: 5_000_000_000, progress: nil)
+        let replies = AnswerChecker(willSend: report, for: delivery, world)
+        commit(.retrying(attempt: 1, due: world.now))
+        replies.replied(outcome, world)
+        pass(milliseconds: 1_000)
+        commit(.running(attempt: 2))
+        #expect(failedCheck == (outcome == .applied ? JobLeaseChecker.check : nil))
+    }
+
+    @Test func `a late success says nothing about an earlier lease`() throws {
+        let delivery = try start()
+        pass(milliseconds: 2_000)
+        commit(.running(attempt: 2))
+        pass(milliseconds: 1_000)
+        _ = AnswerChecker(willSend: .failed(delay: nil, error: ""), for: delivery, world)
+        let replies = AnswerChecker(willSend: .done(result: nil), for: delivery, world)
+        checker.removed(1, world)
+        replies.replied(.applied, world)
+        checker.attempts.deliveries.check(delivery, world)
+        #expect(failedCheck == nil)
+    }
+
+    @Test(arguments: [3, 6])
+    func `a steady leader ends a lease on time`(seconds: Int) throws {
+        try start()
+        for _ in 0..<seconds {
+            pass(milliseconds: 1_000)
+            checker.attempts.deliveries.leases.committed(
+                [job],
+                of: .ordered,
+                isNewTerm: false,
+                world
+            )
+        }
+        #expect(failedCheck == (seconds > 4 ? JobLeaseChecker.check : nil))
+    }
+
+    @Test(arguments: [false, true])
+    func `only a repeated pull gets a delivery twice`(isRepeated: Bool) throws {
+        let delivery = try start()
+        pass(milliseconds: 1)
+        let pull = isRepeated ? try #require(delivery.pull) : JobPull(PullRequest(), on: nil)
+        arrive(delivery, for: pull)
+        #expect(failedCheck == (isRepeated ? nil : JobLeaseChecker.check))
+    }
+
+    @Test(arguments: [AnswerOutcome.applied, .stale], [false, true])
+    func `a release is applied exactly if the log counts it`(
+        outcome: AnswerOutcome,
+        isCounted: Bool
+    ) throws {
+        let delivery = try start()
+        let replies = AnswerChecker(willSend: .release(delay: 0), for: delivery, world)
+        commit(.retrying(attempt: isCounted ? 0 : 1, due: 0), releases: isCounted ? 1 : 0)
+        replies.replied(outcome, world)
+        checker.attempts.deliveries.check(delivery, world)
+        #expect(failedCheck == (isCounted == (outcome == .applied) ? nil : AnswerChecker.check))
     }
 
     @Test(arguments: ["a", "b"])
@@ -149,6 +250,7 @@ struct JobCheckTests {
         let next = checker.add(tenant: tenant, id: "j2", world)
         checker.stored(next, as: .waiting, at: 2, world)
         commit(.running(attempt: 1))
+        pass(milliseconds: 1_000)
         commit(.retrying(attempt: 1, due: world.now))
         commit(.running(attempt: 1), of: next)
         #expect(failedCheck == (tenant == "a" ? "key order" : nil))
@@ -161,6 +263,22 @@ struct JobCheckTests {
         checker.attempts.willSet("a", isPaused: true)()
         commit(.running(attempt: 1))
         #expect(failedCheck == (isAnswered ? AttemptChecker.keyCheck : nil))
+    }
+
+    @Test(arguments: [JobPhase.waiting, .delayed, .dead, .ended], [false, true])
+    func `a run is skipped exactly while an earlier one is unfinished`(
+        phase: JobPhase,
+        skips: Bool
+    ) {
+        let runs = (1...2).map { JobRecord($0, in: .ordered, tenant: "cron", id: "@tick-\($0)") }
+        checker.schedule.stored(runs[0], world)
+        runs[0].enter(phase, world)
+        var info = ScheduleInfo()
+        info.skippedRuns = skips ? 1 : 0
+        if !skips { checker.schedule.stored(runs[1], world) }
+        checker.schedule.logged(info, in: .ordered, world)
+        let isUnfinished = phase == .waiting || phase == .delayed
+        #expect(failedCheck == (skips == isUnfinished ? nil : ScheduleChecker.check))
     }
 
     @Test(arguments: [1, 2, 3] as [UInt64])

@@ -14,6 +14,7 @@ final class FakeHost: DispatchHost {
     static let second: UInt64 = 1_000_000_000
 
     var now = Instant(nanoseconds: second)
+    var isJobQueue = false
     var hasMemory = true
     var memoryLimit = 256 << 20
     var hasSpareMemory = true
@@ -31,6 +32,8 @@ final class FakeHost: DispatchHost {
     var deliveries: [(inbox: String, delivery: Delivery, isLate: Bool)] = []
     /// The pin of the last delivery.
     var pin: UInt64?
+    /// The places of the jobs that were sent through a channel.
+    var positions: [ChannelPosition] = []
     var statuses: [ConsumerStatus] = []
     var events: [ConsumerEvent] = []
 
@@ -92,6 +95,8 @@ final class FakeHost: DispatchHost {
 
     func isForAnotherConsumer(_ message: Message) -> Bool { false }
 
+    func isExpired(_ job: Message) -> Bool { false }
+
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
         reaches[String(decoding: subject, as: UTF8.self)] ?? .open
     }
@@ -110,6 +115,7 @@ final class FakeHost: DispatchHost {
     ) -> Int {
         deliveries.append((String(decoding: subject, as: UTF8.self), delivery, notes.isLate))
         pin = notes.pin
+        if let position = notes.position { positions.append(position) }
         return messageSize
     }
 

@@ -81,7 +81,23 @@ struct FrozenRecordTests {
             .activity(id: 1, ConsumerActivity(lastDelivery: Timestamp(2), lastAck: Timestamp(3))),
             .position(key: 1, position, awaitsChunk: true), .define(forLeaves),
             .outcomes(id: 1, outcomes), .progress(id: 1, marks, masked),
-        ] + retryRecords(marks) + [keyRecord]
+        ] + retryRecords(marks) + [keyRecord] + jobRecords(marks)
+    }
+
+    private static func jobRecords(_ marks: ProgressMarks) -> [ConsumerRecord] {
+        var released = run(.open, .delay)
+        released.terms.releases = 2
+        released.terms.end = .release
+        var repeated = run(.open, .send)
+        repeated.terms.lease = 3_000_000
+        repeated.terms.isRepeat = true
+        repeated.recipient = Recipient(pull: 6, channel: 7, number: 8)
+        let change = UndoneJobs.Change(
+            floor: Sequence(2),
+            added: [Sequence(3)],
+            removed: [Sequence(4)]
+        )
+        return [.progress(id: 1, marks, [released, repeated]), .undone(id: 1, change)]
     }
 
     private static var keyRecord: ConsumerRecord {

@@ -83,6 +83,36 @@ struct StoredFormsTests {
         #expect(ready.filter { $0 >= newest } == Array(ready.suffix(2)), comment)
     }
 
+    @Test func `a checkpoint and a follower know the jobs that state a deadline`() throws {
+        var leader = TopicState(configuration: queue)
+        var follower = TopicState(configuration: queue)
+        let headers = Array("NATS/1.0\r\nWiber-Expires: 2030-01-01T00:00:00Z\r\n\r\n".utf8)
+        for form in [nil, JobForm.dead, .delayed] {
+            Array(subject(of: form).utf8).withUnsafeBytes { subject in
+                headers.withUnsafeBytes { headers in
+                    var body = MessageBody(payload: subject)
+                    body.subject = subject
+                    body.headers = headers
+                    _ = leader.admit(body, digest: nil, wall: Timestamp(1))
+                }
+            }
+        }
+        _ = leader.publish("x", subject: subject(of: nil), wall: 1)
+        let chunk = leader.finished(at: 1)
+        leader.applied(chunk)
+        follower.follow(chunk)
+        var restarted = TopicState(configuration: queue)
+        let bytes = TopicCheckpoint(of: leader, at: LogIndex(1)).encoded
+        try bytes.withUnsafeBytes { try TopicCheckpoint(decoding: $0) }
+            .restore(&restarted, at: LogIndex(1), start: LogIndex(1))
+        for topic in [leader, follower, restarted] {
+            let stated = topic.forms.statedDeadlines.first(9, in: .zero..<Sequence(.max))
+            #expect(stated == [Sequence(1), Sequence(3)])
+            #expect(topic.forms.form(of: Sequence(3)) == .delayed)
+            #expect(topic.forms.count == 2)
+        }
+    }
+
     @Test func `an ordinary topic has no forms, whatever its subjects are`() {
         var topic = TopicState(configuration: configuration())
         _ = topic.publish("x", subject: subject(of: .dead), wall: 1)

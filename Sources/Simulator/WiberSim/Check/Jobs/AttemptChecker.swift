@@ -13,17 +13,7 @@ final class AttemptChecker {
     /// Allows for the clocks of two leaders, and for the rounding of logged deadlines.
     static let timeError: UInt64 = 100_000_000
 
-    private struct Attempt {
-        let job: JobRecord
-        /// The earliest time for the next attempt.
-        var nextFrom: UInt64
-        /// The longest delay that may follow.
-        var delayMax: UInt64
-        var isDelivered = false
-    }
-
-    /// The reserved attempts of each sequence, by their count.
-    private var attempts: [UInt64: [UInt64: Attempt]] = [:]
+    let deliveries = DeliveryChecker()
     /// The tenants that are certainly paused.
     private var paused: Set<String> = []
     /// The number of requests to resume each tenant, and of those that have succeeded.
@@ -42,18 +32,30 @@ final class AttemptChecker {
     func beginTerm(at now: UInt64) { rates.beginTerm(at: now) }
 
     /// Checks the change that a state entry makes to one of the `queued` jobs.
-    func advance(_ job: JobRecord, to phase: JobPhase, among queued: [JobRecord], _ world: World) {
+    func advance(
+        _ job: JobRecord,
+        to logged: LoggedJob,
+        among queued: [JobRecord],
+        _ world: World
+    ) {
         let old = job.phase
-        job.enter(phase, world)
-        if phase.attempts > old.attempts { checkStart(of: job, among: queued, world) }
+        let phase = logged.phase
+        if phase != old { job.enter(phase, world) }
+        if deliveries.follow(job, to: logged, world) { checkStart(of: job, among: queued, world) }
+        guard phase != old else { return }
+        if phase.isRunning, let delivery = job.delivery, delivery.hasEnded {
+            let isAsked = delivery.mayHaveApplied(.setLease)
+            job.require(isAsked, JobLeaseChecker.check, "gets its lease back", world)
+        }
         if phase == .dying {
-            job.require(job.mayDie(in: old), Self.retryCheck, "dies with attempts left", world)
+            let hasCause = job.mayDie(in: old) || job.mayBeOverdue(world)
+            job.require(hasCause, Self.retryCheck, "dies with attempts left", world)
         }
         guard case .retrying(let count, let due) = phase, !job.mayBeWithdrawn else { return }
         let hasNext = count < PlannedQueue.attemptsMax
         job.require(hasNext, Self.retryCheck, "waits after its last attempt", world)
         let asked = job.has(.reschedule) ? PlannedQueue.delayMax : 0
-        let delayMax = max(asked, attempts[job.sequence]?[count]?.delayMax ?? 0)
+        let delayMax = max(asked, job.delivery?.delayMax ?? 0)
         let latest = world.now + Self.timeError + delayMax
         job.require(due <= latest, Self.retryCheck, "has too long a delay", world)
     }
@@ -63,15 +65,7 @@ final class AttemptChecker {
         job.require(!job.isStopped, JobReplyChecker.cancelCheck, "starts after its cancel", world)
         job.require(!paused.contains(job.tenant), Self.keyCheck, "starts in a pause", world)
         job.require(count <= PlannedQueue.attemptsMax, Self.retryCheck, "starts too often", world)
-        if let last = attempts[job.sequence]?[count - 1], !job.has(.retry) {
-            world.statistics.features.jobs.retries += 1
-            job.require(
-                job.mayStart(waitingFor: last.nextFrom, world),
-                Self.retryCheck,
-                "is retried before \(last.nextFrom / 1_000_000) ms",
-                world
-            )
-        }
+        if count > 1 { world.statistics.features.jobs.retries += 1 }
         if job.queue == .ordered {
             let earlier = queued.first {
                 $0.tenant == job.tenant && $0.sequence < job.sequence && $0.phase != .dying
@@ -81,18 +75,13 @@ final class AttemptChecker {
                 job.require(false, "key order", "overtakes another. \(earlier.history)", world)
             }
         }
-        guard attempts[job.sequence]?[count] == nil else { return }
-        let delays = PlannedQueue.delays(afterAttempt: count)
-        attempts[job.sequence, default: [:]][count] = Attempt(
-            job: job,
-            nextFrom: world.now + PlannedQueue.ackWait + delays.lowerBound,
-            delayMax: delays.upperBound
-        )
     }
 
     /// Checks the number of running jobs of each key, in a complete state.
+    ///
+    /// A revived lease does not count, because its job had given up its place.
     func checkLimits(of queued: [JobRecord], _ world: World) {
-        let running = queued.filter(\.phase.isRunning)
+        let running = queued.filter { $0.phase.isRunning && $0.delivery?.hasEnded != true }
         for job in running {
             let own = running.filter { $0.tenant == job.tenant }
             job.require(
@@ -106,33 +95,19 @@ final class AttemptChecker {
 
     // MARK: Workers
 
-    /// Checks a delivery, and returns its job if the log has reserved it.
+    /// Checks a delivery that has reached a worker.
     ///
-    /// `start` is the time of its pull request, or `nil` if a deposed leader may have answered that.
-    func delivered(_ delivery: Delivery, pulledAt start: UInt64?, _ world: World) -> JobRecord? {
-        let sequence = delivery.sequence.rawValue
-        guard let attempt = attempts[sequence]?[delivery.count] else { return nil }
-        let job = attempt.job
-        attempts[sequence]?[delivery.count]?.isDelivered = true
+    /// `start` is the time of its pull request, or `nil` if that says nothing about the rate.
+    func delivered(_ delivery: DeliveryRecord, pulledAt start: UInt64?, _ world: World) {
+        let job = delivery.job
         job.deliveryCount += 1
         world.statistics.deliveries += 1
-        job.note("a worker gets attempt \(delivery.count) of sequence \(sequence)", world)
-        job.require(!attempt.isDelivered, Self.retryCheck, "has one attempt twice", world)
-        job.require(!job.isWithheld, JobReplyChecker.cancelCheck, "reaches a worker", world)
+        JobDeadlineChecker.delivered(delivery, world)
+        let mayArrive = !job.isWithheld || delivery.pull?.isRepeated == true
+        job.require(mayArrive, JobReplyChecker.cancelCheck, "reaches a worker", world)
         if let start, job.queue.hasKey, job.tenant == PlannedQueue.limitedTenant {
             rates.check(key: SubjectSet(), start: start, world)
         }
-        return job
-    }
-
-    /// Notes a nak that a worker is about to send, with its own delay or without.
-    func willFail(_ delivery: Delivery, delay: UInt64?, _ world: World) {
-        guard var attempt = attempts[delivery.sequence.rawValue]?[delivery.count] else { return }
-        let least = delay ?? PlannedQueue.delays(afterAttempt: delivery.count).lowerBound
-        attempt.nextFrom = min(attempt.nextFrom, world.now + least)
-        attempt.delayMax = max(attempt.delayMax, least)
-        attempts[delivery.sequence.rawValue]?[delivery.count] = attempt
-        attempt.job.note("a worker fails \(delivery.count) for \(least / 1_000_000) ms", world)
     }
 
     // MARK: Pauses

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberConsumer
+import WiberJetStream
 import WiberNode
 
 /// Follows each job through the committed log of its queue, and checks that none vanishes or returns
@@ -11,6 +12,8 @@ final class JobChecker {
     let attempts = AttemptChecker()
     let schedule = ScheduleChecker()
     let erasures: JobErasureChecker
+    /// The check of the weights, while it is under way.
+    var weights: WeightChecker?
     private(set) var jobs: [JobRecord] = []
     /// The last committed entry.
     private(set) var last = (index: LogIndex.zero, term: Term.zero)
@@ -59,14 +62,28 @@ final class JobChecker {
         world.checker.require(problem == nil, "statistics", problem ?? "")
         chunk.forEachMessage { message in
             record.texts[message.sequence.rawValue] = Array(message.body.payload)
-            if !message.body.isRemnant, message.body.jobForm != .schedule { add(message, world) }
+            if let info = ScheduleRecord(message.body)?.schedule {
+                schedule.logged(info, in: queue, world)
+            }
+            let isJob = ![.schedule, .result].contains(message.body.jobForm)
+            if !message.body.isRemnant, isJob { add(message, world) }
             return true
         }
         for message in messages where record.live[message.sequence] == nil {
             removed(message.sequence, world)
         }
         let header = chunk.header
-        if header.term > last.term { attempts.beginTerm(at: world.now) }
+        for message in messages where message.sequence >= header.baseSequence.rawValue {
+            UniqueJobChecker.stored(message.job, among: messages.map(\.job), world)
+        }
+        let isNewTerm = header.term > last.term
+        if isNewTerm { attempts.beginTerm(at: world.now) }
+        defer {
+            let stored = messages.map(\.job)
+            attempts.deliveries.leases.committed(stored, of: queue, isNewTerm: isNewTerm, world)
+            let steadySince = attempts.deliveries.leases.steadySince
+            JobDeadlineChecker.committed(stored, steadySince: steadySince, world)
+        }
         last = (header.index, header.term)
         forms.apply(chunk)
         if let text = forms.repeated {
@@ -82,6 +99,8 @@ final class JobChecker {
             let consumer = world.checker.consumers.state(of: queue.name)[JobQueue.consumerName]
         else { return }
         advance(to: consumer.progress, world)
+        let isComplete = consumer.progress.outcomeCounts?.isCurrent == true
+        if isComplete, weights?.check(in: header.term, world) == true { weights = nil }
     }
 
     /// Compares the forms that each replica has derived with the log, if it has applied all entries.
@@ -113,8 +132,10 @@ final class JobChecker {
             switch body.jobForm {
             case .delayed: .delayed
             case .dead: .dead
-            case .schedule, nil: .waiting
+            case .schedule, .result, nil: .waiting
             }
+        JobDeadlineChecker.willStore(job, as: phase, message, world)
+        job.timedOutAt = DeadReceipt(headers: body.headers)?.end == .timeout ? job.sequence : nil
         stored(job, as: phase, at: sequence, world)
         let origin = body.jobOrigin?.rawValue ?? sequence
         job.require(origin == job.origin, Self.check, "names \(origin) as its origin", world)
@@ -151,6 +172,7 @@ final class JobChecker {
                 true
             case (.dead, .waiting): job.has(.retry) || job.has(.reschedule)
             case (.waiting, .delayed), (.delayed, .delayed), (.dead, .delayed): job.has(.reschedule)
+            case (.delayed, .dead), (.waiting, .dead), (.running, .dead): job.mayBeOverdue(world)
             case _: false
             }
         job.require(isAllowed, Self.check, "is stored again", world)
@@ -167,8 +189,11 @@ final class JobChecker {
         guard let index = messages.firstIndex(where: { $0.sequence == sequence }) else { return }
         let job = messages.remove(at: index).job
         guard job.sequence == sequence else { return }  // The job has moved.
-        let hasCause =
-            job.mayBeWithdrawn || job.mayExpire(world) || job.phase.isReady && job.has(.ack)
+        if !job.mayBeWithdrawn, !job.mayExpire(world) {
+            job.succeededAt = job.phase.isReady ? sequence : job.timedOutAt ?? 0
+            if job.phase == .dead { world.statistics.features.jobs.lateSuccesses += 1 }
+        }
+        let hasCause = job.succeededAt.map(job.mayHaveSucceeded) != false
         job.enter(.ended, world)
         job.require(hasCause, Self.check, "vanishes", world)
     }
@@ -181,8 +206,7 @@ final class JobChecker {
                 job.require(false, Self.check, "is finished for the workers, but stays", world)
                 continue
             }
-            let phase = JobPhase(sequence, in: progress)
-            if phase != job.phase { attempts.advance(job, to: phase, among: ready, world) }
+            attempts.advance(job, to: LoggedJob(sequence, in: progress), among: ready, world)
         }
         // The counts follow the last record of a state, which may take several entries.
         if progress.outcomeCounts?.isCurrent == true { attempts.checkLimits(of: ready, world) }

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberConsumer
 import WiberJetStream
 
 /// The history of one job: its phases in the log, and the requests of all clients.
@@ -6,7 +7,7 @@ import WiberJetStream
 /// All times are true times in nanoseconds.
 final class JobRecord {
     /// A kind of request that permits a change.
-    enum Request { case ack, terminate, cancel, erase, purge, retry, reschedule }
+    enum Request { case ack, terminate, cancel, erase, purge, retry, reschedule, release, revive }
 
     let queue: PlannedQueue
     let tenant: String
@@ -22,18 +23,28 @@ final class JobRecord {
     var dueAt: UInt64 = 0
     /// The time from which the queue may delete the job's dead form.
     var expiresAt = UInt64.max
+    /// The time in the job's `Wiber-Expires`, and the time at which the job first became due.
+    var ownDeadline: UInt64?
+    var firstDue: UInt64?
     /// The sequences of the job's first message and of its newest one.
     var origin: UInt64 = 0
     var sequence: UInt64 = 0
     /// The highest attempt that the log has reserved, and the number of deliveries that have arrived.
     private(set) var attemptsMax: UInt64 = 0
     var deliveryCount = 0
+    /// The deliveries that the log has reserved, also those before the job was dead.
+    var deliveries: [DeliveryRecord] = []
+    /// The sequence at which the job has died of a timeout, so that a late success still counts.
+    var timedOutAt: UInt64?
+    /// The sequence whose success is the only possible cause of the job's end.
+    var succeededAt: UInt64?
     /// Whether a reply has promised that no further attempt is reserved.
     var isStopped = false
     /// Whether a reply has promised that no worker ever gets the job.
     var isWithheld = false
     /// The first final state that a reply has reported.
     var outcome: JobState?
+    var results = ResultChecker()
 
     /// A request counts from the moment it is sent, because it may take effect without a reply.
     private var requests: Set<Request> = []
@@ -48,6 +59,8 @@ final class JobRecord {
     }
 
     var phase: JobPhase { timeline[timeline.count - 1].phase }
+    /// The last delivery of the job's newest message.
+    var delivery: DeliveryRecord? { deliveries.last?.sequence == sequence ? deliveries.last : nil }
     var isStored: Bool { phase != .absent && phase != .ended }
     var mayBeWithdrawn: Bool { has(.cancel) || has(.erase) || has(.purge) }
     var wasDead: Bool { timeline.contains { $0.phase == .dead } }
@@ -71,8 +84,14 @@ final class JobRecord {
 
     func has(_ request: Request) -> Bool { requests.contains(request) }
 
+    func mayHaveSucceeded(at sequence: UInt64) -> Bool {
+        deliveries.contains { $0.sequence == sequence && $0.mayHaveApplied(.done) }
+    }
+
+    func permit(_ request: Request) { requests.insert(request) }
+
     func willSend(_ request: Request, _ world: World) {
-        requests.insert(request)
+        permit(request)
         note("a client sends \(request)", world)
     }
 
@@ -101,18 +120,22 @@ final class JobRecord {
             return phase == .absent || phase == .ended && (has(.purge) || mayExpire(world))
         case .delayed: return phase == .delayed
         case .waiting, .running:
-            if case .retrying(_, let due) = phase { return mayStart(waitingFor: due, world) }
+            if case .retrying(_, let due) = phase {
+                return mayStart(waitingFor: due, world) || state == .running && has(.revive)
+            }
             return phase == .waiting || phase.isRunning
-        case .retrying: return phase.attempts > 0
+        case .retrying: return phase.wasReserved
         case .canceling: return phase.isReady && mayBeWithdrawn
-        case .dead: return phase == .dead || phase == .dying || mayDie(in: phase)
+        case .dead:
+            return phase == .dead || phase == .dying || mayDie(in: phase)
+                || phase.isReady && mayBeOverdue(world)
         case .done: return phase == .ended && has(.ack)
         case .canceled: return phase == .ended && mayBeWithdrawn
         }
     }
 
     func mayDie(in phase: JobPhase) -> Bool {
-        phase.attempts >= (has(.terminate) ? 1 : PlannedQueue.attemptsMax)
+        phase.attempts >= PlannedQueue.attemptsMax || phase.wasReserved && has(.terminate)
     }
 
     // MARK: Reporting

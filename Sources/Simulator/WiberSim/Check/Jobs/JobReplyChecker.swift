@@ -29,6 +29,10 @@ struct JobReplyChecker {
         )
         let attempts = status.attempts ?? 0
         require(attempts <= job.attemptsMax + 1, "has not had \(attempts) attempts")
+        require(status.releases <= job.deliveries.count, "has not had \(status.releases) releases")
+        if let problem = job.results.problem(in: status, mayBeErased: job.has(.erase)) {
+            job.require(false, ResultChecker.check, problem, world)
+        }
         guard state == .done || state == .canceled else { return }
         require(job.outcome ?? state == state, "has two outcomes")
         job.outcome = state
@@ -42,7 +46,8 @@ struct JobReplyChecker {
             job.require(false, Self.cancelCheck, "is \(status.state) after its cancel", world)
         case .canceling, .canceled:
             stop(job, world)
-            guard status.state == .canceled, status.attempts == 0, !job.wasDead else { return }
+            guard status.state == .canceled, status.attempts == 0, !job.wasDead, !job.has(.release)
+            else { return }
             job.isWithheld = true
             job.require(job.deliveryCount == 0, Self.cancelCheck, "has had an attempt", world)
         }
@@ -77,7 +82,8 @@ struct JobReplyChecker {
 
     /// Checks that a cancel or a retry of all jobs in a form has skipped none.
     func changed(_ jobs: [JobRecord], in phase: JobPhase, _ world: World) {
-        for job in jobs {
+        // A dead job stays dead while another job has its ID.
+        for job in jobs where !job.isShared || phase != .dead {
             let problem = "is skipped by the request for all jobs from \(start / 1_000_000) ms"
             job.require(job.phases(since: start) != [phase], Self.cancelCheck, problem, world)
         }

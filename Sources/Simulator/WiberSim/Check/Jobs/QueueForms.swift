@@ -22,7 +22,8 @@ struct QueueForms {
     mutating func apply(_ chunk: Chunk) {
         chunk.forEachMessage { message in
             guard !message.body.isRemnant else { return true }
-            let name = Self.name(of: message.body)
+            let isResult = message.body.jobForm == .result
+            let name = isResult ? "result \(message.sequence)" : Self.name(of: message.body)
             messages[message.sequence] = (name, message.body.jobForm)
             sequences[name, default: []].append(message.sequence)
             if sequences[name]?.count != 1 { repeatedNames.insert(name) }
@@ -45,7 +46,7 @@ struct QueueForms {
     func difference(from derived: StoredForms) -> String? {
         let sets = [
             (JobForm.delayed, derived.delayed), (.dead, derived.dead),
-            (.schedule, derived.schedules),
+            (.schedule, derived.schedules), (.result, derived.results),
         ]
         for (form, set) in sets {
             let expected = messages.filter { $0.value.form == form }.keys.sorted()

@@ -1,0 +1,71 @@
+/// Deliberate bugs in job queues, which work like those of ``Mutant``.
+package enum JobMutant: String, CaseIterable, Sendable {
+    /// A failed job is due at once, whatever the retry policy says.
+    case retryIgnoresDelay
+    /// A job that waits for a retry counts toward `max_ack_pending`.
+    case retryHoldsPlace
+    /// An ordered key continues while one of its jobs waits for a retry.
+    case retryReleasesOrderedKey
+    /// A checkpoint omits the jobs that wait for a retry.
+    case retriesNotCheckpointed
+    /// A move deletes a job's old form in a later entry than the one with its new form.
+    case moveInTwoEntries
+    /// A promoted queue keeps the forms that later messages have replaced.
+    case replacedFormsKept
+    /// An answer to an earlier delivery acts on the current one.
+    case earlierDeliveryCounts
+    /// A lease has the length of `ack_wait`, whatever its worker has chosen.
+    case chosenLeaseIgnored
+    /// A late success is confirmed, but its job stays dead.
+    case lateSuccessIgnored
+    /// A worker's node does not report the jobs that a lost leader has not sent.
+    case lostJobsNotReported
+    /// A node does not release a job whose worker has left.
+    case undeliveredJobKept
+    /// A job that is not found is reported as done.
+    case missingJobIsDone
+    /// A job's result is left out of the entry with its outcome.
+    case resultNotLogged
+    /// A job's identity omits its key, so that tenants share their IDs.
+    case jobIDIgnoresKey
+    /// A publish overlooks an unfinished job with its ID, unless that job is committed.
+    case uniqueIDIgnoresUncommitted
+    /// A dead job is sent back although an unfinished job has its ID.
+    case deadJobRetakesID
+    /// The reply to a cancel precedes its commit.
+    case cancelBeforeCommit
+    /// A job that was canceled while it ran gets another attempt.
+    case canceledJobRetried
+    /// The purge of a key leaves its delayed jobs.
+    case keyPurgeSkipsDelayed
+    /// A new leader ignores the pauses and limits of single keys.
+    case keyRecordsForgotten
+    /// Every key gets one turn in a round, whatever its weight is.
+    case keyWeightIgnored
+    /// A schedule stores a run without advancing to the next one.
+    case scheduleRunRepeated
+    /// A schedule drops a late run without counting it as missed.
+    case scheduleRunSkipped
+    /// A schedule that must not overlap overlooks a run that has moved to another form.
+    case movedRunOverlooked
+    /// A job is sent to a worker after its deadline, unless it has been found by then.
+    case expiredJobStarts
+    /// A job that waits for a retry outlives its deadline.
+    case expirySkipsRetries
+}
+
+extension JobMutant {
+    #if Mutants
+    /// The active mutant, which is set once at startup.
+    ///
+    /// SAFETY: the process has only one thread at that time.
+    nonisolated(unsafe) package static var active: JobMutant?
+
+    /// Whether this mutant is the active one.
+    package var isOn: Bool { Self.active == self }
+    #else
+    /// Whether this mutant is the active one, which is never the case in this build.
+    @inlinable @inline(__always)
+    package var isOn: Bool { false }
+    #endif
+}

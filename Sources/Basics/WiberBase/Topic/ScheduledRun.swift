@@ -1,0 +1,27 @@
+/// The names of the jobs that a named schedule adds (decision 151).
+public enum ScheduledRun {
+    /// Returns the job ID of a run, whose time is in seconds since 1970.
+    public static func id(schedule: String, time: Int) -> String { "@\(schedule)-\(time)" }
+
+    /// Returns the name under which the subject index lists a schedule's runs that are not dead.
+    ///
+    /// No key has a dot, so the name differs from all names of keys and jobs.
+    public static func listName(of schedule: some Collection<UInt8>) -> [UInt8] {
+        Array(".runs.".utf8) + schedule
+    }
+
+    /// Lends the ``listName(of:)`` of a stored job to `use`, if the job is an unfinished run.
+    ///
+    /// Only the server gives IDs that start with `@`, and only those of runs have a hyphen.
+    static func withListName(
+        of body: MessageBody,
+        id: UnsafeRawBufferPointer,
+        _ use: (UnsafeRawBufferPointer) -> Void
+    ) {
+        guard id.first == UInt8(ascii: "@"), let end = id.lastIndex(of: UInt8(ascii: "-")),
+            body.jobForm != .dead
+        else { return }
+        if JobMutant.movedRunOverlooked.isOn, body.jobOrigin != nil { return }
+        listName(of: id[1..<end]).withUnsafeBytes(use)
+    }
+}

@@ -1,0 +1,40 @@
+import WiberBase
+import WiberBroker
+import WiberJSON
+import WiberJetStream
+import WiberTopic
+
+/// The status of a job that its queue no longer stores (decision 149).
+extension JobStatus {
+    /// Describes a job by its last event, with a result that counts as dropped until it is added.
+    init(of job: JobIdentity, after trace: JobStore.Trace?) {
+        self.init()
+        id = ByteString(bytes: job.id).text
+        key = ByteString(bytes: job.key).text
+        guard let trace, let outcome = trace.outcome else {
+            if JobMutant.missingJobIsDone.isOn { state = .done }
+            isRemoved = state == .unknown && trace != nil
+            return
+        }
+        let summary = JobSummary(trace.time)
+        state = outcome == .done ? .done : .canceled
+        attempts = summary.attempts
+        created = trace.created
+        finished = trace.time
+        isResultDropped = summary.hasResult
+    }
+
+    /// Adds a stored result, unless an import has made its JSON invalid.
+    mutating func add(_ stored: JobResult) {
+        let isValid = stored.value.withUnsafeBytes { bytes in
+            var json = JSONReader(bytes)
+            return UTF8Check.isValid(bytes) && (try? json.skip()) != nil && (try? json.end()) != nil
+        }
+        guard isValid else { return }
+        attempts = stored.attempts
+        releases = stored.releases
+        created = stored.created
+        result = stored.value
+        isResultDropped = false
+    }
+}

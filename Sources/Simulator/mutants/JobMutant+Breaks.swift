@@ -1,0 +1,32 @@
+import WiberBase
+import WiberSim
+
+extension JobMutant {
+    /// The guarantee that the mutant breaks, for the report.
+    var breaks: String {
+        switch self {
+        case .retryIgnoresDelay: "invariant: Job retries"
+        case .retryHoldsPlace: "invariant: Job liveness"
+        case .retryReleasesOrderedKey: "invariant: Key order"
+        case .retriesNotCheckpointed, .jobIDIgnoresKey: "invariant: Stored jobs"
+        case .moveInTwoEntries, .replacedFormsKept: "invariant: One form"
+        case .uniqueIDIgnoresUncommitted, .deadJobRetakesID: "invariant: Unique jobs"
+        case .chosenLeaseIgnored, .lostJobsNotReported, .undeliveredJobKept: "invariant: Job leases"
+        case .earlierDeliveryCounts, .lateSuccessIgnored: "invariant: Answers to jobs"
+        case .missingJobIsDone: "invariant: Job status"
+        case .resultNotLogged: "invariant: Job results"
+        case .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed:
+            "invariant: Canceled jobs"
+        case .expiredJobStarts, .expirySkipsRetries: "invariant: Job deadlines"
+        case .keyRecordsForgotten: "invariant: Paused and limited keys"
+        case .keyWeightIgnored: "invariant: Turns among keys"
+        case .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked:
+            "invariant: Scheduled runs"
+        }
+    }
+
+    /// The simulation that detects this mutant soonest.
+    var testbed: MutantTrial.Testbed {
+        self == .replacedFormsKept ? .nodes(.failover) : .nodes(.jobs)
+    }
+}

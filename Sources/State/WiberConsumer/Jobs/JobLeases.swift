@@ -1,0 +1,362 @@
+import WiberBase
+
+/// Gives a queue's jobs to its pulls, on the leader (decision 147).
+///
+/// A job is charged to its pull when it is reserved, so the log can name the pull and its lease.
+/// The job is sent after the commit, and the pull's final status follows it.
+///
+/// This is a class so that other consumers pay only for a reference.
+final class JobLeases {
+    /// The pull that a reserved job goes to.
+    struct Claim {
+        let pull: PullQueue.Pull
+        /// The ``Recipient/number``.
+        let number: UInt64
+        /// The bytes that are charged to the pull.
+        let size: Int
+        let pin: UInt64?
+    }
+
+    /// The time for which a worker with a full connection can hold up the jobs of the others.
+    private static let patience = Instant.Span.milliseconds(20)
+    /// The number of channels at which the leader forgets them, which makes their nodes start anew.
+    private static let channelsMax = 4_096
+
+    /// A random start keeps the numbers of different leaders apart.
+    private var lastNumber: UInt64
+    /// The number of the last job that was sent on each channel.
+    private var lastSent: [ChannelID: UInt64] = [:]
+    private var named: NamedPulls
+
+    init(_ progress: ConsumerProgress, _ host: any DispatchHost) {
+        lastNumber = host.random() >> 2
+        named = NamedPulls(progress.open)
+    }
+
+    func memoryBytes(reservedCount: Int) -> Int {
+        64 * reservedCount + 32 * lastSent.count + named.memoryBytes
+    }
+
+    // MARK: Reserving
+
+    /// Reserves a job for the pull whose turn it is, unless it exceeds that pull's `max_bytes`.
+    func reserve(
+        _ job: Message,
+        at position: Int?,
+        _ queue: inout Dispatcher,
+        _ pass: inout DeliveryPass,
+        _ host: any DispatchHost
+    ) {
+        var size = 0
+        if queue.pulls.bytesLeft > 0 {
+            var open =
+                position.map { queue.tracker.progress.open[$0] } ?? .init(sequence: job.sequence)
+            open.countDelivery()
+            var delivery = pass.delivery(
+                of: job,
+                count: UInt64(open.deliveries),
+                queue.tracker.progress
+            )
+            delivery.consumerSequence &+= queue.reservations.count
+            let notes = DeliveryNotes(for: open, pin: pin(of: queue, at: pass.time))
+            size = host.size(of: job, delivery, notes: notes)
+            pass.budget -= 256 + (job.body.headers?.count ?? 0)
+            guard size <= queue.pulls.bytesLeft else { return queue.pulls.refuseForSize(host) }
+        }
+        reserve(job.sequence, storedFrom: job.time, size: size, at: position, &queue, &pass, host)
+    }
+
+    /// Reserves a job for the pull whose turn it is, and charges that pull `size` bytes.
+    func reserve(
+        _ sequence: Sequence,
+        storedFrom time: Timestamp,
+        size: Int,
+        at position: Int?,
+        _ queue: inout Dispatcher,
+        _ pass: inout DeliveryPass,
+        _ host: any DispatchHost
+    ) {
+        let pin = pin(of: queue, at: pass.time)
+        if let pin {
+            let timeout = queue.definition.configuration.priority.timeout
+            queue.priority.pinCurrent(of: &queue.pulls, id: pin, timeout: timeout, host)
+        }
+        let claim = claim(queue.pulls.current, size: size, pin: pin)
+        queue.reserve(sequence, storedFrom: time, at: position, claim: claim, &pass)
+        assign(sequence, to: claim, &queue)
+        // Consecutive jobs for one worker cost less, if the others get theirs in any case.
+        let demand = queue.pulls.demand
+        let most = queue.definition.configuration.ackPendingMax
+        let keepsTurn =
+            queue.keys == nil && queue.pacer == nil && pass.unread >= demand
+            && (most == 0 || UInt64(queue.tracker.progress.open.count) + demand <= most)
+        queue.pulls.didDeliver(size: size, keepsTurn: keepsTurn, at: pass.now, host)
+    }
+
+    private func pin(of queue: borrowing Dispatcher, at time: Timestamp) -> UInt64? {
+        guard queue.definition.configuration.priority.policy == .pinnedClient else { return nil }
+        return queue.priority.pinID(at: time)
+    }
+
+    private func claim(_ pull: PullQueue.Pull, size: Int, pin: UInt64?) -> Claim {
+        lastNumber += 1
+        pull.reservedCount += 1
+        return Claim(pull: pull, number: lastNumber, size: size, pin: pin)
+    }
+
+    private func assign(_ sequence: Sequence, to claim: Claim, _ queue: inout Dispatcher) {
+        let request = claim.pull.request
+        let channel = request.origin.channel?.rawValue ?? 0
+        let recipient = Recipient(pull: request.digest, channel: channel, number: claim.number)
+        queue.tracker.setRecipient(recipient, of: sequence)
+        guard recipient.pull != 0 else { return }
+        named.add(sequence, to: recipient.pull)
+        named.prune(queue.tracker.progress.open)
+    }
+
+    /// Returns the position of a reserved job, unless it has ended or gone to another pull.
+    private func position(of entry: Reservations.Entry, _ queue: borrowing Dispatcher) -> Int? {
+        let number = queue.tracker.progress.open.recipient(of: entry.sequence)?.number
+        return number == entry.claim?.number ? queue.reservedPosition(of: entry.sequence) : nil
+    }
+
+    /// Lets reserved jobs wait again, and their pulls ask for others.
+    func undo(_ entries: [Reservations.Entry], _ queue: inout Dispatcher, at now: Instant) {
+        for entry in entries {
+            if let claim = entry.claim { queue.pulls.refund(claim.pull, size: claim.size) }
+        }
+        for entry in entries.reversed() {
+            guard let position = position(of: entry, queue) else { continue }
+            if queue.tracker.progress.open[position].terms.isRepeat {
+                queue.tracker.endDelivery(at: position, .release)
+            }
+            queue.tracker.setRecipient(nil, of: entry.sequence)
+            guard !queue.redelivery.overdue.expire(at: position, &queue.tracker) else { continue }
+            queue.unreserve(at: position, now)
+        }
+    }
+
+    // MARK: Sending
+
+    /// Sends the jobs whose reservations are committed, and returns why the run must stop, if so.
+    func sendGranted(
+        _ queue: inout Dispatcher,
+        _ pass: inout DeliveryPass,
+        _ host: any DispatchHost
+    ) -> DeliveryStop? {
+        var reached: PullQueue.Pull?
+        var stop: DeliveryStop?
+        while stop == nil, let entry = queue.reservations.granted, let claim = entry.claim {
+            guard pass.budget > 0 else { return .yielded }
+            guard let position = position(of: entry, queue) else {
+                queue.reservations.popFirst()
+                queue.pulls.refund(claim.pull, size: claim.size)
+                pass.budget -= 64
+                continue
+            }
+            let reach = claim.pull === reached ? .open : reach(of: claim.pull, host)
+            guard reach == .open else {
+                if reach == .congested, awaits(claim.pull, at: pass.now) { return .congested }
+                undoUnreachable(&queue, host)
+                return .yielded  // The scheduler of keys learns of those jobs in the next run.
+            }
+            guard queue.tokenTime(after: pass.now) == nil else { break }
+            reached = claim.pull
+            stop = .reading
+            _ = host.withMessage(at: entry.sequence, readsAhead: readsAhead(position, queue)) {
+                stop = send($0, at: position, claim, &queue, &pass, host)
+            }
+        }
+        return stop
+    }
+
+    private func reach(of pull: PullQueue.Pull, _ host: any DispatchHost) -> Reach {
+        pull.isWithdrawn ? .none : host.reach(of: pull.inbox, .anyone)
+    }
+
+    /// Undoes the reservations of all pulls that cannot take their jobs.
+    ///
+    /// The others wait for another commit. The next job on a channel tells its node that no earlier
+    /// one is missing, which must still be true if this leader fails.
+    private func undoUnreachable(_ queue: inout Dispatcher, _ host: any DispatchHost) {
+        var unsent: [Reservations.Entry] = []
+        let entries = queue.reservations.removeAll()
+        for entry in entries {
+            if let pull = entry.claim?.pull, reach(of: pull, host) == .open {
+                queue.reservations.append(entry, at: host.now)
+            } else {
+                unsent.append(entry)
+            }
+        }
+        queue.pulls.add(steps: entries.count)
+        undo(unsent, &queue, at: host.now)
+    }
+
+    private func readsAhead(_ position: Int, _ queue: borrowing Dispatcher) -> Bool {
+        let open = queue.tracker.progress.open[position]
+        return queue.keys?.readsAhead(for: open.sequence) ?? (open.deliveries == 0)
+    }
+
+    private func awaits(_ pull: PullQueue.Pull, at now: Instant) -> Bool {
+        let since = pull.congestedSince ?? now
+        pull.congestedSince = since
+        return now < since + Self.patience
+    }
+
+    private func send(
+        _ job: Message,
+        at position: Int,
+        _ claim: Claim,
+        _ queue: inout Dispatcher,
+        _ pass: inout DeliveryPass,
+        _ host: any DispatchHost
+    ) -> DeliveryStop? {
+        guard !host.isExpired(job) else {
+            queue.tracker.expire(at: position)
+            return nil  // The next step finds the reservation without its job.
+        }
+        var open = queue.tracker.progress.open[position]
+        if let until = queue.paceEnd(for: job, open, pass), until > pass.now {
+            return .throttled(until: until)
+        }
+        guard job.length <= MessageSize.large || host.hasSpace(forLarge: job) else {
+            return .congested
+        }
+        let isFirst = open.deliveries == 0
+        open.countDelivery()
+        var delivery = pass.delivery(
+            of: job,
+            count: UInt64(open.deliveries),
+            queue.tracker.progress
+        )
+        if !isFirst, delivery.count == 1 { delivery.pending = queue.pendingCount(host) }
+        var notes = DeliveryNotes(for: open, pin: claim.pin)
+        notes.position = claim.pull.request.origin.channel.map { advance($0, to: claim.number) }
+        let size = host.send(job, delivery, notes: notes, to: claim.pull.inbox)
+        queue.record(delivery, length: UInt32(clamping: job.length), at: position, &pass)
+        queue.pacer?.didDeliver(job, size: size, isFirstDelivery: isFirst, at: pass.now)
+        queue.keys?.didSend(job.sequence, size: size, wasReserved: true, now: pass.now)
+        queue.reservations.popFirst()
+        queue.lastDelivery = pass.now
+        pass.budget -= size + 32
+        claim.pull.didSendReserved(host)
+        return nil
+    }
+
+    private func advance(_ channel: ChannelID, to number: UInt64) -> ChannelPosition {
+        if lastSent.count > Self.channelsMax { lastSent = [:] }
+        let previous = lastSent.updateValue(number, forKey: channel) ?? number - 1
+        return ChannelPosition(channel, previous: previous, number: number)
+    }
+
+    // MARK: Repeated pulls
+
+    /// Ends the earlier pull with the same ID and user, if it is not complete.
+    func withdrawPull(
+        replacedBy request: PullRequest,
+        _ queue: inout Dispatcher
+    ) {
+        guard let old = named.pull(request.digest), old.isWaiting || old.reservedCount > 0 else {
+            return
+        }
+        old.isWithdrawn = true
+        if old.isWaiting { queue.pulls.withdraw { $0 === old } }
+    }
+
+    /// Reserves the untouched jobs of an earlier pull with the same ID, if there are any.
+    ///
+    /// - Returns: Whether there were any. The pull then gets no other jobs.
+    func repeatJobs(
+        for pull: PullQueue.Pull,
+        _ queue: inout Dispatcher,
+        _ host: any DispatchHost
+    )
+        -> Bool
+    {
+        let digest = pull.request.digest
+        guard digest != 0 else { return false }
+        let earlier = named.replace(digest, with: pull, queue.tracker.progress.open)
+        queue.pulls.add(steps: earlier.count)
+        for sequence in earlier {
+            guard pull.remainder.messages > 0,
+                let position = queue.tracker.progress.open.position(of: sequence),
+                case let open = queue.tracker.progress.open[position],
+                isRepeatable(open, queue.redelivery.policy, at: host.now)
+            else {
+                named.add(sequence, to: digest)
+                continue
+            }
+            queue.tracker.update(at: position, .now) { job in
+                if job.stage != .reserved { job.terms.isRepeat = true }
+                job.terms.lease = pull.request.lease
+                job.stage = .reserved
+                job.wait = .send
+                job.deadline = .distantFuture
+            }
+            let claim = claim(pull, size: 0, pin: pull.request.pin)
+            queue.reservations.append(.init(sequence: sequence, claim: claim), at: host.now)
+            assign(sequence, to: claim, &queue)
+            _ = pull.take(size: 0, at: host.now)
+        }
+        guard pull.isServed else { return false }
+        if pull.remainder.messages > 0 || pull.remainder.bytes > 0 {
+            pull.end(with: pull.request.isNoWait ? .noMessages : .timeout(pull.remainder), host)
+        }
+        return true
+    }
+
+    private func isRepeatable(_ job: OpenMessage, _ policy: RetryPolicy, at now: Instant) -> Bool {
+        guard job.mark != .canceling else { return false }
+        guard job.isLeased else { return job.stage == .reserved }
+        return policy.elapsed(of: job, at: now) <= NamedPulls.lifetime
+    }
+
+    // MARK: Channels
+
+    /// Releases a job that its node could not pass on, unless it has gone to another pull since.
+    func takeBack(
+        _ sequence: Sequence,
+        from position: ChannelPosition,
+        _ queue: inout Dispatcher,
+        _ host: any DispatchHost
+    ) {
+        guard let recipient = queue.tracker.progress.open.recipient(of: sequence),
+            recipient.channel == position.channel.rawValue, recipient.number == position.number,
+            let place = queue.tracker.progress.open.position(of: sequence),
+            queue.tracker.progress.open[place].isLeased
+        else { return }
+        Self.release(at: place, after: 0, &queue, host)
+    }
+
+    /// Releases the jobs of a closed channel that its node has not passed on, and drops its pulls.
+    func close(_ report: ChannelReport, _ queue: inout Dispatcher, _ host: any DispatchHost) {
+        lastSent[report.channel] = nil
+        queue.pulls.withdraw { $0.request.origin.channel == report.channel }
+        queue.reservations.forEachClaim { claim in
+            if claim.pull.request.origin.channel == report.channel { claim.pull.isWithdrawn = true }
+        }
+        var lost: [Sequence] = []
+        let open = queue.tracker.progress.open
+        open.visitAll { job in
+            guard job.isLeased, let recipient = open.recipient(of: job.sequence),
+                recipient.channel == report.channel.rawValue, !report.contains(recipient.number)
+            else { return }
+            lost.append(job.sequence)
+        }
+        queue.pulls.add(steps: open.count)
+        for sequence in lost {
+            guard let position = queue.tracker.progress.open.position(of: sequence) else {
+                continue
+            }
+            Self.release(at: position, after: 0, &queue, host)
+        }
+    }
+}
+
+extension DeliveryNotes {
+    fileprivate init(for job: OpenMessage, pin: UInt64?) {
+        self.init()
+        self.pin = pin
+        if job.terms.releases > 0 { attempt = UInt64(job.attempts) }
+    }
+}

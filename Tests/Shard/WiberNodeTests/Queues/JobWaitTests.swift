@@ -1,0 +1,111 @@
+import Testing
+import WiberBase
+import WiberJetStream
+import WiberShardContext
+
+@Suite("A status request that waits for the end of its job (decision 149)")
+struct JobWaitTests {
+    /// A client of the last node that waits for jobs.
+    private struct Caller {
+        let harness: NodeHarness
+        let client: TestClient
+
+        init(_ desk: JobDesk) {
+            harness = desk.harness
+            client = harness.natsClient(harness.machines.count - 1)
+        }
+
+        var statuses: [JobStatus] {
+            client.replies.filter { $0.contains(#""state":"#) }.compactMap {
+                try? JobStatus.table.decode(Array($0.utf8))
+            }
+        }
+
+        func wait(for id: String, key: String = "acme", seconds: Int = 60, count: Int = 1) {
+            let json = #"{"id":"\#(id)","wait":\#(seconds)000000000}"#
+            let line = "PUB $JS.API.JOB.INFO.mail.\(key) ack.\(client.name) \(json.utf8.count)"
+            harness.send(
+                client,
+                Array(String(repeating: "\(line)\r\n\(json)\r\n", count: count).utf8)
+            )
+            harness.run(for: .milliseconds(500))
+        }
+    }
+
+    @Test(arguments: [JobState.done, .dead, .canceled])
+    func `a wait lasts through a delay and a retry, and ends with the job`(end: JobState) {
+        let desk = JobDesk(nodes: 3)
+        let caller = Caller(desk)
+        desk.add("a", delay: "8s")
+        caller.wait(for: "a")
+        desk.harness.run(for: .seconds(8))
+        #expect(desk.pull())
+        desk.answer("-NAK 0s")
+        if end != .canceled { #expect(desk.pull()) }
+        #expect(caller.statuses == [])
+        if end == .canceled {
+            #expect(desk.job("CANCEL", "a")?.state == end)
+        } else {
+            desk.answer(end == .done ? #"+ACK {"result":7}"# : "+TERM", settling: .milliseconds(1))
+        }
+        desk.harness.run(for: .milliseconds(100))
+        #expect(caller.statuses.map(\.state) == [end])
+        #expect(caller.statuses.first?.result == (end == .done ? Array("7".utf8) : nil))
+    }
+
+    @Test func `a wait ends with the present state, and at once for an unknown job`() {
+        let desk = JobDesk()
+        let caller = Caller(desk)
+        desk.add("a")
+        caller.wait(for: "a", seconds: 10)
+        caller.wait(for: "b")
+        desk.harness.run(for: .seconds(8))
+        #expect(caller.statuses.map(\.state) == [.unknown])
+        desk.harness.run(for: .seconds(2))
+        #expect(caller.statuses.map(\.state) == [.unknown, .waiting])
+        for (verb, seconds) in [("INFO", 121), ("CANCEL", 1)] {
+            let json = #"{"id":"a","wait":\#(seconds)000000000}"#
+            #expect(desk.text("JOB.\(verb).mail.acme", json).contains("at most 2 minutes"))
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a wait continues with the next leader`(isCrash: Bool) {
+        let desk = JobDesk(nodes: 3)
+        let caller = Caller(desk)
+        desk.add("a", in: .running)
+        caller.wait(for: "a")
+        if isCrash { desk.harness.cutPower(0) } else { desk.lead(on: 1) }
+        desk.harness.run(for: .seconds(6))
+        #expect(caller.statuses == [])
+        desk.answer(#"+ACK {"result":7}"#)
+        #expect(caller.statuses.map(\.result) == [Array("7".utf8)])
+    }
+
+    @Test func `a wait without any leader fails after its time`() {
+        let desk = JobDesk(nodes: 3)
+        let caller = Caller(desk)
+        desk.add("a")
+        caller.wait(for: "a", seconds: 3)
+        for node in 0...1 { desk.harness.cutPower(node) }
+        desk.harness.run(for: .seconds(20))
+        #expect(caller.client.messages.count == 1)
+        #expect(caller.client.replies.last?.contains(#""code":503"#) == true)
+    }
+
+    @Test func `one key's waits are bounded, and block no other request`() {
+        let desk = JobDesk()
+        let (flood, other) = (Caller(desk), Caller(desk))
+        desk.add("a")
+        desk.add("a", key: "other")
+        for _ in 1...5 { flood.wait(for: "a", count: 1_000) }
+        #expect(flood.client.replies.count { $0.contains("Too many requests wait") } == 904)
+        other.wait(for: "a", key: "other")
+        for key in ["other", "acme"] {
+            #expect(desk.job("CANCEL", "a", key: key)?.state == .canceled)
+        }
+        desk.harness.run(for: .seconds(2))
+        #expect(other.statuses.map(\.state) == [.canceled])
+        #expect(flood.statuses.count { $0.state == .canceled } == 4_096)
+    }
+}

@@ -126,6 +126,11 @@ final class JobAnswers: Job {
             search = .idle
             memoryBytes -= sent.memoryBytes
             consumer.charge()
+            if outcome == .stale, sent.answer.event == .done {
+                // The job may have left the dead in the open chunk, which the reply must follow.
+                context.lower.broker.commits.finishChunk(slot)
+                consumer.dispatcher.requestEntry()
+            }
             confirm(outcome, to: sent.reply)
         }
     }

@@ -88,7 +88,10 @@ struct JobActions {
             }
         }
         switch mover.move(job.sequence, to: target, slot) {
-        case .moved: return .changed
+        case .moved:
+            // A reservation of a waiting job then follows the move in the log, so it is never sent.
+            if job.form == nil { task.broker.commits.finishChunk(slot) }
+            return .changed
         case .gone: return .unchanged
         case .later: return .blocked { mover.isReady(job.sequence, slot) }
         }

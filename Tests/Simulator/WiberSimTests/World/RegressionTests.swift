@@ -16,6 +16,8 @@ struct RegressionTests {
 
     /// The newest come first.
     static let all = [
+        Regression(seed: 95, scenario: .jobs, name: "an answer was stale by an uncommitted retry"),
+        Regression(seed: 11, scenario: .jobs, name: "a job was reserved while it was rescheduled"),
         Regression(
             seed: 1_798_933_016,
             scenario: .jobs,

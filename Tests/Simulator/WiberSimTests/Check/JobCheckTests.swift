@@ -216,6 +216,7 @@ struct JobCheckTests {
             checker.attempts.deliveries.leases.committed(
                 [job],
                 of: .ordered,
+                at: world.now,
                 isNewTerm: false,
                 world
             )

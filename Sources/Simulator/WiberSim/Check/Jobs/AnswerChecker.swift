@@ -35,6 +35,10 @@ struct AnswerChecker {
         guard let answer = request.answer else { return }
         request.repliedAt = world.now
         request.outcome = outcome
+        // A first copy may have ended the lease, and the job may have gone on before the second.
+        request.mayBeRepeated =
+            answer.event != .done && delivery.endedAt ?? 0 >= request.sentAt
+            && (delivery.followedAt != nil || !isLive)
         world.statistics.features.jobs.answers += 1
         job.note("the answer from \(request.sentAt / 1_000_000) ms is \(outcome)", world)
         let isRight =
@@ -58,7 +62,13 @@ struct AnswerChecker {
     }
 
     private func mayBeStale(_ answer: JobAnswer) -> Bool {
-        guard answer.event == .done else { return !delivery.isRunning || delivery.hasEnded }
+        // One entry can both end a lease and revive it.
+        let mayHavePaused = delivery.requests.contains {
+            if case .extend(lease: 0?, _)? = $0.answer { $0 !== request } else { false }
+        }
+        guard answer.event == .done else {
+            return !delivery.isRunning || delivery.hasEnded || mayHavePaused
+        }
         return !isLive && !(job.phase == .dead && job.timedOutAt == delivery.sequence)
     }
 }

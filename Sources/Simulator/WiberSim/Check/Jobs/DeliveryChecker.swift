@@ -31,6 +31,7 @@ final class DeliveryChecker {
             job.note("is reserved for delivery \(logged.deliveries)", world)
         }
         guard let current = job.delivery, current.isRunning else { return false }
+        current.endedAt = nil
         if let lease = logged.reservedLease {
             leases.reserved(current, lease: lease, world)
         } else if current.countedAt == nil {
@@ -41,7 +42,8 @@ final class DeliveryChecker {
         return isNew
     }
 
-    private func undoReservation(of job: JobRecord, _ world: World) {
+    /// Forgets the last delivery, which must never reach a worker.
+    func undoReservation(of job: JobRecord, _ world: World) {
         guard let undone = job.deliveries.popLast() else { return }
         records[undone.sequence]?[undone.count] = nil
         job.delivery?.followedAt = nil
@@ -70,6 +72,7 @@ final class DeliveryChecker {
         guard isReplaced || !job.phase.isRunning else { return }
         if !delivery.hasEnded { leases.checkEnd(of: delivery, at: world.now, world) }
         delivery.hasEnded = true
+        if delivery.endedAt == nil { delivery.endedAt = world.now }
         check(delivery, world)
     }
 

@@ -12,13 +12,15 @@ final class DeliveryRecord {
         /// The arrival of the reply, or of a pull's job.
         var repliedAt: UInt64?
         var outcome: AnswerOutcome?
+        /// Whether the outcome may be that of a copy, which a node sends when it loses its leader.
+        var mayBeRepeated = false
 
         init(_ answer: JobAnswer?, sentAt: UInt64) {
             self.answer = answer
             self.sentAt = sentAt
         }
 
-        var mayHaveEffect: Bool { outcome != .stale }
+        var mayHaveEffect: Bool { outcome != .stale || mayBeRepeated }
 
         var setsLease: Bool {
             if case .extend = answer { true } else { answer == nil }
@@ -44,6 +46,8 @@ final class DeliveryRecord {
     var deadline = (value: UInt64(0), changedAt: UInt64(0))
     /// Whether the log has ever shown the lease as ended.
     var hasEnded = false
+    /// The time since which the log shows the lease as ended.
+    var endedAt: UInt64?
     var isReleased = false
     var isTerminated = false
     /// The time at which the next delivery was reserved.

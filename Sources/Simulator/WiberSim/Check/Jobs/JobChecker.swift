@@ -17,6 +17,8 @@ final class JobChecker {
     private(set) var jobs: [JobRecord] = []
     /// The last committed entry.
     private(set) var last = (index: LogIndex.zero, term: Term.zero)
+    /// The true time of the last committed message. A stalled disk or link only delays its commit.
+    private var writtenAt: UInt64 = 0
     private var forms = QueueForms()
     /// The messages that are jobs, in order.
     private var messages: [(sequence: UInt64, job: JobRecord)] = []
@@ -61,6 +63,7 @@ final class JobChecker {
         let problem = world.history.counted(queue.name, chunk, limit: nil)
         world.checker.require(problem == nil, "statistics", problem ?? "")
         chunk.forEachMessage { message in
+            writtenAt = min(world.now, MachineClock.trueTime(of: message.time))
             record.texts[message.sequence.rawValue] = Array(message.body.payload)
             if let info = ScheduleRecord(message.body)?.schedule {
                 schedule.logged(info, in: queue, world)
@@ -80,9 +83,9 @@ final class JobChecker {
         if isNewTerm { attempts.beginTerm(at: world.now) }
         defer {
             let stored = messages.map(\.job)
-            attempts.deliveries.leases.committed(stored, of: queue, isNewTerm: isNewTerm, world)
-            let steadySince = attempts.deliveries.leases.steadySince
-            JobDeadlineChecker.committed(stored, steadySince: steadySince, world)
+            let leases = attempts.deliveries.leases
+            leases.committed(stored, of: queue, at: writtenAt, isNewTerm: isNewTerm, world)
+            JobDeadlineChecker.committed(stored, at: writtenAt, since: leases.steadySince, world)
         }
         last = (header.index, header.term)
         forms.apply(chunk)
@@ -159,7 +162,12 @@ final class JobChecker {
 
     /// Checks the first message of a job, or its new form.
     func stored(_ job: JobRecord, as phase: JobPhase, at sequence: UInt64, _ world: World) {
-        let old = job.phase
+        var old = job.phase
+        if old.isRunning, phase == .delayed, job.delivery?.count == 1 {
+            // The log can have the move before it has the end of a reservation that was not sent.
+            attempts.deliveries.undoReservation(of: job, world)
+            old = .waiting
+        }
         messages.append((sequence, job))
         if old == .absent { job.origin = sequence }
         job.sequence = sequence

@@ -45,9 +45,9 @@ enum JobDeadlineChecker {
     }
 
     /// Checks the stored jobs of a queue whose leader has kept committing entries since a time.
-    static func committed(_ jobs: [JobRecord], steadySince: UInt64, _ world: World) {
-        guard steadySince + latenessMax < world.now else { return }
-        let start = world.now - latenessMax
+    static func committed(_ jobs: [JobRecord], at time: UInt64, since: UInt64, _ world: World) {
+        guard since + latenessMax < time else { return }
+        let start = time - latenessMax
         for job in jobs where job.phase != .dead {
             guard let deadline = job.deadline, deadline < start else { continue }
             job.require(

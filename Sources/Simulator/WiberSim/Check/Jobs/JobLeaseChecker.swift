@@ -64,8 +64,14 @@ final class JobLeaseChecker {
         )
     }
 
-    /// Checks the running deliveries of a queue after an entry.
-    func committed(_ jobs: [JobRecord], of queue: PlannedQueue, isNewTerm: Bool, _ world: World) {
+    /// Checks the running deliveries of a queue after an entry that was written at `time` or later.
+    func committed(
+        _ jobs: [JobRecord],
+        of queue: PlannedQueue,
+        at time: UInt64,
+        isNewTerm: Bool,
+        _ world: World
+    ) {
         let gap = world.now - lastEntryAt
         lastEntryAt = world.now
         let isSteady = !isNewTerm && gap <= Self.gapMax
@@ -73,7 +79,7 @@ final class JobLeaseChecker {
         for case let delivery? in jobs.map(\.delivery) where delivery.isRunning {
             guard let end = delivery.latestEnd else { continue }
             delivery.job.require(
-                world.now <= max(end, steadySince) + Self.latenessMax,
+                time <= max(end, steadySince) + Self.latenessMax,
                 Self.check,
                 "keeps the lease of delivery \(delivery.count) after \(end / 1_000_000) ms",
                 world

@@ -57,10 +57,11 @@ extension NodeHarness {
     func beginRestore(
         _ blocks: [[UInt8]],
         as name: String,
-        at nodeIndex: Int
+        at nodeIndex: Int,
+        keepsSubjects: Bool = false
     ) throws -> AdminOutcome? {
         var topic = try Self.topic(blocks).restored(as: name)
-        topic.subjects = []
+        if !keepsSubjects { topic.subjects = [] }
         return administer(at: nodeIndex, .createTopic(topic))
     }
 
@@ -77,8 +78,19 @@ extension NodeHarness {
     }
 
     /// Restores a topic under another name.
-    func restore(_ blocks: [[UInt8]], as name: String, at nodeIndex: Int) throws {
-        #expect(try beginRestore(blocks, as: name, at: nodeIndex) == .done)
+    func restore(
+        _ blocks: [[UInt8]],
+        as name: String,
+        at nodeIndex: Int,
+        keepsSubjects: Bool = false
+    ) throws {
+        let outcome = try beginRestore(
+            blocks,
+            as: name,
+            at: nodeIndex,
+            keepsSubjects: keepsSubjects
+        )
+        #expect(outcome == .done)
         for block in blocks.dropFirst() {
             #expect(importBlock(block, to: name, at: nodeIndex) == .done)
         }

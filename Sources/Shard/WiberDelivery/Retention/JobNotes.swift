@@ -1,4 +1,5 @@
 import WiberBase
+import WiberShardContext
 
 /// The progress reports and the unlogged results of a queue, on its leader (decision 149).
 ///
@@ -59,6 +60,24 @@ final class JobNotes {
     func forgetReport(on sequence: Sequence) {
         guard !reports.isEmpty, let old = reports.removeValue(forKey: sequence) else { return }
         context.jobNotes.reports.charge(-Self.overhead - old.value.count, to: account)
+    }
+
+    /// Forgets the reports on the jobs that an applied chunk removes, whatever their states were.
+    ///
+    /// `first` is the topic's first sequence before the chunk.
+    func forgetReports(removedBy chunk: Chunk, first: Sequence) {
+        guard !reports.isEmpty else { return }
+        forgetReports(in: first..<max(first, chunk.header.firstSequence))
+        for removal in chunk.removals { forgetReports(in: removal.first..<removal.end) }
+    }
+
+    private func forgetReports(in range: Range<Sequence>) {
+        let numbers = range.lowerBound.rawValue..<range.upperBound.rawValue
+        let sequences =
+            numbers.upperBound - numbers.lowerBound <= reports.count
+            ? numbers.map { Sequence($0) } : Array(reports.keys)
+        context.shard.work.charge(steps: sequences.count)
+        for sequence in sequences where range.contains(sequence) { forgetReport(on: sequence) }
     }
 
     // MARK: Results

@@ -344,6 +344,7 @@ package final class TopicConsumers {
         let hasDeletions = header.firstSequence > first || header.removalCount > 0
         // No consumer holds a message that the reaper has removed.
         let mayAffectHolders = hasDeletions && reaper?.takeRemovedCount(in: chunk) != goneCount
+        if hasDeletions { reaper?.jobNotes?.forgetReports(removedBy: chunk, first: first) }
         if header.count > 0 { reaper?.didApply(through: header.nextSequence) }
         if header.liveMessages == 0 { reaper?.interest?.clearLists() }
         if header.firstSequence > first, filters != nil {

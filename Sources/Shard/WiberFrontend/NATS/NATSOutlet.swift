@@ -98,6 +98,10 @@ final class NATSOutlet: MessageOutlet {
                 let matches = sender.space.match(bytes)
                 if matches.queues.isEmpty, matches.plain.count == 1 { only = matches.plain[0] }
                 lastTarget = target
+                if let position, only == nil {
+                    sender.endRun()
+                    return router.handOver(message, by: bytes, at: position, in: account)
+                }
             }
             sender.send(message, by: bytes, to: only)
         }

@@ -31,12 +31,22 @@ extension NATSRouter {
     /// Delivers a job from another node, or releases it if its worker has left.
     func passOn(_ routed: RoutedMessage, at position: ChannelPosition) {
         guard admit(routed.message, at: position, in: routed.account) else { return }
-        let routing = hub.spaces.existing(routed.account).map {
-            dispatch(routed.message, by: routed.target, from: .node(in: $0))
+        handOver(routed.message, by: routed.target, at: position, in: routed.account)
+    }
+
+    /// Delivers an admitted job, or releases it if its worker has left.
+    func handOver(
+        _ job: NATSPublish,
+        by target: UnsafeRawBufferPointer?,
+        at position: ChannelPosition,
+        in account: AccountName
+    ) {
+        let routing = hub.spaces.existing(account).map {
+            dispatch(job, by: target, from: .node(in: $0))
         }
         if routing?.hasReceiver == true { return }
         if JobMutant.undeliveredJobKept.isOn { return }
-        apis.jetStream?.channels.release(routed.message, at: position, in: routed.account)
+        apis.jetStream?.channels.release(job, at: position, in: account)
     }
 
     private func admit(

@@ -110,7 +110,7 @@ final class JobSearch {
     private func report(_ trace: JobStore.Trace?, besides matches: [Match]) {
         let status = JobStatus(of: identity, after: trace)
         guard status.isResultDropped, let sequence = trace?.sequence, topic.isLive(sequence) else {
-            return completion(Result(matches: matches, status: status))
+            return complete(ended: status, besides: matches)
         }
         topic.read(sequence, as: { JobResult($0.body) }) { [self] result in
             if let gone = matches.first(where: { !topic.isLive($0.job.sequence) }) {
@@ -119,8 +119,16 @@ final class JobSearch {
             var status = status
             if let result { status.add(result) }
             task.shard.work.charge(formatted: status.result?.count ?? 0)
-            completion(Result(matches: matches, status: status))
+            complete(ended: status, besides: matches)
         }
+    }
+
+    private func complete(ended status: JobStatus, besides matches: [Match]) {
+        guard let stored = followed?.status.stored, let created = status.created, created > stored
+        else { return completion(Result(matches: matches, status: status)) }
+        // The queue remembers one end for each ID, and a later job has replaced the followed one's.
+        let removed = JobStatus(of: identity, after: JobStore.Trace(time: stored))
+        completion(Result(matches: [], status: removed))
     }
 
     private func restart(after sequence: Sequence) {

@@ -8,7 +8,8 @@ import WiberShardContext
 final class IncomingMessage {
     /// The names of the headers on which a topic acts, except for the message ID.
     private static let features = Set(
-        (PublishOptions.Option.allCases.filter { $0 != .id }.map(\.header) + [.priority])
+        (PublishOptions.Option.allCases.filter { $0 != .id }.map(\.header)
+            + [.priority, .uniqueID, .expires])
             .map { Array($0.utf8) }
     )
 

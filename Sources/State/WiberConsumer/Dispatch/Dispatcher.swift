@@ -198,7 +198,7 @@ public struct Dispatcher {
         _ host: any DispatchHost
     ) {
         inactivity.restart(at: host.now)
-        if request.resumeAfter != nil { pulls.endAll(with: .leadershipChange, host) }
+        if request.resumeAfter != nil, jobs == nil { pulls.endAll(with: .leadershipChange, host) }
         if let status = refusal(of: request, host) {
             // A client with heartbeats notices the silence, and would retry at once after a status.
             // A queue's worker would blame the leader, and not the limit.
@@ -222,10 +222,7 @@ public struct Dispatcher {
         let limits = definition.configuration.pull
         guard push == nil else { return .pushBased }
         if let status = limits.refusal(of: request) { return status }
-        if jobs == nil, request.lease != nil || !request.id.isEmpty {
-            return .badRequest("only a job queue accepts a lease or an ID for a pull")
-        }
-        jobs?.withdrawPull(replacedBy: request, &self)
+        if let status = JobLeases.admit(request, to: &self) { return status }
         if let status = priority.admit(request, definition.configuration.priority, at: host.now) {
             return status
         }

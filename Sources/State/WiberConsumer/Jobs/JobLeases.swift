@@ -251,16 +251,25 @@ final class JobLeases {
 
     // MARK: Repeated pulls
 
-    /// Ends the earlier pull with the same ID and user, if it is not complete.
-    func withdrawPull(
-        replacedBy request: PullRequest,
-        _ queue: inout Dispatcher
-    ) {
-        guard let old = named.pull(request.digest), old.isWaiting || old.reservedCount > 0 else {
-            return
+    /// Ends the incomplete pull with the same ID and user, or returns why the request is refused.
+    static func admit(_ request: PullRequest, to queue: inout Dispatcher) -> ConsumerStatus? {
+        guard let jobs = queue.jobs else {
+            guard request.lease != nil || !request.id.isEmpty else { return nil }
+            return .badRequest("only a job queue accepts a lease or an ID for a pull")
+        }
+        // It would take the running jobs of all other workers.
+        guard request.resumeAfter == nil else {
+            return .badRequest("a job queue cannot resume after a delivery")
+        }
+        guard let old = jobs.named.pull(request.digest), old.isWaiting || old.reservedCount > 0
+        else { return nil }
+        // Each repeat reserves the jobs again, and the earlier reservations stay until the commit.
+        guard old.reservedCount == 0 || queue.reservations.count < 2 * Reservations.countMax else {
+            return .tooManyWaiting
         }
         old.isWithdrawn = true
         if old.isWaiting { queue.pulls.withdraw { $0 === old } }
+        return nil
     }
 
     /// Reserves the untouched jobs of an earlier pull with the same ID, if there are any.

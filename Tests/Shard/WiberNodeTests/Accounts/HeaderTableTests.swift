@@ -83,6 +83,11 @@ struct HeaderTableTests {
         #expect(outcome(of: ["Wiber-Priority: high"], from: origin) == expected)
     }
 
+    @Test(arguments: ["Wiber-Unique-Id: a", "Wiber-Expires: 1h"])
+    func `MQTT refuses the headers of a job`(line: String) {
+        #expect(outcome(of: [line], from: .mqtt) == .refused)
+    }
+
     private func outcome(of lines: [String], from origin: Origin) -> Outcome {
         let harness = NodeHarness.tenantsWithAllPorts { accounts in
             accounts["A"]?.mappings = [try? SubjectMapping("old", to: [.init("t.x")])].compactMap {

@@ -103,4 +103,16 @@ struct JobAnswerTests {
         desk.harness.run(for: .seconds(1))
         #expect(desk.pull() == leaver.ackSubjects.isEmpty)
     }
+
+    @Test(arguments: [0, 2])
+    func `the jobs beyond a subscription's limit keep their attempts`(node: Int) {
+        let desk = JobDesk(nodes: 3, ["attempts": "1", "ack_wait": "30m"])
+        desk.add(count: 5)
+        let worker = Worker(desk.harness, on: node)
+        worker.send("UNSUB 1 1\r\n" + worker.request(Self.next, "5"))
+        desk.harness.run(for: .seconds(2))
+        #expect(desk.counts[.running] == 1)
+        desk.work(4)
+        #expect(desk.counts == [.running: 1])
+    }
 }

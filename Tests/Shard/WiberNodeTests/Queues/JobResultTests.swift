@@ -4,6 +4,9 @@ import WiberBase
 import WiberJetStream
 import WiberShardContext
 
+@testable import WiberDelivery
+@testable import WiberNode
+
 @Suite("The results and the progress of jobs (decision 149)")
 struct JobResultTests {
     private static let value = #"{"n": 1.50,"text":"a-secret-result"}"#
@@ -141,6 +144,20 @@ struct JobResultTests {
         if isForced { try sites.forcePromotion() } else { sites.promote() }
         let reply = harness.tenantRequest(sites.standby, "$JS.API.JOB.INFO.mail.a", #"{"id":"a"}"#)
         #expect(reply.contains(#""result":\#(Self.value)"#), "\(reply)")
+    }
+
+    @Test(arguments: ["a", "b"])
+    func `the cancel of a job that has timed out frees its progress`(id: String) {
+        let desk = JobDesk(["ack_wait": "5s"])
+        for other in ["a", "b"] {
+            desk.add(other, in: .running)
+            if other == id { desk.answer(#"+WPI {"progress":1}"#) }
+        }
+        var used: Int? { desk.harness.machines[0].core?.consumers.context.jobNotes.reports.used }
+        #expect(used != 0)
+        desk.harness.run(for: .seconds(6))
+        #expect(desk.job("CANCEL", id)?.state == .canceled)
+        #expect(used == 0)
     }
 
     @Test func `progress is shown for its own delivery only`() {

@@ -53,6 +53,24 @@ struct JobWaitTests {
         #expect(caller.statuses.first?.result == (end == .done ? Array("7".utf8) : nil))
     }
 
+    @Test func `a wait never gets the result of a later job with the same ID`() {
+        let desk = JobDesk()
+        let (crowd, caller) = (Caller(desk), Caller(desk))
+        for key in ["b", "c", "d"] {
+            desk.add("a", key: key, delay: "1h")
+            for _ in 1...4 { crowd.wait(for: "a", key: key, count: 1_000) }
+        }
+        for result in 1...2 {
+            _ = desk.publish("x", "Wiber-Unique-Id: a")
+            if result == 1 { caller.wait(for: "a") }
+            #expect(desk.pull())
+            desk.answer(#"+ACK {"result":\#(result)}"#, settling: .milliseconds(5))
+        }
+        desk.harness.run(for: .seconds(2))
+        #expect(caller.statuses.count == 1)
+        #expect(caller.statuses.first?.result != Array("2".utf8))
+    }
+
     @Test func `a wait ends with the present state, and at once for an unknown job`() {
         let desk = JobDesk()
         let caller = Caller(desk)

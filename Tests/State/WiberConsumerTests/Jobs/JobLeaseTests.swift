@@ -270,6 +270,25 @@ struct JobLeaseTests {
         #expect(rig.host.deliveries.dropFirst(3).map(\.inbox) == ["new", "new"])
     }
 
+    @Test func `a pull cannot take the running jobs of others by resuming`() {
+        create()
+        pull(2)
+        #expect(pull(3) { $0.resumeAfter = .zero } == [])
+        #expect(pull(3) == ["3/1"])
+    }
+
+    @Test func `the repeats of a pull before a commit take bounded memory`() {
+        create()
+        pull(3) { $0.id = "p" }
+        var request = PullRequest()
+        request.batch = 3
+        request.id = "p"
+        for _ in 0..<10_000 {
+            rig.dispatcher.pull(request, inbox: [0x61], horizon: Sequence(4), rig.host)
+        }
+        #expect(rig.dispatcher.reservations.count <= 2 * Reservations.countMax + 3)
+    }
+
     // MARK: Channels
 
     @Test func `a new leader releases the jobs that a node has not received`() throws {

@@ -51,7 +51,7 @@ extension EmbeddedNodeError {
                 message: "The data directory \(path) is in use by \(user). Stop that node, or"
                     + " choose another `directory`."
             )
-        case let error as GuestNode.NotReady:
+        case let error as NotReadyError:
             self.init(
                 code: .notReady,
                 message: "The node did not become ready within `readyTimeout`: \(error.reason)"

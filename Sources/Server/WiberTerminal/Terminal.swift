@@ -13,7 +13,7 @@ package enum Terminal {
     package static var isInteractive: Bool { isatty(STDERR_FILENO) == 1 }
 
     /// Whether standard output is a terminal.
-    static var isOutputInteractive: Bool { isatty(STDOUT_FILENO) == 1 }
+    package static var isOutputInteractive: Bool { isatty(STDOUT_FILENO) == 1 }
 
     /// Writes a line to standard error.
     package static func printError(_ text: String) {

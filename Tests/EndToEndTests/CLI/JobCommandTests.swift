@@ -31,11 +31,11 @@ extension EndToEnd {
             try wait(for: "job info mail a --key acme --json", toPrint: #""state":"dead""#)
             try wait(for: "job ls mail --state dead", toPrint: "nak")
             try expect("job info mail a --key initech --json", prints: #""state":"unknown""#)
-            try expect("job info mail a --key acme --payload", prints: "Payload\n  x\n")
+            try expect("job info mail a --key acme", prints: "Payload (1 byte)\n  x\n")
             try expect("job retry mail a --key acme", prints: "Job a is due now.")
             try cluster.succeed("wiber consumer next mail workers --timeout 45s")
             try wait(for: "job info mail a --key acme --json", toPrint: #""state":"done""#)
-            try expect("job info mail a --key acme --payload", prints: "its payload is deleted")
+            try expect("job info mail a --key acme", prints: "its payload is deleted")
 
             let delayed = try cluster.succeed("wiber pub mail.acme.send x --delay 1h --json")
             let id = try #require(delayed.firstMatch(of: /"job_id":"(@\d+)"/)).1
@@ -110,7 +110,7 @@ extension EndToEnd {
             try wait(for: "job info mail p --key acme", toPrint: "dead")
             try expect("consumer redrive mail workers", prints: "Retried 1 dead job in queue mail.")
             try expect("job reschedule mail p 2h --key acme", prints: "Job p is due at ")
-            try expect("job info mail p --key acme --payload --json", prints: #""data":"private""#)
+            try expect("job info mail p --key acme --json", prints: #""data":"private""#)
 
             try cluster.succeed("printf 'a\\nb\\n' | wiber job add mail --key hooli --delay 1h")
             try expect("job retry mail --key hooli", prints: "Retried 0 jobs of key hooli")

@@ -43,6 +43,26 @@ extension EndToEnd {
             #expect(try node.client().request("TOPICS") == "OK []")
         }
 
+        @Test func `an option or a header that needs a topic fails without one`() throws {
+            let cluster = try Cluster.started(nodes: 1, topics: "  - name: orders\n")
+            for (options, text) in [
+                ("--id a", "Nothing was stored: no topic captures 'mial.a'."),
+                ("-H Nats-TTL:1h --json", #""code":"NO_TOPIC""#),
+                ("--event-time now", "--event-time needs a Wiber topic"),
+                ("--priority high", "--priority needs a Wiber topic"),
+                ("-H Wiber-Delay:1h", "the header Wiber-Delay needs a Wiber topic"),
+            ] {
+                try cluster.expectFailure("wiber pub mial.a x \(options)", saying: text)
+            }
+            try cluster.expectFailure(
+                "wiber pub orders x -H Wiber-Unique-Id:a",
+                saying: "needs a job queue"
+            )
+            #expect(try cluster.shell("wiber pub mial.a x --id a --core").exit == .code(64))
+            try cluster.succeed("wiber pub mial.a x -H Nats-Msg-Id:a --core")
+            try cluster.succeed("wiber pub mial.a x -H Region:EU")
+        }
+
         @Test func `a file, standard input or an empty payload is one message`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]

@@ -29,8 +29,16 @@ extension EndToEnd {
 
             try wait(for: "wiber job add mail one --key acme --id a \(login("acme"))")
             try wait(
-                for: "wiber job info mail a --key acme --payload \(login("acme"))",
-                toPrint: "waiting"
+                for: "wiber job info mail a --key acme \(login("acme"))",
+                toPrint: "Payload (3 bytes)\n  one"
+            )
+            try wait(
+                for: "wiber job info mail a --key acme --json \(login("shop"))",
+                toPrint: #""payload_omitted":"forbidden""#
+            )
+            try wait(
+                for: "! wiber job info mail a --key acme --raw \(login("shop"))",
+                toPrint: "FORBIDDEN"
             )
             try wait(for: post("publish/mail.initech", as: "shop"), toPrint: "status 20")
             try wait(for: "wiber consumer next mail workers \(login("mailer"))")
@@ -39,7 +47,7 @@ extension EndToEnd {
                 ("acme", "pub mail.initech x"), ("acme", "job info mail a --key initech"),
                 ("acme", "job ls mail"), ("acme", "history mail"), ("mailer", "pub mail.acme x"),
                 ("shop", "consumer next mail workers"), ("acme", "job erase mail a --key acme"),
-                ("shop", "job info mail a --key acme --payload"),
+                ("acme", "job wait mail a --key initech"),
             ]
             for (user, command) in refused {
                 let script = "! wiber \(command) --json \(login(user))"

@@ -1,7 +1,6 @@
 import ArgumentParser
 import WiberBase
 import WiberClient
-import WiberJSON
 import WiberJetStream
 import WiberManagementAPI
 import WiberNodeClient
@@ -21,10 +20,12 @@ struct JobCommand: ParsableCommand {
               wiber job add mail "Ada" --key acme --id welcome-42
               wiber job ls mail --state dead
               wiber job info mail welcome-42 --key acme
+              wiber job wait mail welcome-42 --key acme
               wiber job retry mail welcome-42 --key acme
             """,
         subcommands: [
-            Add.self, List.self, Info.self, Retry.self, Reschedule.self, Cancel.self, Erase.self,
+            Add.self, List.self, Info.self, Wait.self, Retry.self, Reschedule.self, Cancel.self,
+            Erase.self,
         ]
     )
 
@@ -130,101 +131,6 @@ struct JobCommand: ParsableCommand {
                 all.next = page.next
             } while all.next > query.from && all.jobs.count < limit
             return all
-        }
-    }
-
-    struct Info: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "info",
-            abstract: "Show a job's state, attempts, last error and result.",
-            discussion: """
-                The state is delayed, waiting, running, retrying, canceling, dead, done or canceled. \
-                It is unknown if the queue never had the job, or no longer remembers it. A job \
-                that is done or canceled no longer has a payload.
-
-                Examples:
-                  wiber job info mail welcome-42 --key acme
-                  wiber job info mail welcome-42 --key acme --payload
-                  wiber job info reports @17 --wait 5m --json
-                """,
-            aliases: ["status"]
-        )
-
-        @OptionGroup var names: Names
-        @Flag(help: "Also show the job's headers and payload.") var payload = false
-        @Option(
-            help: ArgumentHelp(
-                "Wait up to this long until the job is done, canceled or dead.",
-                valueName: "duration"
-            )
-        )
-        var wait: TimeArgument?
-        @OptionGroup var client: ClientOptions
-
-        func run() async throws {
-            try await client.guarded {
-                let (job, message) = try await client.connected(as: "job", read)
-                switch client.output {
-                case .text: print(job, message)
-                case .json: printJSON(job, message)
-                }
-            }
-        }
-
-        private func read(with server: WiberClient) async throws -> (JobStatus, StoredMessage?) {
-            let call = try names.job.call(.jobInfo)
-            if let status = try await awaitEnd(with: server), !payload || status.state == .done {
-                return (status, nil)
-            }
-            // The job may end between the requests, and the later status then explains that.
-            let message =
-                payload
-                ? try await QueueCall.message(
-                    ofJob: names.id,
-                    key: names.key,
-                    in: names.queue,
-                    with: server
-                )
-                : nil
-            return (try await call.send(with: server), message)
-        }
-
-        /// Returns the status at the end of `--wait`, or `nil` without that option.
-        private func awaitEnd(with server: WiberClient) async throws -> JobStatus? {
-            guard let end = wait.map({ ContinuousClock.now + $0.duration }) else { return nil }
-            while true {
-                // One request must end before the timeout of the command's client.
-                let time = min(max(end - .now, .zero), .seconds(30))
-                let call = try QueueCall.job(
-                    .jobInfo,
-                    names.id,
-                    key: names.key,
-                    in: names.queue,
-                    wait: UInt64(time / .nanoseconds(1))
-                )
-                let status = try await call.send(with: server)
-                if status.state.isFinal || .now >= end { return status }
-            }
-        }
-
-        private func print(_ job: JobStatus, _ message: StoredMessage?) {
-            let title = "Job \(Terminal.safe(names.id)) in queue \(names.queue)"
-            DetailSection.print([DetailSection.lines(title, JobText.rows(of: job))])
-            if let message {
-                Terminal.say("\n" + JobText.contents(of: message))
-            } else if job.state == .unknown {
-                Terminal.say("\n" + names.job.absence(job))
-            } else if payload, job.state == .done || job.state == .canceled {
-                Terminal.say("\nThe job is \(job.state.rawValue), so its payload is deleted.")
-            }
-        }
-
-        private func printJSON(_ job: JobStatus, _ message: StoredMessage?) {
-            let status = JSONObject(JobStatus.table.encode(job))?.fields ?? []
-            let contents = message.flatMap { JSONObject($0.json) }?.fields
-                .filter { ["headers", "data", "data_base64"].contains($0.name) }
-            let all = JSONObject(fields: status + (contents ?? []))
-            Terminal.say(String(decoding: all.bytes, as: UTF8.self))
         }
     }
 }

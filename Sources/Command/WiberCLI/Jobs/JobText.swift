@@ -1,3 +1,4 @@
+import Foundation
 import WiberBase
 import WiberJetStream
 import WiberManagementAPI
@@ -5,6 +6,9 @@ import WiberTerminal
 
 /// Describes jobs and their counts.
 enum JobText {
+    /// The bytes of a payload that a terminal gets, so that the status stays in view.
+    private static let shownPayloadMax = 4 << 10
+
     /// A time as its distance from now: `in 5m`, `12s ago`.
     static func relative(_ time: Timestamp) -> String {
         let seconds = Units.secondsUntil(time.rfc3339)
@@ -37,8 +41,24 @@ enum JobText {
         return lines.enumerated().map { ($0 == 0 ? "Last error" : "", Terminal.safe($1)) }
     }
 
-    private static func json(_ value: [UInt8]?) -> String? {
-        value.flatMap { given(String(decoding: $0, as: UTF8.self)) }
+    /// Returns valid JSON with the same value, on one line and without control characters.
+    static func line(ofJSON json: [UInt8]) -> String {
+        var line = ""
+        for scalar in String(decoding: json, as: UTF8.self).unicodeScalars {
+            switch scalar.value {
+            // JSON allows the first range only as white space, and the second only in strings.
+            case ..<0x20: line += " "
+            case 0x7f..<0xa0: line += "\\u00" + String(scalar.value, radix: 16)
+            case _: line.unicodeScalars.append(scalar)
+            }
+        }
+        return line
+    }
+
+    /// Whether a payload is text whose only control characters are tabs and line breaks.
+    static func isPrintable(_ payload: [UInt8]) -> Bool {
+        guard let text = String(validating: payload, as: UTF8.self) else { return false }
+        return JobErrorText.lines(of: text).allSatisfy { Terminal.safe($0) == $0 }
     }
 
     /// A client's text that is safe to print; `nil` if it is empty.
@@ -66,23 +86,43 @@ enum JobText {
             ("Finished", job.finished.map(exact)),
             (job.state == .dead ? "Died" : "Stored", job.stored.map(exact)),
             (isLeased ? "Lease ends" : "Due", job.next.map(exact)),
-            ("Progress", json(job.progress)),
+            ("Progress", job.progress.map(line)),
             (
                 "Result",
-                job.isResultDropped ? "(erased, or dropped for lack of space)" : json(job.result)
+                job.isResultDropped
+                    ? "(erased, or dropped for lack of space)" : job.result.map(line)
             ),
         ] + errorRows(of: job)
     }
 
     /// The headers and the payload, which is in Base64 if it is not UTF-8.
-    static func contents(of message: StoredMessage) -> String {
+    ///
+    /// With `cuts`, only the start of a long payload is shown.
+    static func contents(of message: StoredMessage, cuts: Bool) -> String {
+        var message = message
+        // The status has the error in its original lines, and only the server reads the receipt.
+        for header in [Header.deadDetail, .deadReceipt] {
+            message.headers?[header.description] = nil
+        }
         let headers = MessagePrinter.headerLines(message).map { "  " + Terminal.safe($0) }
-        let lines = message.data.flatMap { $0.isEmpty ? nil : $0.utf8 }?
-            .split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-            .map { Terminal.safe(String(decoding: $0, as: UTF8.self)) }
-        let payload = (lines ?? [MessagePrinter.oneLine(message.payload)]).map { "  " + $0 }
-        let start = headers.isEmpty ? [] : ["Headers"] + headers + [""]
-        return (start + ["Payload"] + payload).joined(separator: "\n")
+        var lines = headers.isEmpty ? [] : ["Headers"] + headers + [""]
+
+        let payload = message.payload
+        let isText = message.data != nil
+        var end = cuts ? min(payload.count, shownPayloadMax) : payload.count
+        while isText, end < payload.count, UTF8.isContinuation(payload[end]) { end -= 1 }
+        let size = Units.count(UInt64(payload.count), "byte")
+        lines.append("Payload (\(size)\(isText ? "" : ", in Base64"))")
+        if !isText {
+            lines.append("  " + Data(payload[..<end]).base64EncodedString())
+        } else if end > 0 {
+            lines += payload[..<end].split(separator: 0x0a, omittingEmptySubsequences: false)
+                .map { "  " + Terminal.safe(String(decoding: $0, as: UTF8.self)) }
+        }
+        if end < payload.count {
+            lines += ["", "The payload is cut after 4 KiB. For all of it, use --raw."]
+        }
+        return lines.joined(separator: "\n")
     }
 
     static func table(of jobs: [JobStatus]) -> Table {

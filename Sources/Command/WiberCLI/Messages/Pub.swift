@@ -30,6 +30,9 @@ struct Pub: AsyncParsableCommand {
             only delivered to the current subscribers. For a job queue, the command prints the \
             job's ID.
 
+            With --id, --unique-id, --event-time, --delay, --priority, or a header for topics such \
+            as \(Header.timeToLive), the command fails unless a topic stores the message.
+
             Without a payload or --file, each non-empty line of standard input is one message.
 
             Examples:
@@ -108,7 +111,11 @@ struct Pub: AsyncParsableCommand {
             ((1...65_536).contains(window), "--window must be from 1 to 65536."),
             ((1...1_000_000_000).contains(count), "--count must be from 1 to 1000000000."),
             (reply == nil || core, "--reply requires --core."),
-            (delay == nil || !core, "--delay needs a topic, so it cannot be used with --core."),
+            (
+                optionHeaders.isEmpty || !core,
+                "\(optionHeaders.first?.option ?? "") needs a topic, so it cannot be used with"
+                    + " --core."
+            ),
             (
                 delay == nil || message.headers[Delay.header] == nil,
                 "Use either --delay or the \(Delay.header) header, not both."
@@ -118,9 +125,8 @@ struct Pub: AsyncParsableCommand {
                 "Use either --priority or the \(Header.priority) header, not both."
             ),
             (
-                uniqueID == nil || !core && !readsLines && count == 1,
-                "--unique-id identifies one job. Pass a payload or --file, without --count or"
-                    + " --core."
+                uniqueID == nil || !readsLines && count == 1,
+                "--unique-id identifies one job. Pass a payload or --file, without --count."
             ),
             (
                 uniqueID == nil || message.headers[Header.uniqueID.description] == nil,
@@ -151,17 +157,15 @@ struct Pub: AsyncParsableCommand {
             if core { return try await publishLive(body, isStorageExpected: false) }
             let node = try TopicClient(servers: client.server)
             let found = node.management.isWiber ? try node.findTopic(storing: topic.text) : nil
-            guard uniqueID == nil || found?.kind == TopicKind.queue.rawValue else {
-                throw ClientError.failed(
-                    .noTopic,
-                    "Nothing was published: --unique-id needs a job queue that captures '\(topic)'."
-                )
+            let isLocal = node.management.isWiber && (found != nil || topic.isPlainName)
+            let needsTopic = try checkHeaders(isLocal: isLocal, kind: found?.kind)
+            guard isLocal || needsTopic else {
+                return try await publishLive(body, isStorageExpected: node.management.isWiber)
             }
-            guard node.management.isWiber else {
-                return try await publishLive(body, isStorageExpected: false)
-            }
-            guard found != nil || topic.isPlainName else {
-                return try await publishLive(body, isStorageExpected: true)
+            guard isLocal else {
+                // Only an acknowledgement shows whether another account or server has the topic.
+                let report = PublishReport(topic: topic.text, isNew: false, format: client.output)
+                return try await storeOverNATS(body, at: node.management.servers, report)
             }
             var report = PublishReport(
                 topic: found?.name ?? topic.text,
@@ -181,6 +185,26 @@ struct Pub: AsyncParsableCommand {
                 try storeLines(on: node, &report)
             }
         }
+    }
+
+    /// Returns whether a header needs a topic, and throws if the subject's topic would ignore it.
+    ///
+    /// `isLocal` tells whether a Wiber topic of this account captures the subject, or is created.
+    private func checkHeaders(isLocal: Bool, kind: String?) throws -> Bool {
+        guard let (need, header) = StorageNeed.strictest(of: headers) else { return false }
+        let missing: String? =
+            switch need {
+            case .topic: nil
+            case .wiberTopic: isLocal ? nil : "a Wiber topic"
+            case .queue: kind == TopicKind.queue.rawValue ? nil : "a job queue"
+            }
+        guard let missing else { return true }
+        let option = optionHeaders.first { $0.header == header }?.option
+        throw ClientError.failed(
+            .noTopic,
+            "Nothing was published: \(option ?? "the header \(header)") needs \(missing) that"
+                + " captures '\(topic)'."
+        )
     }
 
     /// The text protocol has no headers, and its payload is one non-empty line of text.
@@ -260,6 +284,7 @@ struct Pub: AsyncParsableCommand {
                     in: report.topic
                 )
                 if headers[Delay.header] == nil {
+                    report.topic = stored.topic
                     report.stored(stored.sequence, isDuplicate: stored.isDuplicate)
                 } else {
                     report.delayed(id: stored.sequence, isDuplicate: stored.isDuplicate)
@@ -291,12 +316,6 @@ struct Pub: AsyncParsableCommand {
     }
 
     private func publishLive(_ body: [UInt8]?, isStorageExpected: Bool) async throws {
-        guard delay == nil else {
-            throw ClientError.failed(
-                .noTopic,
-                "Nothing was published: --delay needs a Wiber topic that captures '\(topic)'."
-            )
-        }
         // A reconnect would hide the loss of the messages in transit.
         let published = try await client.connected(as: "pub", reconnects: false) { server in
             try await publish(body, on: server)
@@ -313,13 +332,21 @@ struct Pub: AsyncParsableCommand {
         }
     }
 
+    /// The given options that set a header, all of which need a topic.
+    private var optionHeaders: [(option: String, header: String, value: String)] {
+        let all: [(String, Header, String?)] = [
+            ("--id", .id, id?.text), ("--unique-id", .uniqueID, uniqueID?.text),
+            ("--event-time", .eventTime, eventTime?.text), ("--delay", .delay, delay?.text),
+            ("--priority", .priority, priority?.rawValue),
+        ]
+        return all.compactMap { option, header, value in
+            value.map { (option, header.description, $0) }
+        }
+    }
+
     private var headers: Headers {
         var headers = message.headers
-        if let id { headers.add(Header.id.description, id.text) }
-        if let uniqueID { headers.add(Header.uniqueID.description, uniqueID.text) }
-        if let eventTime { headers.add(Header.eventTime.description, eventTime.text) }
-        if let delay { headers.add(Delay.header, delay.text) }
-        if let priority { headers.add(Header.priority.description, priority.rawValue) }
+        for (_, name, value) in optionHeaders { headers.add(name, value) }
         return headers
     }
 

@@ -14,7 +14,7 @@ struct PublishReport {
         var lastSequence: UInt64?
     }
 
-    let topic: String
+    var topic: String
     private let format: OutputFormat
     private var isNew: Bool
     /// Whether the topic is a job queue, in which each message has an ID.

@@ -17,6 +17,10 @@ struct Serve: AsyncParsableCommand {
             Without --config, a single node listens on 127.0.0.1, with client port 4222 and HTTP \
             port 8222, and stores its data in ./wiber-data.
 
+            For tests, --free-ports lets the system choose all ports of a single node. Once the node \
+            is ready, standard output gets one line of JSON with their URLs: client, http and app. \
+            With --config, the line has client, http and the other ports that the file turns on.
+
             A new cluster forms when all configured nodes are up with empty data directories. \
             After that, it needs only a majority.
 
@@ -44,6 +48,7 @@ struct Serve: AsyncParsableCommand {
               wiber serve --config cluster.yaml --node n1
               wiber serve --config cluster.yaml --node n4 --join
               wiber serve --port 5222 --data /var/lib/wiber
+              wiber serve --free-ports --data "$(mktemp -d)"
               wiber serve --listen 0.0.0.0 --allowed-host wiber.example.com
             """
     )
@@ -62,6 +67,8 @@ struct Serve: AsyncParsableCommand {
     @Option(help: "The data directory. The node uses the subdirectory with its ID.") var data:
         String?
     @Option(help: "The client port, if there is no --config. (default: 4222)") var port: Int?
+    @Flag(help: "Listen on free ports, and print their URLs as JSON once the node is ready.")
+    var freePorts = false
     @Flag(help: "Join an existing cluster, and never form a new one.") var join = false
     @Flag(
         help: """
@@ -85,6 +92,9 @@ struct Serve: AsyncParsableCommand {
     @Option(help: .hidden) var parent: Int32?
 
     func validate() throws {
+        if freePorts, port != nil || join {
+            throw ValidationError("--free-ports cannot be used with --port or --join.")
+        }
         if join, forceBootstrap {
             throw ValidationError(
                 "Pass --join or --force-bootstrap, not both. A joining node never forms a cluster."
@@ -100,10 +110,12 @@ struct Serve: AsyncParsableCommand {
         let manager = ServiceManager(environment: ProcessInfo.processInfo.environment)
         let invalid = ExitCode(manager.configurationErrorStatus)
         let file = try load(failingWith: invalid)
-        let cluster = try addingAddresses(to: file)
+        var cluster = try addingAddresses(to: file)
         let name = try chosenNode(cluster)
         let folder = data ?? cluster.dataDirectory
         try check(folder)
+        let free = freePorts ? try takeFreePorts(for: &cluster) : nil
+        defer { withExtendedLifetime(free) {} }
         do { try requireProtectedPeers(cluster) } catch { throw invalid }
         let directory = folder + "/" + name
         let tags = try addingTags(to: cluster.tags[name] ?? [])
@@ -125,7 +137,11 @@ struct Serve: AsyncParsableCommand {
             runner.finishesLameDuck = finishLameDuck
             runner.advice = Advice(environment: ProcessInfo.processInfo.environment)
             wiber_copy_crashes_to(runner.logPath)
-            try await runner.run { _ in watcher.start() }
+            if freePorts { runner.listeners.readyTimeMax = .seconds(60) }
+            try await runner.run { [urls = free?.urls] _ in
+                watcher.start()
+                if let urls { Terminal.printJSON(urls) }
+            }
         } catch {
             ExitDeadline.set(seconds: 2)
             Terminal.printError(Journal.marked("wiber: \(error)", .critical))
@@ -161,7 +177,10 @@ struct Serve: AsyncParsableCommand {
         }
         let port = port ?? 4_222
         guard (1...61_535).contains(port) else {
-            throw ValidationError("--port must be from 1 to 61535, because HTTP uses port + 4000.")
+            throw ValidationError(
+                "--port must be from 1 to 61535, because HTTP uses port + 4000. To let the system"
+                    + " choose the ports, use --free-ports."
+            )
         }
         return .single(port: port)
     }
@@ -178,6 +197,25 @@ struct Serve: AsyncParsableCommand {
         if let listen { changed.listen(on: listen, node: try chosenNode(cluster)) }
         changed.http.allowedHosts += allowedHost
         return changed
+    }
+
+    /// Applies `--free-ports`, which without a file also turns the application port on.
+    private func takeFreePorts(for cluster: inout ClusterConfiguration) throws -> FreePorts {
+        guard cluster.nodes.count == 1 else {
+            throw ValidationError(
+                "--free-ports needs a configuration with one node, because several nodes must know"
+                    + " each other's ports."
+            )
+        }
+        if config == nil {
+            cluster.edge.setAppPort(0, of: cluster.nodes[0].name)
+            cluster.edge.app.allowedHosts = allowedHost.map { ByteString($0.lowercased()) }
+        }
+        do {
+            return try FreePorts(for: &cluster)
+        } catch {
+            throw OutputFormat.text.failure(.badArguments, "\(error)")
+        }
     }
 
     /// Applies `--tag`, whose value may come from a variable that is empty.

@@ -44,6 +44,11 @@ package struct EdgeSettings: Sendable {
         return "\(leaves)".hashValue ^ secrets.map(\.?.revealed.text).hashValue
     }
 
+    /// Turns a node's application port on.
+    package mutating func setAppPort(_ port: Int, of node: String) {
+        ports[node, default: Ports()].app = port
+    }
+
     /// Gives a node its part of the settings.
     func apply(to node: inout NodeConfiguration) {
         let own = ports[node.nodeName] ?? Ports()

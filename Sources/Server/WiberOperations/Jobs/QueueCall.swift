@@ -47,6 +47,18 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         }
     }
 
+    /// Sends a request that changes nothing, and repeats it after each temporary failure.
+    ///
+    /// - Throws: The errors of ``send(with:)``, and the last temporary failure after `limit`.
+    package func send(with client: WiberClient, repeatingFor limit: Duration) async throws -> Reply
+    {
+        try await perform(with: client) { _ in
+            let response = try await JetStream(client, timeout: limit)
+                .request(subject, Payload(payload), isRepeatable: true)
+            return try decode(response.bytes)
+        }
+    }
+
     /// Reads a successful response.
     package func decode(_ response: [UInt8]) throws(ClientError) -> Reply {
         guard let value = try? table.decode(response) else {

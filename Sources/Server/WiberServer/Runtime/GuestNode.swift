@@ -8,24 +8,18 @@ import WiberNode
 ///
 /// It handles no signals, changes no setting of the process, and reports failures as errors.
 package struct GuestNode: Sendable {
-    /// The node did not become ready in time.
-    package struct NotReady: Error {
-        /// The reason that `/healthz` would give.
-        package let reason: String
-    }
-
     private let stops: AsyncStream<StopRequest>.Continuation
     private let serving: Task<Void, any Error>
 
     /// Opens the data, listens, and returns once the node is ready.
     ///
-    /// - Throws: ``NotReady`` after `limit`, `CancellationError`, or the error of a failed start.
+    /// - Throws: ``NotReadyError`` after `limit`, `CancellationError`, or the error of a failed start.
     ///   The node has then released everything.
     package init(_ runner: NodeRunner, logger: Logger, readyWithin limit: Duration) async throws {
         let (data, node) = try await Self.blocking { try Self.open(runner, logger) }
         do {
             _ = try await node.start()
-            try await Self.waitUntilReady(node, within: limit)
+            try await node.waitUntilReady(within: limit)
         } catch {
             data.release()
             throw error
@@ -75,21 +69,6 @@ package struct GuestNode: Sendable {
             return (data, try runner.open(data, in: surroundings))
         } catch {
             data.release()
-            throw error
-        }
-    }
-
-    /// Closes the node if it throws.
-    private static func waitUntilReady(_ node: RunningNode, within limit: Duration) async throws {
-        let deadline = ContinuousClock.now + limit
-        do {
-            while let reason = try await node.host.inspect({ $0.readiness() }) {
-                if let failure = node.host.failure { throw failure }
-                guard ContinuousClock.now < deadline else { throw NotReady(reason: reason) }
-                try await Task.sleep(for: .milliseconds(2))
-            }
-        } catch {
-            await node.close()
             throw error
         }
     }

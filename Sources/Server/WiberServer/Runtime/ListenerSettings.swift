@@ -16,6 +16,8 @@ package struct ListenerSettings: Sendable {
     package var http = HTTPAddress.shared
     /// Whether the ports open only once the node is ready, which suits a node without peers.
     package var waitsUntilReady = false
+    /// If set, the start ends only once the node is ready, and fails after this long.
+    package var readyTimeMax: Duration?
     /// Whether a client port or a peer port on 0.0.0.0 also accepts IPv6.
     package var isDualStack = false
     /// The number of threads for the sockets of clients; with 0, the event loop serves them.

@@ -194,6 +194,7 @@ package struct NodeRunner: Sendable {
             }
             defer { reloading.cancel() }
             let ports = try await node.start()
+            if let limit = listeners.readyTimeMax { try await node.waitUntilReady(within: limit) }
             started.continuation.yield()
             do { try ready(ports) } catch { logger.error("\(error)") }
             manager.report(.ready, logger)

@@ -7,6 +7,7 @@ import WiberCredentials
 import WiberHTTP
 import WiberMonitoring
 import WiberNIO
+import WiberNode
 import WiberRemote
 import WiberSeries
 import WiberShardContext
@@ -42,6 +43,15 @@ package struct StopError: Error, CustomStringConvertible {
         "The node could not shut down cleanly within 10 s because its disk is not"
             + " responding. Acknowledged messages are safe. The next start may take longer."
     }
+}
+
+/// The node did not become ready in time.
+package struct NotReadyError: Error, CustomStringConvertible {
+    /// The reason that `/healthz` would give.
+    package let reason: String
+
+    /// The failure and its reason.
+    package var description: String { "The node did not become ready in time: \(reason)" }
 }
 
 /// Runs the listeners and the shutdown of a node whose data directory is open.
@@ -87,6 +97,24 @@ struct RunningNode: Sendable {
     func start() async throws -> NodePorts {
         do {
             return try await listen()
+        } catch {
+            await close()
+            throw error
+        }
+    }
+
+    /// Waits until the started node would pass `/healthz`.
+    ///
+    /// - Throws: ``NotReadyError``, `ShardFailure` or `CancellationError`, after which the node is
+    ///   closed.
+    func waitUntilReady(within limit: Duration) async throws {
+        let deadline = ContinuousClock.now + limit
+        do {
+            while let reason = try await host.inspect({ $0.readiness() }) {
+                if let failure = host.failure { throw failure }
+                guard ContinuousClock.now < deadline else { throw NotReadyError(reason: reason) }
+                try await Task.sleep(for: .milliseconds(2))
+            }
         } catch {
             await close()
             throw error

@@ -1,0 +1,98 @@
+import ArgumentParser
+import WiberBase
+import WiberClient
+import WiberJetStream
+import WiberOperations
+import WiberTerminal
+
+extension JobCommand {
+    struct Wait: AsyncParsableCommand {
+        /// The longest wait of one request.
+        ///
+        /// The client repeats a request after 10 seconds without a response, so this is shorter.
+        private static let requestWait = Duration.seconds(5)
+        /// How long a request is repeated while the queue has no leader.
+        private static let outageMax = Duration.seconds(30)
+
+        static let configuration = CommandConfiguration(
+            commandName: "wait",
+            abstract: "Wait until a job has ended, and exit with its outcome.",
+            discussion: """
+                The wait continues through the job's retries and through a failover. Standard output \
+                gets only the job's result, if it has one. With --json, it gets the job's status.
+
+                Exit statuses:
+                  0  The job is done.
+                  1  The command failed, for example after 40 seconds without a leader.
+                  2  The job is dead.
+                  3  The job was canceled.
+                  4  The job has not ended within --timeout.
+                  5  The queue never had the job, or no longer remembers it.
+
+                Examples:
+                  wiber job wait mail welcome-42 --key acme
+                  wiber job wait reports monthly --timeout 5m > result.json
+                """
+        )
+
+        @OptionGroup var names: Names
+        @Option(
+            help: ArgumentHelp(
+                "Stop waiting after this long, which does not cancel the job. (default: no limit)",
+                valueName: "duration"
+            )
+        )
+        var timeout: TimeArgument?
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let job = try await client.connected(as: "job wait", awaitEnd)
+                let (status, text) = outcome(of: job)
+                switch client.output {
+                case .json: Terminal.say(JobText.line(ofJSON: JobStatus.table.encode(job)))
+                case .text:
+                    if let result = job.result { Terminal.say(JobText.line(ofJSON: result)) }
+                    Terminal.printError(Terminal.safe(text))
+                }
+                if status != 0 { throw ExitCode(status) }
+            }
+        }
+
+        /// Returns the job's final status, or its status at the end of the timeout.
+        private func awaitEnd(with server: WiberClient) async throws -> JobStatus {
+            let end = timeout.map { ContinuousClock.now + $0.duration }
+            while true {
+                let left = end.map { max($0 - .now, .zero) } ?? Self.outageMax
+                let wait = min(left, Self.requestWait)
+                let call = try QueueCall.job(
+                    .jobInfo,
+                    names.id,
+                    key: names.key,
+                    in: names.queue,
+                    wait: UInt64(wait / .nanoseconds(1))
+                )
+                // The last repeat needs time for its own wait, and for its response.
+                let limit = min(left, Self.outageMax) + wait + Self.requestWait
+                let job = try await call.send(with: server, repeatingFor: limit)
+                if job.state.isFinal || end.map({ .now >= $0 }) == true { return job }
+            }
+        }
+
+        /// Returns the exit status, and a description for standard error.
+        private func outcome(of job: JobStatus) -> (status: Int32, text: String) {
+            let start = "Job \(names.id)"
+            let error = JobText.error(of: job).map { " Last error: \($0)" } ?? ""
+            return switch job.state {
+            case .done where job.isResultDropped:
+                (0, "\(start) is done. Its result was erased, or dropped for lack of space.")
+            case .done: (0, "\(start) is done.")
+            case .dead: (2, "\(start) is dead.\(error)")
+            case .canceled: (3, "\(start) was canceled.")
+            case .delayed, .waiting, .running, .retrying, .canceling:
+                (4, "\(start) has not ended in time, and is still \(job.state.rawValue).\(error)")
+            case .unknown: (5, names.job.absence(job))
+            }
+        }
+    }
+}

@@ -52,7 +52,7 @@ let libraries = [
         "NIOWebSocket",
     ],
     "swift-nio-ssl": ["NIOSSL"],
-    "swift-service-lifecycle": ["UnixSignals"],
+    "swift-service-lifecycle": ["ServiceLifecycle", "UnixSignals"],
     "Yams": ["Yams"],
 ]
 
@@ -415,7 +415,7 @@ targets += folder(
             "WiberClient",
             [
                 "WiberNATSProtocol", "Crypto", "Logging", "NIOConcurrencyHelpers", "NIOCore",
-                "NIOPosix", "NIOSSL", "NIOTLS", "SwiftASN1",
+                "NIOPosix", "NIOSSL", "NIOTLS", "ServiceLifecycle", "SwiftASN1", "UnixSignals",
             ],
             settings: librarySettings + [staysOnActor]
         ),
@@ -554,8 +554,8 @@ targets += folder(
         library(
             "WiberEmbedded",
             [
-                "WiberAuth", "WiberBase", "WiberClient", "WiberConfig", "WiberLog", "WiberNIO",
-                "WiberServer", "WiberShardContext", "Logging",
+                "WiberAuth", "WiberBase", "WiberClient", "WiberConfig", "WiberJetStream",
+                "WiberLog", "WiberNIO", "WiberServer", "WiberShardContext", "Logging",
             ],
             settings: settings + [staysOnActor]
         ),
@@ -630,7 +630,10 @@ targets += folder(
         ),
         tests(
             "WiberEmbeddedTests",
-            ["WiberClient", "WiberEmbedded", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1"]
+            [
+                "WiberClient", "WiberEmbedded", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1",
+                "NIOPosix", "ServiceLifecycle",
+            ]
         ),
     ]
 )
@@ -744,7 +747,8 @@ targets += folder(
                 "WiberNIO", "WiberNode", "WiberNodeClient", "WiberOperations", "WiberPeerProtocol",
                 "WiberProcess", "WiberServer", "WiberSettings", "WiberShardContext",
                 "WiberSimCommand", "WiberStandby", "WiberTerminal", "WiberTime", "ArgumentParser",
-                "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
+                "AsyncHTTPClient", "Crypto", "HTTPTypes", "Hummingbird", "Logging", "NIOCore",
+                "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",
             ]
         ),
         executable(
@@ -782,11 +786,16 @@ targets += [
         path: "Tests/TestSetup",
         swiftSettings: settings
     ),
-    // The example is a package of its own, whose build would compile all libraries again.
+    // Each example is a package of its own, whose build would compile all libraries again.
     .executableTarget(
         name: "worker",
         dependencies: ["WiberClient"],
         path: "examples/swift-worker/Sources/worker"
+    ),
+    .executableTarget(
+        name: "mailer",
+        dependencies: ["WiberClient"],
+        path: "examples/jobs/Sources/mailer"
     ),
     // These tests scan every source file, which takes minutes without optimization.
     .testTarget(name: "TidyTests", swiftSettings: settings + [.unsafeFlags(["-O"])]),

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("The example package")
+    @Suite("The example packages")
     struct SwiftWorkerTests {
         // The build puts this program beside the tests.
         private let program = URL(filePath: CommandLine.arguments[0]).deletingLastPathComponent()
@@ -17,8 +17,33 @@ extension EndToEnd {
             #expect(command.isSuccess, "\(command.output)\(command.errors)")
         }
 
-        @Test func `the README's Swift worker prints and acknowledges, also after a restart`()
-            throws
+        @Test func `the README's worker sends mail, and finishes its job on SIGTERM`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            try cluster.succeed(
+                """
+                wiber queue add mail
+                wiber pub mail '{"to":"ada@example.com"}' --id welcome
+                wiber pub mail '{"to":"ada"}' --id typo
+                """
+            )
+            let output = cluster.folder.appending(path: "mailer.out")
+            let mailer = try ChildProcess(
+                [URL(filePath: program).deletingLastPathComponent().appending(path: "mailer").path],
+                folder: cluster.folder,
+                output: output,
+                errors: output,
+                environment: ["WIBER_SERVER": "nats://127.0.0.1:\(cluster.nodes[0].port)"]
+            )
+            defer { _ = try? mailer.end(SIGKILL) }
+            try eventually("the second job is dead") {
+                try cluster.succeed("wiber job info mail typo").contains("Invalid address: ada")
+            }
+            #expect(try mailer.end(SIGTERM) == .code(0))
+            let status = try cluster.succeed("wiber job info mail welcome --output json")
+            #expect(status.contains("Sent to ada@example.com"))
+        }
+
+        @Test func `the first Swift program prints and acknowledges, also after a restart`() throws
         {
             let cluster = try Cluster.started(nodes: 3)
             for run in 1...2 {

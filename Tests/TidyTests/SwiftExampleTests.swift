@@ -3,7 +3,7 @@ import Testing
 @Suite("Tidy: Swift code in documents")
 struct SwiftExampleTests {
     @Test func `the README shows the whole example package's program, in under 20 lines`() throws {
-        let programs = try Project.swiftFiles(under: "examples/swift-worker/Sources")
+        let programs = try Project.swiftFiles(under: "examples/jobs/Sources")
         try #require(programs.count == 1)
         let readme = try #require(try Project.markdownFiles().first { $0.path == "README.md" })
         #expect(Self.blocks(in: readme.text).first == programs[0].text)

@@ -61,6 +61,8 @@ public struct WiberError: Error, Sendable, CustomStringConvertible {
         public static let consumerNotFound = Code(rawValue: "consumerNotFound")
         /// The topic has no such message.
         public static let messageNotFound = Code(rawValue: "messageNotFound")
+        /// The job whose result was awaited is dead or canceled.
+        public static let jobFailed = Code(rawValue: "jobFailed")
         /// The name is already in use, with other settings.
         public static let alreadyExists = Code(rawValue: "alreadyExists")
         /// The condition of a write does not hold, because of another write.

@@ -46,9 +46,9 @@ final class Puller {
     private let consumer: Consumer
     private let subject: String
     private let group: String?
-    private let options: Options
-    private let replyPrefix: String
-    private let inbox: Interest
+    var options: Options
+    private var replyPrefix: String
+    private var inbox: Interest
     private var pull: Pull?
     private var pullCount = 0
     private var backoff = Backoff()
@@ -70,10 +70,20 @@ final class Puller {
         self.options = options
         subject = try jetStream.subject(for: "CONSUMER.MSG.NEXT.\(consumer.path)")
         group = options.priority.group ?? consumer.configuration.priorityGroups.first
-        replyPrefix = jetStream.client.makeInbox() + "."
-        inbox = try Interest(replyPrefix + "*", of: jetStream.client) { [subject] in
-            $0.hasSameBytes(as: subject)
-        }
+        (replyPrefix, inbox) = try Self.makeInbox(of: jetStream.client, for: subject)
+    }
+
+    /// Ignores all that still arrives for the earlier requests.
+    func changeInbox() throws {
+        (replyPrefix, inbox) = try Self.makeInbox(of: consumer.topic.jetStream.client, for: subject)
+    }
+
+    private static func makeInbox(
+        of client: WiberClient,
+        for subject: String
+    ) throws -> (prefix: String, inbox: Interest) {
+        let prefix = client.makeInbox() + "."
+        return (prefix, try Interest(prefix + "*", of: client) { $0.hasSameBytes(as: subject) })
     }
 
     /// Whether a request is open, so that ``next()`` has something to wait for.

@@ -120,11 +120,8 @@ public struct TopicMessage: Sendable {
     }
 
     func answer(_ text: String, _ isConfirmed: Bool) async throws -> Outcome? {
-        guard let consumer, let subject = message.replyTo else {
-            throw WiberError(.invalidArgument, "Only a consumer's messages take an answer.")
-        }
+        let (consumer, answer) = try addressed(text)
         guard consumer.needsAnswers else { return nil }
-        let (answer, jetStream) = (try Outgoing(subject, Payload(text)), consumer.topic.jetStream)
         let (connection, timeout) = (consumer.connection, consumer.connection.options.timeout)
         guard isConfirmed else {
             if try !connection.enqueue(answer, replyTo: nil) {
@@ -132,22 +129,36 @@ public struct TopicMessage: Sendable {
             }
             return nil
         }
-        return try await jetStream.retrying(.repeatableWrite) { deadline in
-            do {
-                let reply = try await connection.exchange(
-                    answer,
-                    until: deadline,
-                    patience: timeout
-                ) { $0 }
-                guard reply.status != nil else {
-                    return consumer.isQueue ? try Outcome(reply: reply.payload) : nil
-                }
-                throw WiberError(.unavailable, "The consumer has no leader.").afterSending
-            } catch let error as WiberError where error.code == .noResponders {
-                try await consumer.checkExists()
-                throw WiberError(.unavailable, "The consumer has no leader.")
-            }
+        return try await consumer.topic.jetStream.retrying(.repeatableWrite) { deadline in
+            try await confirmOnce(text, until: deadline, patience: timeout)
         }
+    }
+
+    /// Sends an answer once, and waits for its confirmation.
+    func confirmOnce(
+        _ text: String,
+        until deadline: ContinuousClock.Instant,
+        patience: Duration? = nil
+    ) async throws -> Outcome? {
+        let (consumer, answer) = try addressed(text)
+        do {
+            let reply = try await consumer.connection
+                .exchange(answer, until: deadline, patience: patience) { $0 }
+            guard reply.status != nil else {
+                return consumer.isQueue ? try Outcome(reply: reply.payload) : nil
+            }
+            throw WiberError(.unavailable, "The consumer has no leader.").afterSending
+        } catch let error as WiberError where error.code == .noResponders {
+            try await consumer.checkExists()
+            throw WiberError(.unavailable, "The consumer has no leader.")
+        }
+    }
+
+    private func addressed(_ answer: String) throws -> (Consumer, Outgoing) {
+        guard let consumer, let subject = message.replyTo else {
+            throw WiberError(.invalidArgument, "Only a consumer's messages take an answer.")
+        }
+        return (consumer, try Outgoing(subject, Payload(answer)))
     }
 
     private func noteReceived(by client: WiberClient) {

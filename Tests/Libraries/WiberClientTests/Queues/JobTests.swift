@@ -4,9 +4,10 @@ import WiberClient
 @Suite("The jobs of a queue")
 struct JobTests {
     /// Creates a queue as `wiber queue add mail --key subject:2 --retry 1h` does.
-    private static func makeQueue(_ jetStream: JetStream) async throws -> Queue {
+    static func makeQueue(_ jetStream: JetStream, replicas: Int = 1) async throws -> Queue {
         let topic: Payload = """
             {"name":"mail","subjects":["mail.>"],"retention":"workqueue","discard":"new",
+            "num_replicas":\(replicas),
             "metadata":{"wiber.queue":"jobs","wiber.queue.key":"subject:2"}}
             """
         let consumer: Payload = """

@@ -1,0 +1,29 @@
+/// An error with which the handler of a ``JobWorker`` chooses what happens to its job.
+///
+/// Any other error fails the attempt, and its description becomes the job's last error.
+public struct JobError: Error, Sendable, CustomStringConvertible {
+    enum Kind {
+        case fail(retryAfter: Duration?)
+        case later(Duration)
+        case giveUp
+    }
+
+    let kind: Kind
+    /// The reason.
+    public let description: String
+
+    /// Fails the attempt, after which the queue's policy chooses the delay unless you give one.
+    public static func fail(_ reason: String, retryAfter: Duration? = nil) -> JobError {
+        JobError(kind: .fail(retryAfter: retryAfter), description: reason)
+    }
+
+    /// Lets the job wait for `delay`, without using up an attempt.
+    public static func later(_ delay: Duration) -> JobError {
+        JobError(kind: .later(delay), description: "The job waits for \(delay.settingText).")
+    }
+
+    /// Makes the job dead, because no retry can help.
+    public static func giveUp(_ reason: String) -> JobError {
+        JobError(kind: .giveUp, description: reason)
+    }
+}

@@ -16,6 +16,7 @@ extension EndToEnd {
             "how-to/handle-dead-letters",
             "how-to/publish-and-read",
             "how-to/run-a-job-queue",
+            "how-to/run-jobs-in-any-language",
             "how-to/run-jobs-on-a-schedule",
             "how-to/store-keys-and-values",
             "how-to/store-objects",

@@ -44,7 +44,9 @@ struct Wiber: AsyncParsableCommand {
             ),
             CommandGroup(
                 name: "Job",
-                subcommands: [QueueCommand.self, JobCommand.self, ScheduleCommand.self]
+                subcommands: [
+                    QueueCommand.self, JobCommand.self, WorkCommand.self, ScheduleCommand.self,
+                ]
             ),
             CommandGroup(name: "Bucket", subcommands: [KeyValueCommand.self, ObjectCommand.self]),
             CommandGroup(

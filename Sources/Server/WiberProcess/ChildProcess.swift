@@ -13,7 +13,8 @@ package struct ChildProcess: Sendable {
 
     /// The system refused to start the process.
     package struct Failure: Error, CustomStringConvertible {
-        let code: Int32
+        /// The value of `errno`.
+        package let code: Int32
 
         /// An error message with the cause.
         package var description: String {
@@ -51,11 +52,44 @@ package struct ChildProcess: Sendable {
         guard opened == 0 else { throw Failure(code: errno) }
         defer { close(ends[1]) }
 
+        // The resolved path gives the child this program's name. If an upgrade has replaced the
+        // file, the link stays unresolved, and still leads to the running version.
+        let program = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().path
+        do {
+            // A program that is called `nats-server` would take the arguments for that server's.
+            id = try Self.spawn(
+                program,
+                words: ["wiber"] + arguments,
+                streams: Dictionary(streams.map { ($0, ends[1]) }) { $1 },
+                environment: environment,
+                directory: directory,
+                flags: hasOwnGroup ? POSIX_SPAWN_SETPGROUP : 0
+            )
+        } catch {
+            close(ends[0])
+            throw error
+        }
+        descriptor = ends[0]
+    }
+
+    /// Starts `program`, which is searched in `PATH` unless it has a slash, and returns its ID.
+    ///
+    /// `streams` has the descriptors for the standard streams. The others get `/dev/null`.
+    static func spawn(
+        _ program: String,
+        words: [String],
+        streams: [Int32: Int32],
+        environment: [String: String],
+        directory: String? = nil,
+        flags: Int32
+    ) throws(Failure) -> Int32 {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
-        for stream in streams { posix_spawn_file_actions_adddup2(&actions, ends[1], stream) }
-        for stream in STDIN_FILENO...STDERR_FILENO where !streams.contains(stream) {
+        for (stream, descriptor) in streams.sorted(by: <) {
+            posix_spawn_file_actions_adddup2(&actions, descriptor, stream)
+        }
+        for stream in STDIN_FILENO...STDERR_FILENO where streams[stream] == nil {
             posix_spawn_file_actions_addopen(&actions, stream, "/dev/null", O_RDWR, 0)
         }
         // An inherited descriptor would keep a node's ports bound and its data directory locked.
@@ -63,29 +97,23 @@ package struct ChildProcess: Sendable {
         if let directory { _ = wiber_spawn_in_directory(&actions, directory) }
 
         // The calling thread may block signals, which the child must not inherit.
-        var (attributes, noSignals) = (posix_spawnattr_t(), sigset_t())
+        var (attributes, noSignals, allSignals) = (posix_spawnattr_t(), sigset_t(), sigset_t())
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
         posix_spawnattr_setsigmask(&attributes, &noSignals)
-        let flags = POSIX_SPAWN_SETSIGMASK | (hasOwnGroup ? POSIX_SPAWN_SETPGROUP : 0)
-        posix_spawnattr_setflags(&attributes, Int16(flags))
+        sigfillset(&allSignals)
+        posix_spawnattr_setsigdefault(&attributes, &allSignals)
+        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK | flags))
 
-        // The resolved path gives the child this program's name. If an upgrade has replaced the
-        // file, the link stays unresolved, and still leads to the running version.
-        let program = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().path
-        // A program that is called `nats-server` would take the arguments for those of that server.
-        let words = (["wiber"] + arguments).map { strdup($0) } + [nil]
+        let words = words.map { strdup($0) } + [nil]
         // Only the main process of a service may report its state to systemd.
         let inherited = environment.filter { $0.key != "NOTIFY_SOCKET" }
         let variables = inherited.map { strdup("\($0.key)=\($0.value)") } + [nil]
         defer { for text in words + variables { free(text) } }
         var id: Int32 = 0
-        let code = posix_spawn(&id, program, &actions, &attributes, words, variables)
-        guard code == 0 else {
-            close(ends[0])
-            throw Failure(code: code)
-        }
-        (self.id, descriptor) = (id, ends[0])
+        let code = posix_spawnp(&id, program, &actions, &attributes, words, variables)
+        guard code == 0 else { throw Failure(code: code) }
+        return id
     }
 
     /// Waits for the next part of the child's output, and returns `nil` at its end or on an error.
@@ -106,6 +134,10 @@ package struct ChildProcess: Sendable {
     /// Closes the channel, and waits until the process has ended.
     @discardableResult package func wait() -> Exit {
         close(descriptor)
+        return Self.wait(for: id)
+    }
+
+    static func wait(for id: Int32) -> Exit {
         var status: Int32 = 0
         while waitpid(id, &status, 0) < 0, errno == EINTR {}
         return status & 0x7f == 0 ? .status(status >> 8 & 0xff) : .signal(status & 0x7f)

@@ -42,6 +42,7 @@ extension EndToEnd {
             "Does not need the HTTP port.": [
                 "sub", "req", "reply", "history", "delayed", "shell", "topic view", "topic promote",
                 "consumer", "queue", "job", "schedule", "kv", "object", "ping", "migrate", "bench",
+                "work",
             ],
             "Needs no running node.": [
                 "serve", "cluster up", "config check", "tls", "passwd", "nkey", "archive", "data",

@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 
 extension EndToEnd {
@@ -40,6 +41,22 @@ extension EndToEnd {
         }
     }
 
+    @Suite("A worker for programs and web applications")
+    struct WorkCommandTests {
+        @Test(arguments: ["programs", "stops", "web", "access", "handler"])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("wibertests.apps.work", check)
+        }
+
+        @Test func `the three mail applications lose no attempt to a failover or a restart`() throws
+        {
+            // The build puts the Swift example beside the tests.
+            let folder = URL(filePath: CommandLine.arguments[0]).deletingLastPathComponent()
+            let mailer = folder.appending(path: "mailer").path
+            try runApplicationCheck("wibertests.apps.work", "failover", mailer)
+        }
+    }
+
     @Suite("The HTTP ports behind nginx and HAProxy")
     struct ReverseProxyTests {
         @Test(arguments: ["nginx", "haproxy", "page", "addresses"])
@@ -78,9 +95,9 @@ extension EndToEnd {
     }
 }
 
-private func runApplicationCheck(_ script: String, _ check: String) throws {
+private func runApplicationCheck(_ script: String, _ arguments: String...) throws {
     let command = try Command.run(
-        Python.script(script) + [check],
+        Python.script(script) + arguments,
         environment: ["WIBER_BINARY": try Settings.binary()],
         within: .seconds(240)
     )

@@ -312,6 +312,10 @@ extension Header {
     package static let httpTime = Self("Wiber-Time", .server, "The time at which it was stored.")
     package static let httpDeliveries = Self("Wiber-Deliveries", .server,
         "1 for its first delivery, 2 for the second, and so on.")
+    package static let httpQueue = Self("Wiber-Queue", .server,
+        "The queue of a job that `wiber work` posts.")
+    package static let httpJobKey = Self("Wiber-Job-Key", .server,
+        "The key of that job, with percent escapes.")
     package static let noMasking = Self("Nats-No-Masking", .client,
         "true: a leaf node does not mask its WebSocket frames.")
 
@@ -321,7 +325,7 @@ extension Header {
             + " message stores them.",
         [
             .httpOwn, .httpReceipt, .httpSubject, .httpSequence, .httpTime, .httpDeliveries,
-            .noMasking,
+            .httpQueue, .httpJobKey, .noMasking,
         ])
 
     // MARK: Reserved names

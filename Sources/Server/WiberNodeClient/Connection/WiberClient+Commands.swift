@@ -1,4 +1,4 @@
-import Logging
+package import Logging
 import WiberAuth
 import WiberBase
 package import WiberClient
@@ -18,6 +18,28 @@ extension WiberClient {
     ) async throws -> Result {
         var options = quietOptions(name: name)
         options.reconnectTimeout = reconnects ? commandReconnectTimeout : .zero
+        return try await withConnection(to: servers, options: options, body)
+    }
+
+    /// Runs `body` with the client of a worker, which never gives up restoring its connection.
+    package static func withWorkerConnection(
+        _ servers: Servers,
+        name: String,
+        logger: Logger,
+        _ body: (WiberClient) async throws -> Void
+    ) async throws {
+        var options = quietOptions(name: name)
+        options.reconnectTimeout = nil
+        options.logger = logger
+        try await withConnection(to: servers, options: options, body)
+    }
+
+    private static func withConnection<Result>(
+        to servers: Servers,
+        options: Options,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        var options = options
         (options.credentials, options.tls) = (servers.credentials, servers.tls)
         options.inboxPrefix = servers.inboxPrefix ?? options.inboxPrefix
         let urls = servers.addresses.map(\.description).joined(separator: ",")

@@ -69,7 +69,10 @@ final class HTTPExchange: Sendable {
             return ClientError(problem, at: "https://\(address)")
         }
         guard progress.hasConnected.load(ordering: .acquiring) else {
-            return ClientError.unreachable(address: address, reason: Self.reason(error))
+            return ClientError.unreachable(
+                address: address,
+                reason: NodeHTTPClient.reason(for: error)
+            )
         }
         switch error {
         case let error as HTTPClientError where error == .deadlineExceeded || error == .cancelled:
@@ -79,9 +82,11 @@ final class HTTPExchange: Sendable {
         case _: return ClientError.closed(address: address)
         }
     }
+}
 
+extension NodeHTTPClient {
     /// Why a connection failed, in the words of the operating system.
-    private static func reason(_ error: any Error) -> String {
+    package static func reason(for error: any Error) -> String {
         let timeouts: [HTTPClientError] = [
             .connectTimeout, .deadlineExceeded, .getConnectionFromPoolTimeout,
         ]

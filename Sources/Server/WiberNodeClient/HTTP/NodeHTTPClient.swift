@@ -10,8 +10,8 @@ import WiberManagementAPI
 
 /// A client of one node's HTTP API.
 ///
-/// Every HTTP request that Wiber sends is built here. Each request has a connection of its own and
-/// is sent at most once. Proxy settings in the environment are ignored.
+/// Every HTTP request to a node is built here. Each request has a connection of its own and is
+/// sent at most once. Proxy settings in the environment are ignored.
 package struct NodeHTTPClient: Sendable {
     /// The header with which the `wiber` command identifies itself.
     ///

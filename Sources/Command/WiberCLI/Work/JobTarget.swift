@@ -1,0 +1,39 @@
+import WiberClient
+
+/// The program or the web application to which `wiber work` passes its jobs.
+protocol JobTarget: Sendable {
+    /// Runs one job, and stops it if the task is cancelled.
+    func perform(_ job: RunningJob) async -> TargetOutcome
+}
+
+/// The outcome of passing a job to a ``JobTarget``.
+enum TargetOutcome: Equatable {
+    /// The job is done, with the start of its output.
+    case done([UInt8])
+    /// The attempt has failed.
+    case failed(String)
+    /// The target says that no attempt can succeed.
+    case dead(String)
+    /// The target asks to get the job again after a delay.
+    case later(Duration)
+    /// The job has not reached the target.
+    case unreachable(String)
+    /// The cause of the failure may be the job, or an outage of the target.
+    case doubtful(String)
+    /// Another process has sent the program SIGTERM or SIGINT.
+    case signaled(String)
+}
+
+extension TargetOutcome {
+    /// One byte more than a result may have, so that the worker marks a longer output as cut.
+    static let outputBytesMax = JobWorker.resultBytesMax + 1
+    /// The error text that the queue keeps, without the space for a first line with the status.
+    static let errorBytesMax = 3_900
+
+    /// The text of an error, which ends with `details` because lists show the last line.
+    static func error(_ status: String, details: some Collection<UInt8>) -> String {
+        var text = String(decoding: details, as: UTF8.self)[...]
+        while text.last?.isWhitespace == true { text.removeLast() }
+        return text.isEmpty ? status : "\(status)\n\(text)"
+    }
+}

@@ -1,0 +1,151 @@
+import Foundation
+import Logging
+import Synchronization
+import WiberBase
+import WiberClient
+import WiberJSON
+import WiberJetStream
+import WiberTerminal
+
+/// Prints one line for each job to standard output, and all other news to standard error.
+///
+/// It writes on a queue of its own, because an output that nobody reads must not delay the renewal
+/// of a lease. A failed write does not end the process either, whose programs would run on.
+final class WorkLog: Sendable {
+    private static let backlogMax = 10_000
+
+    private let format: OutputFormat
+    private let stop: StopRequest
+    private let queue = DispatchQueue(label: "wiber.work.output")
+    private let lines = Mutex((waiting: 0, dropped: 0))
+    private let isBroken = Atomic(false)
+    /// Before the start, the library would warn of the refused probe for a user's inbox.
+    private let hasStarted = Atomic(false)
+
+    /// A failed write to standard output makes the `stop` request.
+    init(format: OutputFormat, stop: StopRequest) {
+        self.format = format
+        self.stop = stop
+    }
+
+    /// A logger for the library, which leaves the jobs and the shutdown to the command.
+    var logger: Logger { Logger(label: "wiber.work") { _ in Handler(log: self) } }
+
+    /// The first line of an error, which has the status, and its last line that is not indented.
+    static func summary(of error: String) -> String {
+        let lines = JobErrorText.lines(of: error)
+        guard lines.count > 1 else { return error }
+        let rest = JobErrorText.summary(of: lines.dropFirst().joined(separator: "\n"))
+        return lines[0] + (lines[0].hasSuffix(".") ? " " : ": ") + rest
+    }
+
+    func start(worker name: String, queue: String) {
+        hasStarted.store(true, ordering: .relaxed)
+        note("Starting worker \(name) for queue \(queue).")
+    }
+
+    func note(_ text: String) {
+        enqueue { Terminal.printError("wiber: \(Terminal.safe(text))") }
+    }
+
+    func print(_ report: JobWorker.Report) {
+        let time = Date().formatted(.iso8601)
+        let line = format == .json ? Self.json(report, at: time) : Self.text(report, at: time)
+        enqueue { [self] in
+            guard !isBroken.load(ordering: .relaxed),
+                (try? FileHandle.standardOutput.write(contentsOf: Data((line + "\n").utf8))) == nil
+            else { return }
+            isBroken.store(true, ordering: .relaxed)
+            Terminal.printError("wiber: Cannot write to standard output. Stopping.")
+            stop.make()
+        }
+    }
+
+    /// Waits until all lines are written, and returns `false` if standard output has failed.
+    func finish() async -> Bool {
+        await withCheckedContinuation { continuation in queue.async { continuation.resume() } }
+        return !isBroken.load(ordering: .relaxed)
+    }
+
+    private func enqueue(_ write: @escaping @Sendable () -> Void) {
+        let hasSpace = lines.withLock { lines in
+            let hasSpace = lines.waiting < Self.backlogMax
+            if hasSpace { lines.waiting += 1 } else { lines.dropped += 1 }
+            return hasSpace
+        }
+        guard hasSpace else { return }
+        queue.async { [self] in
+            write()
+            let dropped = lines.withLock { lines in
+                defer { lines = (lines.waiting - 1, 0) }
+                return lines.dropped
+            }
+            guard dropped > 0 else { return }
+            let count = Units.count(dropped, "line")
+            Terminal.printError("wiber: Left out \(count), because the output is read too slowly.")
+        }
+    }
+
+    private static func text(_ report: JobWorker.Report, at time: String) -> String {
+        let job = report.job
+        let name = [job.key, job.id].compactMap(\.self).joined(separator: " ")
+        let attempt = "\(job.attempt)" + (job.attemptsMax.map { " of \($0)" } ?? "")
+        let duration = Units.duration(milliseconds: milliseconds(of: report))
+        var line = "\(time) \(name): \(ending(of: report)) after \(duration), attempt \(attempt)."
+        if report.isResultCut { line += " Its result was cut." }
+        if report.outcome == nil { line += " The queue has not confirmed this." }
+        if isTooLate(report) { line += " That was too late to count." }
+        if let error = report.error { line += " \(summary(of: error))" }
+        return Terminal.safe(line)
+    }
+
+    private static func json(_ report: JobWorker.Report, at time: String) -> String {
+        var object = JSONObject()
+        object.set("time", time)
+        object.set("queue", report.job.queue)
+        object.set("key", report.job.key)
+        object.set("id", report.job.id)
+        object.set("attempt", report.job.attempt)
+        object.set("ending", ending(of: report).replacing(" ", with: "_"))
+        object.set("duration_ms", milliseconds(of: report))
+        object.set("confirmed", report.outcome != nil && !isTooLate(report))
+        object.set("result_cut", report.isResultCut ? true : nil)
+        object.set("error", report.error)
+        return String(decoding: object.bytes, as: UTF8.self)
+    }
+
+    private static func ending(of report: JobWorker.Report) -> String {
+        switch report.ending {
+        case .released: "handed back"
+        case .leaseLost: "lease lost"
+        case _: report.ending.rawValue
+        }
+    }
+
+    private static func isTooLate(_ report: JobWorker.Report) -> Bool {
+        report.outcome == .stale && [.done, .dead].contains(report.ending)
+    }
+
+    private static func milliseconds(of report: JobWorker.Report) -> UInt64 {
+        UInt64(max(1, report.duration / .milliseconds(1)))
+    }
+
+    private struct Handler: LogHandler {
+        let log: WorkLog
+        var logLevel = Logger.Level.info
+        var metadata = Logger.Metadata()
+
+        subscript(metadataKey key: String) -> Logger.Metadata.Value? {
+            get { metadata[key] }
+            set { metadata[key] = newValue }
+        }
+
+        func log(event: LogEvent) {
+            guard log.hasStarted.load(ordering: .relaxed) else { return }
+            let facts = metadata.merging(event.metadata ?? [:]) { $1 }
+            guard facts["job"] == nil, facts["running"] == nil else { return }
+            let details = facts.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+            log.note((["\(event.message)"] + details).joined(separator: " "))
+        }
+    }
+}

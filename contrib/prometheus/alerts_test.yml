@@ -59,6 +59,24 @@ tests:
               summary: "Wiber has a notice of the kind certificate_expiring."
               description: "Run `wiber doctor` for the cause and the remedy."
 
+  - name: a queue without workers alerts once, and by its name
+    interval: 1m
+    input_series:
+      - series: 'wiber_finding_severity{job="wiber",instance="a:8222",kind="no_workers"}'
+        values: 2x10
+      - series: 'wiber_finding{job="wiber",instance="a:8222",kind="no_workers",severity="warning",topic="mail"}'
+        values: 1x10
+    alert_rule_test:
+      - { eval_time: 1m, alertname: WiberQueueWithoutWorkers, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: WiberQueueWithoutWorkers
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, topic: mail }
+            exp_annotations:
+              summary: "Jobs wait in the queue mail, and no worker is left."
+              description: "Start a worker, or pause the queue. `wiber queue workers` lists the last ones."
+      - { eval_time: 10m, alertname: WiberWarning, exp_alerts: [] }
+
   - name: only the node with slow publishes alerts
     interval: 1m
     input_series:

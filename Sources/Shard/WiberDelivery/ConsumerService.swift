@@ -157,6 +157,14 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         for records in topic.close() { Self.apply(records, term: .zero, to: &copies[slot]) }
     }
 
+    /// Stops trusting that the workers on a node are connected, because a link to it has ended.
+    package func linkEnded(_ node: NodeID) {
+        for topic in topics {
+            guard let queue = topic?[JobQueue.consumerName] else { continue }
+            QueueWorkers.lose(node, queue.dispatcher)
+        }
+    }
+
     /// Continues the background work of a topic.
     package func sweep(_ slot: GroupSlot) {
         if let topic = topics[slot] { return topic.sweep() }

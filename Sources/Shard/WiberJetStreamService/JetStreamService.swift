@@ -13,6 +13,7 @@ package final class JetStreamService {
     private let responder: Responder
     private let lookups: StreamLookups
     private let streams: StreamAPI
+    private let consumers: ConsumerService
 
     package let gateway: APIGateway
     package let pulls: RememberedPulls
@@ -48,6 +49,7 @@ package final class JetStreamService {
             output: consumers.output,
             lookups: StreamLookups(shard, cluster)
         )
+        self.consumers = consumers
         lookups = lower.lookups
         gateway = APIGateway(lower)
         responder = Responder(shard, lower.output, gateway)
@@ -92,6 +94,13 @@ package final class JetStreamService {
     package var hasLeftovers: Bool {
         responder.scheduler.hasWork || leader.hasYielded || streams.snapshots.hasWork
             || streams.restores.hasWork || streams.jobs.tasks.hasWork
+    }
+
+    /// Ends the pulls and the waits that depend on a link to `node`, and doubts that node's workers.
+    package func linkEnded(_ node: NodeID) {
+        pulls.linkEnded(node)
+        jobWaits.linkEnded(node)
+        consumers.linkEnded(node)
     }
 
     /// Whether a request waits for the next sweep.

@@ -66,6 +66,7 @@ struct JetStreamProbe {
             )
         case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase:
             try check(JobRequest.table)
+        case .queueWorkers: try check(WorkerQuery.table)
         case .jobList: try check(JobQuery.table)
         case .keyInfo, .keyPause, .keyResume, .keyLimit: try check(KeyRequest.table)
         case .scheduleCreate: try check(ScheduleRequest.table)

@@ -92,6 +92,8 @@ extension EndToEnd {
             try expect("queue info sms", prints: "Size on disk")
             try expect("queue info sms --json", prints: #""paused":true,"bytes":"#)
             try expect("queue ls", prints: "PAUSED")
+            try expect("job ls sms --state delayed", prints: "The queue is paused.")
+            try expect("queue workers sms", prints: "knows of no worker")
             try expect("queue keys sms", prints: "only delayed or dead jobs are omitted")
             try expect("queue resume sms", prints: "Resumed queue sms.")
             try cluster.succeed("wiber consumer pause sms workers")

@@ -114,6 +114,7 @@ struct HTTPRouteCase {
         Self("GET /api/queues/{name}/jobs", name: "mail", status: 404),
         Self("GET /api/queues/{name}/jobs/{id}", name: "mail", status: 404),
         Self("GET /api/queues/{name}/jobs/{id}/message", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/workers", name: "mail", status: 404),
         Self("GET /api/queues/{name}/keys", name: "mail", status: 404, isDenied: true),
         Self("GET /api/queues/{name}/keys/{key}", name: "mail", status: 404),
         Self("GET /api/queues/{name}/schedules", name: "mail", status: 404, isDenied: true),

@@ -122,6 +122,16 @@ struct FindingKindTests {
             scan.jobs.queues["orders"] = QueueScan.Queue(info: info, missed: missed)
         }
 
+        mutating func causeQueueProblem(_ kind: Finding.Kind) {
+            makeQueue()
+            var info = QueueInfo()
+            info.jobs.waiting = 40
+            info.isPaused = kind == .queuePaused
+            if kind == .noWorkers { info.noWorkerSince = FindingKindTests.now }
+            if kind == .workersSilent { info.silentSince = FindingKindTests.now }
+            scan.jobs.queues["orders"]?.info = info
+        }
+
         mutating func causeUserProblem(_ kind: Finding.Kind) throws {
             var account = Account(try #require(AccountName("shop")))
             if kind == .usersNearLimit { account.limits.users = 1 }
@@ -202,6 +212,7 @@ struct FindingKindTests {
                 makeQueue()
                 scan.jobs.queues["orders"] = QueueScan.Queue(lacksConsumer: true)
             case .runsMissed: makeQueue(missed: [("nightly", FindingKindTests.now)])
+            case .noWorkers, .workersSilent, .queuePaused: causeQueueProblem(kind)
             case .jobsDead: makeQueue(dead: 2)
             case .zoneMajority: (state.criticalZone, state.zoneCount) = ("a", 3)
             case .backupOld: backupAgeMax = second
@@ -296,6 +307,16 @@ struct FindingKindTests {
         #expect(text?.remedy.contains("`wiber job cancel orders --state dead`") == true)
     }
 
+    @Test func `a queue without workers explains its stuck consumer, and labels its metric`() throws
+    {
+        var situation = Situation()
+        try situation.cause(.consumerStuck)
+        try situation.cause(.noWorkers)
+        #expect(situation.kinds == ["warning no_workers"])
+        let line = #"wiber_finding{kind="no_workers",severity="warning",topic="orders"} 1"#
+        #expect(MetricsText.render(situation.diagnosis.metrics).contains(line))
+    }
+
     @Test func `the advice for a full queue names the commands for queues`() throws {
         var situation = Situation()
         situation.makeQueue()
@@ -316,6 +337,7 @@ struct FindingKindTests {
         situation.makeQueue()
         var info = QueueInfo()
         info.jobs.retrying = 4
+        (info.workers, info.isPaused) = (3, true)
         info.oldest = Timestamp(Self.now.rawValue - 90 * Self.second)
         let reply = QueueInfo.table.encode(info)
         // Other tests can keep the scan's task from starting for a minute.
@@ -328,7 +350,7 @@ struct FindingKindTests {
             return .message(reply)
         }
         let metrics = scan.metrics(at: Self.now)
-        #expect(metrics.map(\.value) == [0, 0, 0, 4, 0, 90])
+        #expect(metrics.map(\.value) == [0, 0, 0, 4, 0, 90, 3, 1])
         let line = #"wiber_queue_jobs{queue="orders",state="retrying"} 4"#
         #expect(MetricsText.render(metrics).contains(line))
     }

@@ -75,6 +75,7 @@ export type Path =
   | ["queues", string | number, "schedules", string | number, "resume"]
   | ["queues", string | number, "schedules", string | number]
   | ["queues", string | number, "schedules"]
+  | ["queues", string | number, "workers"]
   | ["queues", string | number]
   | ["queues"]
   | ["remotes"]
@@ -770,6 +771,7 @@ export interface JobDocument {
   error_dropped?: boolean;
   result_dropped?: boolean;
   removed?: boolean;
+  queue_paused?: boolean;
   warning?: string;
 }
 
@@ -1154,6 +1156,11 @@ export interface QueueDocument {
   jobs: JobCountsDocument;
   oldest?: string;
   schedules: number;
+  workers: number;
+  paused: boolean;
+  paused_until?: string;
+  no_worker_since?: string;
+  silent_since?: string;
 }
 
 export interface QueueEntry {
@@ -1947,4 +1954,27 @@ export interface UserRestore {
   block: string;
   admins?: boolean;
   other_account?: boolean;
+}
+
+export interface WorkerDocument {
+  name?: string;
+  address?: string;
+  state: WorkerDocumentState;
+  last_seen: string;
+  running: number;
+  jobs: WorkerJobDocument[];
+}
+
+export type WorkerDocumentState = "connected" | "disconnected" | "unknown";
+
+export interface WorkerJobDocument {
+  id: string;
+  key?: string;
+}
+
+export interface WorkerListDocument {
+  workers: WorkerDocument[];
+  total: number;
+  unassigned: number;
+  incomplete?: boolean;
 }

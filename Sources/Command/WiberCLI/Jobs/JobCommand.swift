@@ -113,6 +113,11 @@ struct JobCommand: ParsableCommand {
                     return Terminal.say("\(owner) \(queue) has no \(kind) jobs.\(hint)")
                 }
                 JobText.table(of: page.jobs).print()
+                if page.jobs.contains(where: \.isQueuePaused) {
+                    Terminal.say(
+                        "The queue is paused. Resume it with `wiber queue resume \(queue)`."
+                    )
+                }
                 if page.next > 0 { Terminal.say("Continue with --from \(page.next).") }
             }
         }

@@ -77,7 +77,7 @@ enum JobText {
     static func rows(of job: JobStatus) -> [DetailSection.Row] {
         let isLeased = job.state == .running || job.state == .canceling
         return [
-            ("State", job.state.rawValue),
+            ("State", job.state.rawValue + (job.isQueuePaused ? " (the queue is paused)" : "")),
             ("Key", given(job.key)),
             ("Subject", given(job.subject)),
             ("Attempts", job.attempts.map { Units.count($0) }),

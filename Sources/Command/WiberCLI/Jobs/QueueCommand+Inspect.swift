@@ -13,20 +13,15 @@ extension QueueCommand {
     private struct Overview {
         let info: QueueInfo
         let bytes, diskBytes: UInt64?
-        let isPaused: Bool?
 
         init(of name: String, topic: TopicReport?, with server: WiberClient) async throws {
             info = try await QueueCall.info(of: name).send(with: server)
             bytes = topic?.bytes
             diskBytes = topic?.disk?.totalBytes
-            let workers = try? await ConsumerClient(server)
-                .info(topic: name, consumer: JobQueue.consumerName.text)
-            isPaused = workers.map { $0.pausedUntil != nil }
         }
 
         var json: String {
             var object = JSONObject(QueueInfo.table.encode(info)) ?? JSONObject()
-            if let isPaused { object.set("paused", isPaused) }
             if let bytes { object.set("bytes", bytes) }
             if let diskBytes { object.set("disk_bytes", diskBytes) }
             return String(decoding: object.bytes, as: UTF8.self)
@@ -94,21 +89,23 @@ extension QueueCommand {
                 return Terminal.say("There are no queues. Create one with `wiber queue add NAME`.")
             }
             let heading = [
-                "QUEUE", "DELAYED", "WAITING", "RUNNING", "RETRYING", "DEAD", "SCHEDULES", "SIZE",
+                "QUEUE", "DELAYED", "WAITING", "RUNNING", "RETRYING", "DEAD", "WORKERS",
+                "SCHEDULES", "SIZE",
                 "DISK", "OLDEST", "STATUS",
             ]
             let rows = queues.map { queue -> [String] in
                 let info = queue.info
                 let counts = JobText.rows(of: info.jobs).compactMap(\.value)
                 let details: [String?] = [
-                    Units.count(info.schedules), queue.bytes.map { Units.bytes($0) },
+                    Units.count(info.workers), Units.count(info.schedules),
+                    queue.bytes.map { Units.bytes($0) },
                     queue.diskBytes.map { Units.bytes($0) }, info.oldest.map(JobText.relative),
-                    queue.isPaused.map { $0 ? "PAUSED" : "ok" },
+                    WorkerText.status(of: info),
                 ]
                 return [info.name] + counts + details.map { $0 ?? "-" }
             }
             Table(
-                columns: [.text] + Array(repeating: .number, count: 8) + [.label, .label],
+                columns: [.text] + Array(repeating: .number, count: 9) + [.label, .label],
                 rows: [heading] + rows
             ).print()
         }
@@ -150,9 +147,9 @@ extension QueueCommand {
         private func print(_ overview: Overview) {
             guard client.output == .text else { return Terminal.say(overview.json) }
             let info = overview.info
-            let pause = "yes. Resume it with `wiber queue resume \(queue)`."
             let rows: [DetailSection.Row] = [
-                ("Paused", overview.isPaused == true ? pause : nil),
+                ("Paused", WorkerText.pause(of: info)),
+                ("Workers", WorkerText.summary(of: info)),
                 ("Key", info.keyToken == 0 ? "none" : "subject:\(info.keyToken)"),
                 ("Schedules", Units.count(info.schedules)),
                 ("Oldest job", info.oldest.map(JobText.exact)),

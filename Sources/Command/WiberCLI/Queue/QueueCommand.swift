@@ -19,7 +19,8 @@ struct QueueCommand: ParsableCommand {
               wiber queue edit mail --attempts 5
             """,
         subcommands: [
-            List.self, Info.self, Create.self, Edit.self, Pause.self, Resume.self, Keys.self,
+            List.self, Info.self, Workers.self, Create.self, Edit.self, Pause.self, Resume.self,
+            Keys.self,
             Key.self, Purge.self, Delete.self,
         ]
     )

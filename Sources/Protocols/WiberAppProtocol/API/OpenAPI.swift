@@ -157,6 +157,11 @@ public enum OpenAPI {
                     "For five minutes, a pull with the same ID gets the same unanswered jobs.",
                     #"{"type":"string","minLength":1,"maxLength":128}"#
                 )
+            case .worker:
+                (
+                    "The name under which a queue lists this worker.",
+                    #"{"type":"string","minLength":1,"maxLength":128}"#
+                )
             case .group: ("The priority group, if the consumer has any.", text)
             case .pin: ("The value of \(Header.pin) in this client's earlier messages.", count)
             case .delay where route == .rescheduleJob:
@@ -269,7 +274,7 @@ public enum OpenAPI {
                 "next": text,
                 "last_error": text, "error_dropped": flag, "removed": flag, "warning": text,
                 "releases": count, "created": text, "finished": text, "progress": "{}",
-                "result": "{}", "result_dropped": flag,
+                "result": "{}", "result_dropped": flag, "queue_paused": flag,
             ]
         )
         let problem = object(["title": text, "status": count, "code": text, "detail": text])

@@ -90,9 +90,9 @@ public enum Route: String, CaseIterable, Sendable {
     /// The parameters that the query may have.
     public var parameters: [QueryParameter] {
         switch self {
-        case .next: [.wait, .lease, .id, .group, .pin]
-        case .pull: [.max, .wait, .lease, .id, .group, .pin]
-        case .extend: [.lease]
+        case .next: [.wait, .lease, .id, .worker, .group, .pin]
+        case .pull: [.max, .wait, .lease, .id, .worker, .group, .pin]
+        case .extend: [.lease, .worker]
         case .release: [.delay]
         case .retry: [.delay, .reason]
         case .terminate: [.reason]
@@ -123,6 +123,8 @@ public enum QueryParameter: String, CaseIterable, Sendable {
     case lease
     /// The ID with which a pull can be repeated.
     case id
+    /// The name under which a queue lists the worker.
+    case worker
     /// The priority group of a pull.
     case group
     /// The ID of a pinned client.

@@ -12,7 +12,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case streamExport, streamImport, streamPromote
     case standbyInfo, standbyChange, standbyClose, standbyUsers
     case jobInfo, jobGet, jobCancel, jobRetry, jobReschedule, jobErase, jobList
-    case queueInfo, queuePurge
+    case queueInfo, queuePurge, queueWorkers
     case keyInfo, keyPause, keyResume, keyLimit
     case scheduleCreate, scheduleList, schedulePause, scheduleResume, scheduleDelete
 
@@ -114,6 +114,7 @@ public enum Endpoint: Sendable, CaseIterable {
         case .jobList: Row("JOB.LIST", .streamAndMore, .leader, "job_list")
         case .queueInfo: Row("QUEUE.INFO", .stream, .leader, "queue_info")
         case .queuePurge: Row("QUEUE.PURGE", .streamAndMore, .leader, "queue_purge")
+        case .queueWorkers: Row("QUEUE.WORKERS", .stream, .leader, "queue_workers")
         case .keyInfo: Row("CONSUMER.KEY.INFO", .consumer, .leader, "consumer_key_info")
         case .keyPause: Row("CONSUMER.KEY.PAUSE", .consumer, .leader, "consumer_key_pause")
         case .keyResume: Row("CONSUMER.KEY.RESUME", .consumer, .leader, "consumer_key_resume")
@@ -150,7 +151,8 @@ public enum Endpoint: Sendable, CaseIterable {
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
             .snapshotAck, .restoreChunk, .consumerUnacked, .consumerKeys, .streamExport,
-            .standbyInfo, .jobInfo, .jobGet, .jobList, .queueInfo, .keyInfo, .scheduleList:
+            .standbyInfo, .jobInfo, .jobGet, .jobList, .queueInfo, .queueWorkers, .keyInfo,
+            .scheduleList:
             false
         }
     }

@@ -62,6 +62,8 @@ public struct JobStatus: Equatable, Sendable {
     public var progress: [UInt8]?
     /// Whether an unknown job is known to have existed, and to have left no outcome.
     public var isRemoved = false
+    /// Whether the job's next attempt must wait, because its queue is paused.
+    public var isQueuePaused = false
     /// After an erasure, the copies that may remain; empty if there can be none.
     public var warning = ""
 
@@ -90,6 +92,7 @@ public struct JobStatus: Equatable, Sendable {
             Field("result", \.result, .optional(json)),
             Field("result_dropped", \.isResultDropped, .flag),
             Field("removed", \.isRemoved, .flag),
+            Field("queue_paused", \.isQueuePaused, .flag),
             Field("warning", \.warning, .text),
         ]
     )

@@ -41,6 +41,16 @@ public struct QueueInfo: Equatable, Sendable {
     public var oldest: Timestamp?
     /// The number of schedules.
     public var schedules: UInt64 = 0
+    /// The number of workers, without those that have disconnected.
+    public var workers: UInt64 = 0
+    /// Whether the queue starts no jobs.
+    public var isPaused = false
+    /// The end of the pause; `nil` also if it lasts until the queue is resumed.
+    public var pausedUntil: Timestamp?
+    /// The time since which jobs have waited without any worker, once that is long enough to warn.
+    public var noWorkerSince: Timestamp?
+    /// The same for jobs that wait while the only workers may be either busy or dead.
+    public var silentSince: Timestamp?
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -51,6 +61,11 @@ public struct QueueInfo: Equatable, Sendable {
             Field("jobs", \.jobs, .object(JobCounts.table), .always),
             Field("oldest", \.oldest, .optional(.time)),
             Field("schedules", \.schedules, .unsigned, .always),
+            Field("workers", \.workers, .unsigned, .always),
+            Field("paused", \.isPaused, .flag, .always),
+            Field("paused_until", \.pausedUntil, .optional(.time)),
+            Field("no_worker_since", \.noWorkerSince, .optional(.time)),
+            Field("silent_since", \.silentSince, .optional(.time)),
         ]
     )
 

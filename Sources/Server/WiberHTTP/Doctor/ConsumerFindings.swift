@@ -62,6 +62,7 @@ enum ConsumerFindings {
             let (kind, text) = problem(info, backlog: backlog, "Consumer \(name) of \(topic)")
         else { return nil }
         var causes = [Finding.Cause(kind: .archiveUnreadable, topic: topic)]
+        if kind != .backlogHeld { causes.append(.init(kind: .noWorkers, topic: topic)) }
         if kind == .backlogGrowing || kind == .backlogSlow {
             causes.append(.init(kind: .messagesExpired, topic: topic, consumer: name))
         }

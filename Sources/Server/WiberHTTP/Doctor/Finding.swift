@@ -40,6 +40,9 @@ struct Finding: Sendable {
         case messagesExpired = "messages_expired"
         case messagesGivenUp = "messages_given_up"
         case queueIncomplete = "queue_incomplete"
+        case noWorkers = "no_workers"
+        case workersSilent = "workers_silent"
+        case queuePaused = "queue_paused"
         case runsMissed = "runs_missed"
         case jobsUnmatched = "jobs_unmatched"
         case deadLettersBlocked = "dead_letters_blocked"
@@ -179,6 +182,15 @@ extension Finding.Kind {
         Wording.count(count, noun) + (rest.isEmpty ? "" : " " + rest)
     }
 
+    private static let queuePhrases: [Self: (noun: String, rest: String)] = [
+        .queueIncomplete: ("incomplete queue", ""),
+        .noWorkers: ("queue", "without workers"),
+        .workersSilent: ("queue", "with silent workers"),
+        .queuePaused: ("paused queue", ""),
+        .runsMissed: ("queue", "with missed runs"),
+        .jobsDead: ("queue", "with dead jobs"),
+    ]
+
     /// Counts the findings of this kind for the summary; `nil` if the summary has them anyway.
     func phrase(_ count: Int) -> String? {
         func of(_ noun: String, _ rest: String = "") -> String { Self.counted(count, noun, rest) }
@@ -207,9 +219,8 @@ extension Finding.Kind {
         case .messagesExpired: of("consumer", "losing messages")
         case .messagesGivenUp: of("consumer", "with given-up messages")
         case .jobsUnmatched: of("work queue", "with unmatched jobs")
-        case .queueIncomplete: of("incomplete queue")
-        case .runsMissed: of("queue", "with missed runs")
-        case .jobsDead: of("queue", "with dead jobs")
+        case .queueIncomplete, .noWorkers, .workersSilent, .queuePaused, .runsMissed, .jobsDead:
+            Self.queuePhrases[self].map { of($0.noun, $0.rest) }
         case .retriesFull: of("consumer", "without memory for retries")
         case .backlogHeld: of("consumer", "with planned waits")
         case .zoneMajority: "exposed to the loss of a zone"

@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberJetStream
 import WiberNode
 
-/// The findings about the consumer, the schedules and the dead jobs of job queues.
+/// The findings about the workers, the schedules and the dead jobs of job queues.
 enum QueueFindings {
     /// The time that the creation of a queue may take, in milliseconds.
     private static let creationTime: UInt64 = 30_000
@@ -18,6 +18,11 @@ enum QueueFindings {
             guard let queue = consumers.scan?.jobs.queues[topic.name] else { continue }
             if queue.lacksConsumer, age(topic.created) >= creationTime {
                 all.append(incomplete(topic.name))
+            }
+            if let info = queue.info {
+                all.append(info.noWorkerSince.map { noWorkers(in: topic.name, info, for: age($0)) })
+                all.append(info.silentSince.map { silent(in: topic.name, info, for: age($0)) })
+                all.append(paused(topic.name, info))
             }
             all.append(missed(in: topic.name, queue.missed.map { ($0.name, age($0.time)) }))
             all.append(dead(in: topic.name, count: queue.info?.jobs.dead ?? 0))
@@ -34,6 +39,57 @@ enum QueueFindings {
                 remedy: "Run `wiber queue add \(queue.name)` again with the same options."
             )
         }
+    }
+
+    private static func noWorkers(
+        in queue: TopicName,
+        _ info: QueueInfo,
+        for age: UInt64
+    ) -> Finding {
+        Finding(severity: .warning, kind: .noWorkers, topic: queue, weight: info.jobs.waiting) {
+            .init(
+                title: "Queue \(queue) has no workers",
+                cause: "\(backlog(of: info)) No worker has been there for"
+                    + " \(Wording.duration(milliseconds: age)).",
+                remedy: "Start a worker. If the jobs should wait, run"
+                    + " `wiber queue pause \(queue.name)`."
+            )
+        }
+    }
+
+    /// The queue cannot tell a busy HTTP worker from a dead one, so this is no warning.
+    private static func silent(in queue: TopicName, _ info: QueueInfo, for age: UInt64) -> Finding {
+        Finding(severity: .notice, kind: .workersSilent, topic: queue, weight: info.jobs.waiting) {
+            .init(
+                title: "The workers of queue \(queue) are silent",
+                cause: "\(backlog(of: info)) The workers of its running jobs have given no sign of"
+                    + " life for \(Wording.duration(milliseconds: age)), so they are busy or dead.",
+                remedy: "Check them with `wiber queue workers \(queue.name)`. Let a worker report"
+                    + " progress during a long job."
+            )
+        }
+    }
+
+    private static func paused(_ queue: TopicName, _ info: QueueInfo) -> Finding? {
+        guard info.isPaused else { return nil }
+        return Finding(
+            severity: .notice,
+            kind: .queuePaused,
+            topic: queue,
+            weight: info.jobs.waiting
+        ) {
+            let end = info.pausedUntil.map { "\($0.rfc3339.prefix(19))Z" } ?? "it is resumed"
+            return .init(
+                title: "Queue \(queue) is paused",
+                cause: "\(backlog(of: info)) None starts until \(end).",
+                remedy: "If that is not intended, run `wiber queue resume \(queue.name)`."
+            )
+        }
+    }
+
+    private static func backlog(of info: QueueInfo) -> String {
+        let retries = info.jobs.retrying > 0 ? ", and \(info.jobs.retrying) to retry" : ""
+        return "It has \(Wording.count(info.jobs.waiting, "waiting job"))\(retries)."
     }
 
     /// A missed run is a warning for 15 minutes, and then a notice for the rest of a day.

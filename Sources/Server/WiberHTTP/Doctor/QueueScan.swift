@@ -72,7 +72,7 @@ struct QueueScan: Sendable {
         return queue
     }
 
-    /// Returns the counts of jobs, and the age of the oldest one at the cluster time `now`.
+    /// Returns the counts of jobs and workers, and the age of the oldest job at the cluster time `now`.
     func metrics(at now: Timestamp) -> [Metric] {
         let known = queues.compactMapValues(\.info).sorted { $0.key < $1.key }
         return known.prefix(Self.labelledMax).flatMap { name, info -> [Metric] in
@@ -94,7 +94,20 @@ struct QueueScan: Sendable {
                 "Age of the oldest waiting, running or retrying job; 0 if there is none.",
                 (now.rawValue - min(now, info.oldest ?? now).rawValue) / 1_000_000_000
             )
-            return jobs + [age.labelled(labels)]
+            let others = [
+                age,
+                .gauge(
+                    "wiber_queue_workers",
+                    "Workers that the queue's leader knows.",
+                    info.workers
+                ),
+                .gauge(
+                    "wiber_queue_paused",
+                    "1 if the queue is paused, otherwise 0.",
+                    info.isPaused ? 1 : 0
+                ),
+            ]
+            return jobs + others.map { $0.labelled(labels) }
         }
     }
 }

@@ -62,6 +62,12 @@ struct QueueRoutes: Sendable {
             _ = try await call.body()
             return try await reply(to: .pause(call.name, until: nil))
         }
+        router.on(API.queues.workers) { call in
+            guard let offset = UInt64(call.query("offset") ?? "0") else {
+                throw APIFailure(.badNumber, "Invalid `offset`: expected a whole number.")
+            }
+            return try await send(.workers(of: call.name, offset: offset))
+        }
         addJobs(to: router)
         addSelections(to: router)
         addKeys(to: router)
@@ -252,10 +258,7 @@ struct QueueRoutes: Sendable {
                 entry.bytes = report?.number("bytes")
                 entry.diskBytes = report?.object("disk")?.number("total_bytes")
             }
-            let workers = try? await api.call(
-                .info(topic: name, consumer: JobQueue.consumerName.text, explains: false)
-            )
-            entry.paused = workers.map { $0.flag("paused") ?? false }
+            entry.paused = entry.state?.paused
         } catch {
             entry.error = "\(error)"
         }

@@ -127,6 +127,13 @@ package struct QueueAPI: Sendable {
         access: .manage,
         query: [QueueAPI.key]
     )
+    package let workers = Route<NoBody, WorkerListDocument>(
+        .get,
+        "/api/queues/{name}/workers",
+        "Lists a queue's workers with their jobs.",
+        access: .readAccount,
+        query: [RouteParameter("offset", .unsigned, "The number of workers to skip.")]
+    )
     package let keys = Route<NoBody, KeyList>(
         .get,
         "/api/queues/{name}/keys",

@@ -9,7 +9,36 @@ package struct QueueDocument: Document {
     let keyToken: UInt64
     let jobs: JobCountsDocument
     let oldest: String?
-    let schedules: UInt64
+    let schedules, workers: UInt64
+    package let paused: Bool
+    let pausedUntil, noWorkerSince, silentSince: String?
+}
+
+/// The name of a worker's job.
+struct WorkerJobDocument: Document {
+    let id: String
+    let key: String?
+}
+
+/// One worker of a queue.
+struct WorkerDocument: Document {
+    enum State: String, NamedCases { case connected, disconnected, unknown }
+
+    let name, address: String?
+    let state: State
+    let lastSeen: String
+    let running: UInt64
+    /// The oldest of its running jobs.
+    let jobs: [WorkerJobDocument]
+}
+
+/// One page of workers, in the order of their names.
+package struct WorkerListDocument: Document {
+    let workers: [WorkerDocument]
+    let total: UInt64
+    /// The running jobs whose workers the leader does not know.
+    let unassigned: UInt64
+    let incomplete: Bool?
 }
 
 /// One queue in a list, which has either its state or the reason why that is missing.
@@ -17,7 +46,7 @@ package struct QueueEntry: Document {
     package let name: String
     package var state: QueueDocument?
     package var error: String?
-    /// `nil` if the user may not ask for the queue's consumer.
+    /// `nil` if the state is missing.
     package var paused: Bool?
     /// The size of the stored jobs, if it is known.
     package var bytes: UInt64?
@@ -51,7 +80,7 @@ package struct JobDocument: Document {
     let releases: UInt64?
     let created, finished: String?
     let progress, result: JSONValue?
-    let errorDropped, resultDropped, removed: Bool?
+    let errorDropped, resultDropped, removed, queuePaused: Bool?
     /// After an erasure, the copies that may remain.
     let warning: String?
 }

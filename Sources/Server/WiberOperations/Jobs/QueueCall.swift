@@ -201,6 +201,16 @@ extension QueueCall<QueueInfo> {
     }
 }
 
+extension QueueCall<WorkerPage> {
+    /// Asks for the page of workers after the first `offset`.
+    package static func workers(of queue: String, offset: UInt64) throws -> Self {
+        var query = WorkerQuery()
+        query.offset = offset
+        let payload = WorkerQuery.table.encode(query)
+        return try Self(.queueWorkers, queue, nil, payload: payload, WorkerPage.table)
+    }
+}
+
 extension QueueCall<QueuePurge> {
     /// Removes the jobs of one key, or of all keys.
     package static func purge(key: String?, in queue: String) throws -> Self {

@@ -50,13 +50,8 @@ final class PullCall {
         request.group = ByteString(bytes: (call[.group] ?? []).prefix(64))
         request.pin = try call.number(.pin, in: 0...UInt64(Int64.max))
         request.lease = try call.lease()
-        if let id = call[.id] {
-            let limit = PullRequest.idLengthMax
-            guard (1...limit).contains(id.count), id.withUnsafeBytes(UTF8Check.isValid) else {
-                throw .malformed("Invalid `id`: use 1 to \(limit) bytes of UTF-8.")
-            }
-            request.id = ByteString(bytes: id)
-        }
+        request.id = try call.name(.id, atMost: PullRequest.idLengthMax)
+        exchange.client.nameWorker(try call.worker())
         releaser = JobReleaser(exchange, keepsJobs: !request.id.isEmpty)
     }
 

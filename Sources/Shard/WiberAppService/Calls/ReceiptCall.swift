@@ -1,6 +1,7 @@
 import WiberAppProtocol
 import WiberBase
 import WiberConsumer
+import WiberFrontend
 import WiberJSON
 import WiberJetStream
 import WiberReplica
@@ -62,6 +63,7 @@ struct ReceiptCall {
         } else if call.route == .extend {
             let progress = try Self.value(in: body, "progress", JobAnswer.progressBytesMax)
             answer = .extend(lease: try call.lease(), progress: progress)
+            exchange.client.nameWorker(try call.worker())
         } else if call.route == .retry {
             answer = .failed(delay: delay, error: try Self.error(of: call, body))
         } else if call.route == .release {
@@ -179,6 +181,20 @@ extension Call {
     /// Reads the parameter `lease`, in nanoseconds.
     func lease() throws(Problem) -> UInt64? {
         try duration(.lease, atMost: Instant.Span(nanoseconds: JobAnswer.leaseMax))?.nanoseconds
+    }
+
+    /// Reads the parameter `worker`, which is empty if it is missing.
+    func worker() throws(Problem) -> String {
+        try name(.worker, atMost: WorkerIdentity.lengthMax).text
+    }
+
+    /// Reads a name of up to `limit` bytes, which is empty if it is missing.
+    func name(_ parameter: QueryParameter, atMost limit: Int) throws(Problem) -> ByteString {
+        guard let name = self[parameter] else { return "" }
+        guard (1...limit).contains(name.count), name.withUnsafeBytes(UTF8Check.isValid) else {
+            throw .malformed("Invalid `\(parameter.rawValue)`: use 1 to \(limit) bytes of UTF-8.")
+        }
+        return ByteString(bytes: name)
     }
 }
 

@@ -4,7 +4,8 @@ package import WiberBase
 ///
 /// In an outbox and between nodes, a request has the encoding of a `MessageBody`. Its reply subject
 /// takes the place of the ID, ``deniedPatterns`` that of the headers, and ``fence`` that of the
-/// internal ID. The ``role`` uses the event time and the TTL. Only this type knows that.
+/// internal ID. The ``role`` uses the event time and the TTL. With one hop, the internal ID is the
+/// ``worker`` instead. Only this type knows that.
 package struct LeaderRequest {
     /// The meaning that only a node can give to a request for a queue's jobs (decision 147).
     package enum Role {
@@ -12,6 +13,8 @@ package struct LeaderRequest {
         case pull(PullOrigin)
         /// The payload names jobs that have not reached their workers.
         case undelivered
+        /// The connection of the ``worker`` has closed.
+        case departure
     }
 
     package let subject: UnsafeRawBufferPointer
@@ -26,6 +29,8 @@ package struct LeaderRequest {
     package var fence: UnsafeRawBufferPointer?
     /// `nil` unless the request is for the jobs of a queue.
     package var role: Role?
+    /// The encoded identity of the queue's worker that sends the request, unless it has a ``fence``.
+    package var worker: UnsafeRawBufferPointer?
 
     /// Creates the request that a message makes, without the message's headers.
     package init(_ message: NATSPublish, deniedPatterns: UnsafeRawBufferPointer? = nil) {
@@ -40,11 +45,11 @@ package struct LeaderRequest {
         }
         self.subject = subject
         (reply, payload, deniedPatterns) = (body.id, body.payload, body.headers)
-        fence = body.internalID
+        if body.hops == 0 { fence = body.internalID } else { worker = body.internalID }
         let channel = body.timeToLive.map { ChannelID(rawValue: $0) }
         role =
             body.eventTime.map { .pull(PullOrigin(channel: channel, user: $0.rawValue)) }
-            ?? channel.map { _ in .undelivered }
+            ?? body.timeToLive.map { $0 == 0 ? .undelivered : .departure }
     }
 
     /// The request as the client has published it, without headers.
@@ -56,12 +61,14 @@ package struct LeaderRequest {
     var encodable: MessageBody {
         var body = MessageBody(payload: payload)
         (body.subject, body.id, body.headers) = (subject, reply, deniedPatterns)
-        body.internalID = fence
+        body.internalID = fence ?? worker
+        if fence == nil, worker != nil { body.hops = 1 }
         switch role {
         case .pull(let origin):
             body.eventTime = Timestamp(origin.user)
             body.timeToLive = origin.channel?.rawValue
         case .undelivered: body.timeToLive = 0
+        case .departure: body.timeToLive = 1
         case nil: break
         }
         return body

@@ -48,12 +48,18 @@ extension ConsumerRunner {
     }
 
     /// Applies a worker's answer to a job, and sends its outcome to `reply` once that is committed.
-    package func answer(_ given: JobAnswer, to delivery: Delivery, reply: [UInt8]?) {
+    package func answer(
+        _ given: JobAnswer,
+        to delivery: Delivery,
+        from worker: UInt64 = 0,
+        reply: [UInt8]?
+    ) {
         let answers = answers ?? JobAnswers(self)
         self.answers = answers
         var sent = JobAnswers.Sent(
             answer: withinStorageLimit(given),
             delivery: delivery,
+            worker: worker,
             reply: reply
         )
         guard let reuse = host.reuseTime(of: delivery.sequence) else {

@@ -1,6 +1,6 @@
 package import WiberBase
 import WiberCluster
-import WiberConsumer
+package import WiberConsumer
 import WiberJetStream
 import WiberShardContext
 
@@ -26,6 +26,26 @@ extension ConsumerRunner {
     package func report(on sequence: Sequence) -> [UInt8]? {
         let job = progress.job(sequence)
         return topic.reaper?.jobNotes?.report(on: sequence, delivery: job.attempts + job.releases)
+    }
+
+    /// Notes a request from the worker with this encoded identity, and returns its ID, or 0.
+    package func noteWorker(_ encoded: UnsafeRawBufferPointer) -> UInt64 {
+        QueueWorkers.noteRequest(from: encoded, &dispatcher, host)
+    }
+
+    /// Notes that the connection of the worker with this encoded identity has closed.
+    package func noteDeparture(of encoded: UnsafeRawBufferPointer) {
+        QueueWorkers.noteDeparture(of: encoded, dispatcher, at: context.shard.now)
+        charge()
+    }
+
+    /// Describes the workers of a queue.
+    package func surveyWorkers() -> WorkerSurvey {
+        forgetMissedDeletions()
+        let survey = QueueWorkers.survey(&dispatcher, host)
+        chargePulls()
+        charge()
+        return survey
     }
 
     /// Forgets the errors of deleted jobs, which holds once the state is committed.

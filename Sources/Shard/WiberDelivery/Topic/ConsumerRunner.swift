@@ -111,6 +111,9 @@ package final class ConsumerRunner: Job {
         let problem = dispatcher.stop == .reading ? topic.archiveProblem : nil
         if problem != nil, info.condition == .delivering { info.condition = .archiveUnreadable }
         meter.explain(&info, of: dispatcher, topic: topic.flow.inflow, host)
+        if isOfQueue, info.condition == .workerBusy, case .absent = surveyWorkers().trouble {
+            info.condition = .noPullRequest
+        }
         info.activity?.archiveProblem = problem ?? ""
         if topic.hasSessions, info.waiting == 0 { info.activity?.isStuck = false }
         return info

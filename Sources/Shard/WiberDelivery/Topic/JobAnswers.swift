@@ -15,6 +15,8 @@ final class JobAnswers: Job {
     struct Sent {
         let answer: JobAnswer
         let delivery: Delivery
+        /// The ID of the worker that has sent a progress report, or 0.
+        let worker: UInt64
         let reply: [UInt8]?
         /// Whether the receipt is for another job with the same sequence.
         var isForeign = false
@@ -66,7 +68,8 @@ final class JobAnswers: Job {
         // A job's progress is gone once the job is finished.
         let before = sent.answer.byteCount > 0 ? consumer.progress.job(sequence) : nil
         guard !sent.isForeign, !isLeaving,
-            let step = consumer.dispatcher.answer(sent.answer, to: sent.delivery, consumer.host)
+            let step = consumer.dispatcher
+                .answer(sent.answer, to: sent.delivery, from: sent.worker, consumer.host)
         else { return postpone(sent) }
         if step.effect == .fail || step.effect == .release {
             consumer.topic.reaper?.jobNotes?.forgetReport(on: sequence)

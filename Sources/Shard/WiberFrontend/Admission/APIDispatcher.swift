@@ -132,6 +132,8 @@ final class APIDispatcher {
         return jetStream.route(message, in: origin.space.name, with: permissions) {
             let name = client.session.identity?.user?.name ?? ""
             return StableHash.of("\(client.space.name) \(name)".utf8)
+        } worker: {
+            client.worker(on: router.shard)
         } inbox: {
             reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
         } isPrivate: {

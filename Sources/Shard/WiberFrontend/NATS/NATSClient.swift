@@ -1,5 +1,6 @@
 import WiberBase
 import WiberClientProtocols
+import WiberJetStreamService
 import WiberShardContext
 import WiberSubject
 import WiberTransport
@@ -102,6 +103,7 @@ final class NATSClient {
         usage.input = inbox.inputMemoryBytes + (batches?.byteCount ?? 0)
         (usage.output, usage.shared) = output.memoryBytes
         usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)
+        if !isClosing, let worker = session.worker { usage.subscriptions += worker.memoryBytes }
         usage.publishes = session.channel.replies.memoryBytes + acknowledgements.byteCount
         if let held = codec?.memoryBytes, !isClosing {
             usage.publishes += held.publishes

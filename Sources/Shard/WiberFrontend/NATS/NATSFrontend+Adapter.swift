@@ -1,6 +1,7 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberJetStreamService
 import WiberShardContext
 import WiberTransport
 
@@ -109,5 +110,6 @@ extension NATSFrontend: ClientAdapter {
         client.codec = nil
         client.output.removeAll()
         router.hub.endAbandoned(of: client)
+        if let worker = session.worker.take() { router.apis.jetStream?.workerLeft(worker) }
     }
 }

@@ -1,6 +1,7 @@
 package import WiberAuth
 package import WiberBase
 import WiberClientProtocols
+import WiberJetStreamService
 package import WiberShardContext
 package import WiberTransport
 
@@ -31,6 +32,8 @@ package final class Session {
     package internal(set) var limits = SessionLimits()
     /// The state that the connection's adapter keeps for it, if any.
     package var adapterState: AnyObject?
+    /// Exists from the client's first pull or progress report.
+    var worker: WorkerConnection?
 
     /// Unparsed input: an incomplete line, or requests that must wait.
     package var inbox: [UInt8] = []

@@ -59,7 +59,8 @@ extension TopicAccess {
         case .streamRestore:
             guard let new = try? RestoreRequest.uncheckedSettings(payload) else { return }
             try checkSettings(new, of: topic, isNew: true)
-        case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase, .jobList:
+        case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase, .jobList,
+            .queueWorkers:
             try checkJobs(request)
         case .queueInfo, .queuePurge, .keyInfo, .keyPause, .keyResume, .keyLimit: break
         case .scheduleCreate:

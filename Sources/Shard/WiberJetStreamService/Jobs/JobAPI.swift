@@ -39,6 +39,10 @@ final class JobAPI {
             start = JobListing(query, task, completion: reply(JobPage.table, request, task)).start
         case .queueInfo:
             start = JobCounter(task, completion: reply(QueueInfo.table, request, task)).start
+        case .queueWorkers:
+            let query = try WorkerQuery.table.decodeOptional(payload)
+            let respond = reply(WorkerPage.table, request, task)
+            start = WorkerListing(query, task, completion: respond).start
         case .queuePurge:
             // A key in the payload must not be ignored, because all keys would then be purged.
             guard payload.isEmpty || payload == Array("{}".utf8) else { throw .payloadNotEmpty }

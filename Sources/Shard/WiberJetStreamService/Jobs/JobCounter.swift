@@ -45,12 +45,32 @@ final class JobCounter {
         let first =
             task.workers?.oldestJob
             ?? task.groups.withTopic(task.slot) { $0.firstReady(from: .zero) }
-        guard first < topic.end else { return completion(info) }
+        guard first < topic.end else { return addWorkers() }
         topic.read(first) { [self] job in
             guard job != nil || !topic.isRemoved(first) else { return readOldest() }
             info.oldest = job?.status.stored
-            completion(info)
+            addWorkers()
         }
+    }
+
+    private func addWorkers() {
+        guard let workers = task.workers else { return completion(info) }
+        let (survey, time) = (workers.surveyWorkers(), task.shard.clock.estimate)
+        info.workers = UInt64(survey.workers.count { $0.state != .disconnected })
+        if let end = task.pauseEnd {
+            info.isPaused = true
+            info.pausedUntil = end < .endOfLongestPause ? end : nil
+        } else if let oldest = info.oldest,
+            time.rawValue - min(time, oldest).rawValue >= WorkerSurvey.patience.nanoseconds
+        {
+            // Workers that start on demand get the same time as those that restart.
+            switch survey.trouble {
+            case .absent(let since): info.noWorkerSince = max(since, oldest)
+            case .silent(let since): info.silentSince = since
+            case nil: break
+            }
+        }
+        completion(info)
     }
 
     /// Counts the forms in the order of the usual moves, so that a moving job is not missed.

@@ -92,6 +92,13 @@ final class QueueTask {
         return broker.consumerLog.consumers(slot)?[JobQueue.consumerName]?.progress
     }
 
+    /// The end of the queue's pause; `nil` if it is not paused.
+    var pauseEnd: Timestamp? {
+        workers?.definition.configuration.pauseUntil.flatMap {
+            $0 > shard.clock.estimate ? $0 : nil
+        }
+    }
+
     /// Why the jobs cannot be changed, or `nil` if they can.
     var refusalOfChanges: APIError? {
         let topic = groups[slot].configuration

@@ -25,7 +25,9 @@ struct StoredJobs {
 
     /// Returns a job's present status, or `nil` if its message is about to be removed.
     func status(of job: StoredJob) -> JobStatus? {
-        isLive(job.sequence) ? job.status(in: task.progress) : nil
+        guard isLive(job.sequence), var status = job.status(in: task.progress) else { return nil }
+        status.isQueuePaused = task.pauseEnd != nil && !status.state.isRunning && job.form != .dead
+        return status
     }
 
     // MARK: Reading

@@ -350,6 +350,8 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         if case .undelivered = request.role {
             guard let jobs = try? UndeliveredJobs(encoded: request.payload) else { return }
             consumer.takeBack(jobs, reply: reply)
+        } else if case .departure = request.role {
+            if let worker = request.worker { consumer.noteDeparture(of: worker) }
         } else if subject.endpoint == .acknowledge {
             guard let delivery = AckSubject.parse(subject.rest) else { return }
             guard !consumer.isOfQueue else { return answer(request, to: delivery, consumer) }
@@ -362,19 +364,20 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             guard let number = FlowControlSubject.parse(subject.rest) else { return }
             consumer.confirmFlow(number, storedThrough: Sourcing.lastStored(in: request.payload))
         } else if let reply {
-            pull(request.payload, as: request.role, inbox: reply, consumer)
+            pull(request.payload, of: request, inbox: reply, consumer)
         }
     }
 
     private func pull(
         _ payload: UnsafeRawBufferPointer,
-        as role: LeaderRequest.Role?,
+        of sent: LeaderRequest,
         inbox: [UInt8],
         _ consumer: ConsumerRunner
     ) {
         switch pullParser.parse(payload) {
         case .success(var request):
-            if case .pull(let origin) = role { request.origin = origin }
+            if case .pull(let origin) = sent.role { request.origin = origin }
+            request.worker = sent.worker.map(consumer.noteWorker) ?? 0
             consumer.pull(request, inbox: inbox)
         case .failure(let error): output[consumer.account].send(error.status, to: inbox)
         }
@@ -385,11 +388,13 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         guard !request.payload.starts(with: "+NXT".utf8) else {
             queue.answer(.done(result: nil), to: delivery, reply: nil)
             let rest = UnsafeRawBufferPointer(rebasing: request.payload.dropFirst(4))
-            return reply.map { pull(rest, as: request.role, inbox: $0, queue) } ?? ()
+            return reply.map { pull(rest, of: request, inbox: $0, queue) } ?? ()
         }
         if request.payload.count > 64 { shard.work.charge(formatted: request.payload.count) }
         do {
-            queue.answer(try JobAnswer(payload: request.payload), to: delivery, reply: reply)
+            let answer = try JobAnswer(payload: request.payload)
+            let worker = request.worker.map(queue.noteWorker) ?? 0
+            queue.answer(answer, to: delivery, from: worker, reply: reply)
         } catch {
             if let reply { output[queue.account].send(payload: error.answerPayload, to: reply) }
         }
@@ -404,7 +409,7 @@ extension Endpoint {
     fileprivate var isAboutJobs: Bool {
         switch self {
         case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase: true
-        case .jobList, .queueInfo, .queuePurge: true
+        case .jobList, .queueInfo, .queuePurge, .queueWorkers: true
         case .keyInfo, .keyPause, .keyResume, .keyLimit: true
         case _: isScheduleRequest
         }

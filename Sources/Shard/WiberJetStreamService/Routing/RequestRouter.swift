@@ -14,11 +14,13 @@ import WiberShardContext
 /// The router reads only the subject. The request travels as the client's bytes, and is parsed by
 /// the node that performs it. Only the request of a restricted user is also parsed here.
 package final class RequestRouter {
-    /// The client that sends a pull.
+    /// The client that sends a pull or a progress report.
     private struct Puller {
         /// Its subscription to the reply subject, if it has one.
         var inbox: UInt64?
         var user: UInt64 = 0
+        var worker: WorkerConnection?
+        var isPull = true
     }
 
     private let shard: ShardContext
@@ -77,7 +79,8 @@ package final class RequestRouter {
     /// Routes a client's message whose subject starts with `$JS.`.
     ///
     /// `inbox` identifies the client's subscription to the reply subject, if it has one. `isPrivate`
-    /// tells whether the client is the only subscriber of a subject. `user` names the client's user.
+    /// tells whether the client is the only subscriber of a subject. `user` names the client's user,
+    /// and `worker` describes the client to a job queue.
     ///
     /// - Returns: The endpoint, or `nil` if the subject addresses none of this cluster.
     package func route(
@@ -85,13 +88,17 @@ package final class RequestRouter {
         in account: AccountName,
         with permissions: Permissions?,
         user: () -> UInt64 = { 0 },
+        worker: () -> WorkerConnection? = { nil },
         inbox: () -> UInt64?,
         isPrivate: (UnsafeRawBufferPointer) -> Bool
     ) -> Endpoint? {
         guard let subject = JetStreamSubject(message.subject),
             subject.domain.isEmpty || domain.isEqual(to: subject.domain)
         else { return nil }
-        func puller() -> Puller { Puller(inbox: inbox(), user: user()) }
+        func puller(isPull: Bool) -> Puller {
+            guard isPull else { return Puller(worker: worker(), isPull: false) }
+            return Puller(inbox: inbox(), user: user(), worker: worker())
+        }
         guard let payload = Sourcing.payload(of: message, to: subject.endpoint) else {
             return route(message, subject, in: account, with: permissions, puller, isPrivate)
         }
@@ -107,7 +114,7 @@ package final class RequestRouter {
         _ subject: JetStreamSubject,
         in account: AccountName,
         with permissions: Permissions?,
-        _ puller: () -> Puller,
+        _ puller: (_ isPull: Bool) -> Puller,
         _ isPrivate: (UnsafeRawBufferPointer) -> Bool
     ) -> Endpoint {
         let endpoint = subject.endpoint
@@ -154,9 +161,17 @@ package final class RequestRouter {
                 endpoint == .pull
                 || endpoint == .acknowledge && message.reply != nil
                     && message.payload.starts(with: "+NXT".utf8)
-            sendToTopic(message, subject, in: account, access, by: isPull ? puller() : nil)
+            let isReport = endpoint == .acknowledge && message.payload.starts(with: "+WPI".utf8)
+            let sender = isPull || isReport ? puller(isPull) : nil
+            sendToTopic(message, subject, in: account, access, by: sender)
         }
         return endpoint
+    }
+
+    /// Tells the queues of a worker that its connection has closed, in a later step of this turn.
+    package func workerLeft(_ worker: WorkerConnection) {
+        // A worker that this node sends away goes on with its jobs on another node.
+        if !shard.isLameDuck, !shard.isStopping { worker.leave(groups, publisher) }
     }
 
     /// Refuses a request below `$JS.API.` that addresses no endpoint and has no subscriber.
@@ -369,14 +384,20 @@ package final class RequestRouter {
             return snapshots.begin(APIRequest(subject, message, in: groups[slot].account), slot)
         }
         var request = request
-        if let puller, let reply = message.reply {
+        if let puller, puller.isPull, let reply = message.reply {
             if let inbox = puller.inbox { pulls.remember(reply, inbox: inbox, slot) }
             if groups[slot].configuration.isJobQueue {
                 let channel = puller.inbox == nil ? nil : channels.open(slot)
                 request.role = .pull(PullOrigin(channel: channel, user: puller.user))
             }
         }
-        publisher.submit(request: request, slot)
+        guard let worker = puller?.worker, groups[slot].configuration.isJobQueue else {
+            return publisher.submit(request: request, slot)
+        }
+        worker.introduce(to: slot, of: groups[slot].account).withUnsafeBytes {
+            request.worker = $0
+            publisher.submit(request: request, slot)
+        }
     }
 
     private func slot(named name: UnsafeRawBufferPointer, in account: AccountName) -> GroupSlot? {

@@ -9,10 +9,12 @@ struct StoredRequest {
     var deniedPatterns: [UInt8]?
     var fence: [UInt8]?
     var role: LeaderRequest.Role?
+    var worker: [UInt8]?
 
     /// An estimate of the memory that the request uses, in bytes.
     var byteCount: Int {
         256 + subject.count + (reply?.count ?? 0) + payload.count + (deniedPatterns?.count ?? 0)
+            + (worker?.count ?? 0)
     }
 
     /// Lends the request to `body` in the form in which it arrived.
@@ -36,7 +38,11 @@ struct StoredRequest {
                     var request = LeaderRequest(message, deniedPatterns: patterns)
                     if self.fence != nil { request.fence = fence }
                     request.role = role
-                    body(request)
+                    guard let worker else { return body(request) }
+                    worker.withUnsafeBytes {
+                        request.worker = $0
+                        body(request)
+                    }
                 }
             }
         }
@@ -51,7 +57,8 @@ extension StoredRequest {
             payload: Array(request.payload),
             deniedPatterns: request.deniedPatterns.map { Array($0) },
             fence: request.fence.map { Array($0) },
-            role: request.role
+            role: request.role,
+            worker: request.worker.map { Array($0) }
         )
     }
 }

@@ -103,8 +103,7 @@ extension ShardCore: TransportDelegate {
 
     package func outgoingLinkEnded(_ node: NodeID) {
         broker.publisher.failForwards(to: node)
-        jetStream.pulls.linkEnded(node)
-        jetStream.jobWaits.linkEnded(node)
+        jetStream.linkEnded(node)
         copies.linkEnded(node)
         transport.tunnels.linkEnded(node)
     }

@@ -162,6 +162,10 @@ struct PullQueue {
         return count < most
     }
 
+    func forEachPull(_ visit: (Pull) -> Void) {
+        for index in 0..<pulls.count { visit(pulls[index]) }
+    }
+
     mutating func add(steps count: Int) { steps += count }
 
     mutating func takeSteps() -> Int {

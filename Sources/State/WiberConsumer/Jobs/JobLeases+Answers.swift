@@ -6,6 +6,7 @@ extension JobLeases {
     fileprivate static func apply(
         _ answer: JobAnswer,
         to delivery: Delivery,
+        from worker: UInt64,
         _ queue: inout Dispatcher,
         _ host: any DispatchHost
     ) -> JobMachine.Step? {
@@ -22,6 +23,8 @@ extension JobLeases {
         let isCurrent =
             delivery.count >= job.deliveries && (job.stage != .reserved || job.terms.isRepeat)
         let step = JobMachine.step(JobMachine.State(job), answer.event, isCurrent: isCurrent)
+        queue.jobs?.workers
+            .noteAnswer(to: sequence, step.effect, isCurrent: isCurrent, from: worker, at: host.now)
         if step.effect != .keep, let position = open(sequence, &queue, host) {
             perform(step.effect, answer, delivery, at: position, &queue, host)
         }
@@ -125,9 +128,10 @@ extension Dispatcher {
     public mutating func answer(
         _ answer: JobAnswer,
         to delivery: Delivery,
+        from worker: UInt64 = 0,
         _ host: any DispatchHost
     ) -> JobMachine.Step? {
-        JobLeases.apply(answer, to: delivery, &self, host)
+        JobLeases.apply(answer, to: delivery, from: worker, &self, host)
     }
 
     /// Releases the jobs that have not reached their workers.

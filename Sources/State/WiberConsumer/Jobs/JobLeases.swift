@@ -27,14 +27,16 @@ final class JobLeases {
     /// The number of the last job that was sent on each channel.
     private var lastSent: [ChannelID: UInt64] = [:]
     private var named: NamedPulls
+    let workers: WorkerRoster
 
     init(_ progress: ConsumerProgress, _ host: any DispatchHost) {
         lastNumber = host.random() >> 2
         named = NamedPulls(progress.open)
+        workers = WorkerRoster(at: host.now)
     }
 
     func memoryBytes(reservedCount: Int) -> Int {
-        64 * reservedCount + 32 * lastSent.count + named.memoryBytes
+        64 * reservedCount + 32 * lastSent.count + named.memoryBytes + workers.memoryBytes
     }
 
     // MARK: Reserving
@@ -109,6 +111,7 @@ final class JobLeases {
         let channel = request.origin.channel?.rawValue ?? 0
         let recipient = Recipient(pull: request.digest, channel: channel, number: claim.number)
         queue.tracker.setRecipient(recipient, of: sequence)
+        workers.assign(sequence, to: request.worker, queue.tracker.progress.open)
         guard recipient.pull != 0 else { return }
         named.add(sequence, to: recipient.pull)
         named.prune(queue.tracker.progress.open)

@@ -35,6 +35,8 @@ public struct PullRequest: Equatable, Sendable {
     public var id: ByteString = ""
     /// The facts that the worker's node adds, which are not a part of the payload.
     public var origin = PullOrigin()
+    /// The ID under which a queue's leader lists the worker, or 0; also not a part of the payload.
+    public var worker: UInt64 = 0
 
     /// The size of the longest ``id``, in bytes.
     public static let idLengthMax = 128

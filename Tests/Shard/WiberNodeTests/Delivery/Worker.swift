@@ -8,11 +8,12 @@ struct Worker {
     let client: TestClient
     let inbox: String
 
-    init(_ harness: NodeHarness, on nodeIndex: Int) {
+    init(_ harness: NodeHarness, on nodeIndex: Int, name: String? = nil) {
         self.harness = harness
         client = harness.connect(to: nodeIndex)
         inbox = "in.\(client.name)"
-        send("CONNECT {\"headers\":true,\"verbose\":false}\r\nSUB \(inbox) 1\r\n")
+        let named = name.map { #","name":"\#($0)""# } ?? ""
+        send("CONNECT {\"headers\":true,\"verbose\":false\(named)}\r\nSUB \(inbox) 1\r\n")
     }
 
     /// The ack subjects of the messages that were delivered.

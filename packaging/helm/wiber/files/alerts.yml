@@ -20,12 +20,20 @@ groups:
           description: "Run `wiber doctor` for the cause and the remedy."
 
       - alert: WiberWarning
-        expr: max by (job, kind) (wiber_finding_severity) == 2
+        expr: max by (job, kind) (wiber_finding_severity{kind!="no_workers"}) == 2
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Wiber has a warning of the kind {{ $labels.kind }}."
           description: "Run `wiber doctor` for the cause and the remedy."
+
+      - alert: WiberQueueWithoutWorkers
+        expr: max by (job, account, topic) (wiber_finding{kind="no_workers"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs wait in the queue {{ $labels.topic }}, and no worker is left."
+          description: "Start a worker, or pause the queue. `wiber queue workers` lists the last ones."
 
       - alert: WiberNotice
         expr: max by (job, kind) (wiber_finding_severity) == 1

@@ -1,0 +1,47 @@
+public import WiberBase
+
+/// The operations on the list of a queue's workers, which other consumers lack (decision 154).
+public enum QueueWorkers {
+    /// Notes a request from the worker with this encoded ``WorkerIdentity``.
+    ///
+    /// - Returns: The worker's ID, or 0 if the leader does not list it.
+    public static func noteRequest(
+        from encoded: UnsafeRawBufferPointer,
+        _ queue: inout Dispatcher,
+        _ host: any DispatchHost
+    ) -> UInt64 {
+        guard let roster = queue.jobs?.workers else { return 0 }
+        if let id = roster.noteKnown(encoded, at: host.now) { return id }
+        if roster.needsPruning(at: host.now) { _ = survey(&queue, host) }
+        return roster.add(encoded, host)
+    }
+
+    /// Notes that the connection of the worker with this encoded ``WorkerIdentity`` has closed.
+    public static func noteDeparture(
+        of encoded: UnsafeRawBufferPointer,
+        _ queue: borrowing Dispatcher,
+        at now: Instant
+    ) {
+        guard let id = WorkerIdentity.id(in: encoded) else { return }
+        queue.jobs?.workers.noteDeparture(of: id, at: now)
+    }
+
+    /// Notes that a node may no longer report the departure of its workers.
+    public static func lose(_ node: NodeID, _ queue: borrowing Dispatcher) {
+        queue.jobs?.workers.lose(node)
+    }
+
+    /// Describes the workers, and forgets those that have left.
+    ///
+    /// This visits each worker, waiting pull and open job.
+    public static func survey(_ queue: inout Dispatcher, _ host: any DispatchHost) -> WorkerSurvey {
+        guard let roster = queue.jobs?.workers else { return WorkerSurvey() }
+        queue.pulls.add(steps: roster.count + (queue.pulls.count + queue.progress.open.count) / 4)
+        var survey = roster.survey(queue.progress.open, queue.pulls, host)
+        let retries =
+            queue.redelivery.dueCount + queue.dueRetryCount
+            + (queue.keys?.scheduler.retryCount ?? 0)
+        if retries == 0, queue.pendingCount(host) == 0 { survey.trouble = nil }
+        return survey
+    }
+}

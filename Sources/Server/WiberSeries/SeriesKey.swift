@@ -1,6 +1,6 @@
 package import WiberBase
 
-/// The subject of a series: a node's own traffic, a topic or a consumer.
+/// The subject of a series: a node's own traffic, a topic, a consumer or a queue's jobs.
 ///
 /// A topic or consumer that is deleted and created again has another key.
 package struct SeriesKey: Hashable, Sendable, LosslessStringConvertible {
@@ -25,6 +25,9 @@ package struct SeriesKey: Hashable, Sendable, LosslessStringConvertible {
         }
     }
 
+    /// Creates the key of a queue's jobs.
+    package init(queue: GroupID) { (group, created) = (queue.rawValue, .max) }
+
     /// Parses ``description``.
     package init?(_ text: String) {
         let numbers = text.split(separator: ".").map { UInt64($0) }
@@ -37,6 +40,8 @@ package struct SeriesKey: Hashable, Sendable, LosslessStringConvertible {
     /// The form in which one node asks another for the series.
     package var description: String { "\(group).\(created).\(nameHash)" }
 
-    /// The key of a consumer's topic, or `nil` if this is not the key of a consumer.
+    var isOfQueue: Bool { created == .max }
+
+    /// The key of the topic to which a consumer or a queue belongs, and otherwise `nil`.
     var owner: SeriesKey? { created == 0 ? nil : SeriesKey(topic: GroupID(group)) }
 }

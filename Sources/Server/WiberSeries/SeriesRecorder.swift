@@ -85,7 +85,7 @@ package final class SeriesRecorder: Sendable {
                     searching.append(key)
                     continue
                 }
-                let sample = Sample(
+                var sample = Sample(
                     tick: tick,
                     now: slice.now,
                     epoch: load.epoch,
@@ -93,6 +93,9 @@ package final class SeriesRecorder: Sendable {
                     gauges: [levels.0, levels.1]
                 )
                 state.led.record(sample, for: key)
+                guard let jobs = load.jobs else { continue }
+                (sample.counters, sample.gauges) = (jobs.counts, jobs.levels)
+                state.led.record(sample, for: SeriesKey(queue: load.group))
             }
             return searching
         }

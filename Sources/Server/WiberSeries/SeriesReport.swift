@@ -1,7 +1,7 @@
 import WiberJSON
 import WiberNode
 
-/// The series of the cluster, of a topic or of a consumer, merged from the parts of all nodes.
+/// The series of the cluster, a topic, a consumer or a queue, merged from the parts of all nodes.
 package struct SeriesReport {
     /// The names of a node's counters, which the buckets of ``latencyNames`` follow.
     private static let trafficNames = [
@@ -60,6 +60,7 @@ package struct SeriesReport {
 
     /// The values of each name, which are `nil` where no node has a sample.
     var columns: [(name: String, values: [Double?])] {
+        if key.isOfQueue { return queueColumns }
         guard key == .node else {
             let names =
                 key.owner == nil
@@ -80,6 +81,17 @@ package struct SeriesReport {
             }
         }
         return columns
+    }
+
+    /// The columns from the numbers of a `JobLoad`, which have no waits while no job starts.
+    private var queueColumns: [(name: String, values: [Double?])] {
+        let rows = merged(width: 7, rateCount: 5)
+        let started = rows.map { row in row.flatMap { $0[3] > 0 ? $0 : nil } }
+        return Self.columns(["done_rate", "failure_rate", "death_rate"], of: rows) + [
+            ("waiting", rows.map { $0?[5] }),
+            ("wait_mean_ms", started.map { row in row.map { $0[4] / $0[3] / 1_000 } }),
+            ("wait_max_ms", started.map { row in row.map { $0[6] / 1_000 } }),
+        ]
     }
 
     private static func columns(

@@ -85,6 +85,22 @@ struct SeriesTests {
         #expect(SeriesStore().freeBytes - node.store.freeBytes < 25 << 10)
     }
 
+    @Test func `a queue has waiting times only while its jobs start`() throws {
+        let queue = try #require(SeriesKey("\(SeriesKey(queue: GroupID(5)))"))
+        let window = try #require(SeriesWindow(.fiveMinutes, count: 3, end: 10))
+        var part = SeriesPart()
+        part.runs = [
+            .init(first: 1, count: 1, ticks: 1, values: [3, 2, 1, 4, 20_000, 9, 8_000]),
+            .init(first: 2, count: 1, ticks: 1, values: [0, 0, 0, 0, 0, 12, 8_000]),
+        ]
+        let columns = SeriesReport(queue, window, parts: [("n", part)]).columns
+        let expected: [String: [Double?]] = [
+            "done_rate": [nil, 3, 0], "failure_rate": [nil, 2, 0], "death_rate": [nil, 1, 0],
+            "waiting": [nil, 9, 12], "wait_mean_ms": [nil, 5, nil], "wait_max_ms": [nil, 8, nil],
+        ]
+        #expect(Dictionary(uniqueKeysWithValues: columns.map { ($0.name, $0.values) }) == expected)
+    }
+
     @Test func `idle series take no memory for points, and fill their charts`() throws {
         var node = Recording()
         node.run(topics(10_000), ticks: 3, level: 7)

@@ -4,8 +4,9 @@ import { refreshAll } from "./poll";
 
 const readTimeoutMs = 12_000;
 const changeTimeoutMs = 60_000;
-/** A node answers a purge when it has ended, or after an hour. */
-const purgeTimeoutMs = 3_660_000;
+/** A node answers a purge or a change of many jobs when it has ended, or after an hour. */
+const lengthyTimeoutMs = 3_660_000;
+const lengthy = /(\/purge|^api\/queues\/[^/]+\/(retry|cancel))(\?|$)/;
 
 /** A failed request. `status` is 0 if the server did not answer. */
 export class ApiError extends Error {
@@ -44,13 +45,16 @@ export function endpoint(segments: Path, query: Query = {}): string {
 async function send<T>(method: string, url: string, body?: object, signal?: AbortSignal) {
   const controller = new AbortController();
   const abort = () => controller.abort();
-  const writeTimeoutMs = /\/purge(\?|$)/.test(url) ? purgeTimeoutMs : changeTimeoutMs;
+  const writeTimeoutMs = lengthy.test(url) ? lengthyTimeoutMs : changeTimeoutMs;
   const timer = setTimeout(abort, method === "GET" ? readTimeoutMs : writeTimeoutMs);
   signal?.addEventListener("abort", abort);
   const headers = { "X-Wiber-Console": "1", ...(body && { "Content-Type": "application/json" }) };
   try {
     const response = await fetch(url, { method, headers, body: JSON.stringify(body), signal: controller.signal });
-    if (response.ok) return { document: (await response.json()) as T, headers: response.headers };
+    if (response.ok) {
+      const text = await response.text();
+      return { document: JSON.parse(text) as T, text, headers: response.headers };
+    }
     if (response.status === 401) apiEvents.dispatchEvent(new Event("unauthorized"));
     const failure = await response.json().catch(() => null);
     const message = failure?.error ?? `The server answered with status ${response.status}.`;
@@ -67,6 +71,11 @@ async function send<T>(method: string, url: string, body?: object, signal?: Abor
 
 export async function get<T>(url: string, signal?: AbortSignal): Promise<T> {
   return (await send<T>("GET", url, undefined, signal)).document;
+}
+
+/** Returns a document as the server has written it. */
+export async function getText(url: string, signal: AbortSignal): Promise<string> {
+  return (await send("GET", url, undefined, signal)).text;
 }
 
 export async function getTopics(query: Query, signal: AbortSignal) {

@@ -75,6 +75,8 @@ export type Path =
   | ["queues", string | number, "schedules", string | number, "resume"]
   | ["queues", string | number, "schedules", string | number]
   | ["queues", string | number, "schedules"]
+  | ["queues", string | number, "series"]
+  | ["queues", string | number, "settings"]
   | ["queues", string | number, "workers"]
   | ["queues", string | number]
   | ["queues"]
@@ -1163,6 +1165,32 @@ export interface QueueDocument {
   silent_since?: string;
 }
 
+export interface QueueEdit {
+  key?: QueueValue;
+  ordered?: QueueValue;
+  replicas?: QueueValue;
+  subjects?: QueueValue;
+  description?: QueueValue;
+  ack_wait?: QueueValue;
+  attempts?: QueueValue;
+  retry?: QueueValue;
+  max_running?: QueueValue;
+  max_waiting?: QueueValue;
+  key_in_flight?: QueueValue;
+  key_rate?: QueueValue;
+  rate?: QueueValue;
+  message_priorities?: QueueValue;
+  expire_after?: QueueValue;
+  dead_max_age?: QueueValue;
+  dedup_window?: QueueValue;
+  quota_messages?: QueueValue;
+  quota_bytes?: QueueValue;
+  max_message_size?: QueueValue;
+  atomic_batches?: QueueValue;
+  tags?: QueueValue;
+  spread?: QueueValue;
+}
+
 export interface QueueEntry {
   name: string;
   state?: QueueDocument;
@@ -1191,6 +1219,17 @@ export interface QueueKeyLimits {
 export interface QueueList {
   queues: QueueEntry[];
   total: number;
+}
+
+export interface QueueSettingList {
+  settings: QueueSettingRow[];
+}
+
+export interface QueueSettingRow {
+  name: string;
+  help: string;
+  value: string;
+  flag: boolean;
 }
 
 export type QueueValue = string | number | boolean | string[];

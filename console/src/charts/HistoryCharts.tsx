@@ -15,6 +15,7 @@ export interface ChartSpec {
   lines: Record<string, string>;
   format: (value: number | null) => string;
   emptyText?: string;
+  colors?: string[];
 }
 
 const ranges: Choice<SeriesHistoryRange>[] = [["5m", "5 min"], ["1h", "1 h"], ["6h", "6 h"], ["24h", "24 h"]];
@@ -61,7 +62,7 @@ function SeriesChart({ spec, report }: { spec: ChartSpec; report: SeriesHistory 
   }, [report]);
   return (
     <Chart
-      title={title} hint={hint} series={Object.values(lines)} rows={rows} format={format}
+      title={title} hint={hint} series={Object.values(lines)} rows={rows} format={format} colors={spec.colors}
       emptyText={firstSample(report) < 0 ? "No history yet" : spec.emptyText ?? "No history yet"}
     />
   );

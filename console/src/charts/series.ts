@@ -9,11 +9,13 @@ export interface History {
   polled: Polled<SeriesHistory>;
 }
 
+type Resource = [] | ["topics", string] | ["queues", string] | ["topics", string, "consumers", string];
+
 /** The last choice, which also applies to the charts of the next page. */
 let lastRange: SeriesHistoryRange = "5m";
 
 /** Polls the series of the resource at `path`, in the range that the user has chosen. */
-export function useHistory(path: [] | ["topics", string] | ["topics", string, "consumers", string]): History {
+export function useHistory(path: Resource): History {
   const [range, setState] = useState(lastRange);
   const url = endpoint([...path, "series"], { range });
   const options = { intervalMs: range === "5m" ? 2000 : 10_000, keepPrevious: true };

@@ -15,16 +15,18 @@ interface Props {
   format: (value: number | null) => string;
   /** Shown while no row has a value. */
   emptyText: string;
+  /** The CSS variable with the color of each series. */
+  colors?: string[];
 }
 
 // The built-in legend writes style attributes, which the content security policy forbids.
 Dygraph.PLUGINS = Dygraph.PLUGINS.filter((plugin) => plugin !== Dygraph.Plugins.Legend);
 
-const colorTokens = ["--accent", "--series-2"];
+const defaultColors = ["--accent", "--series-2"];
 const spanMinMs = 60_000;
 
 /** A live line chart. The legend shows the newest values, or those under the pointer. */
-export function Chart({ title, hint, series, rows, format, emptyText }: Props) {
+export function Chart({ title, hint, series, rows, format, emptyText, colors = defaultColors }: Props) {
   const element = useRef<HTMLDivElement>(null);
   const graph = useRef<Dygraph>();
   const [pointedTime, setPointedTime] = useState<number>();
@@ -32,7 +34,7 @@ export function Chart({ title, hint, series, rows, format, emptyText }: Props) {
 
   useEffect(() => {
     if (!element.current) return;
-    const options = chartOptions(series, format, setPointedTime);
+    const options = chartOptions(series, colors, format, setPointedTime);
     const created = new Dygraph(element.current, [[0, ...series.map(() => null)]], options);
     graph.current = created;
     const observer = new ResizeObserver(() => created.resize());
@@ -60,7 +62,7 @@ export function Chart({ title, hint, series, rows, format, emptyText }: Props) {
         <dl>
           {series.map((name, index) => (
             <div key={name}>
-              <dt><span className="status-dot" style={{ background: `var(${colorTokens[index]})` }} />{name}</dt>
+              <dt><span className="status-dot" style={{ background: `var(${colors[index]})` }} />{name}</dt>
               <dd>{format(shown?.[index + 1] ?? null)}</dd>
             </div>
           ))}
@@ -74,12 +76,12 @@ export function Chart({ title, hint, series, rows, format, emptyText }: Props) {
   );
 }
 
-function chartOptions(series: string[], format: Props["format"], onPoint: (time?: number) => void) {
+function chartOptions(series: string[], colors: string[], format: Props["format"], onPoint: (time?: number) => void) {
   const style = getComputedStyle(document.documentElement);
   const token = (name: string) => style.getPropertyValue(name).trim();
   return {
     labels: ["Time", ...series],
-    colors: colorTokens.map(token),
+    colors: colors.map(token),
     strokeWidth: 1.75,
     pointSize: 2,
     fillGraph: true,

@@ -21,6 +21,8 @@ export interface Column<Row> {
   isSecondary?: boolean;
   /** Show the title only to screen readers. */
   isUntitled?: boolean;
+  /** A control to show instead of the title. */
+  header?: ReactNode;
 }
 
 export interface Sort {
@@ -117,13 +119,14 @@ export function TablePage<Row>({ columns, rows, rowKey, sort, onSort }: PageProp
       <table className="data-table">
         <thead>
           <tr>
-            {columns.map(({ title, sortKey, sortName, isNumeric, isUntitled }, index) => {
+            {columns.map(({ title, sortKey, sortName, isNumeric, isUntitled, header }, index) => {
               const isSorted = sort?.title === title;
               const direction = isSorted ? (sort.isDescending ? "descending" : "ascending") : undefined;
               const choose = () => onSort?.({ title, isDescending: isSorted ? !sort.isDescending : isNumeric });
               return (
                 <th key={title} scope="col" className={classes[index]} aria-sort={direction}>
-                  {isUntitled ? <span className="visually-hidden">{title}</span>
+                  {header ? header
+                    : isUntitled ? <span className="visually-hidden">{title}</span>
                     : !sortKey && !sortName ? title
                     : <button type="button" className="sort-button" onClick={choose}>{title}</button>}
                 </th>

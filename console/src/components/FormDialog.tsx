@@ -9,8 +9,8 @@ interface Props {
   submitLabel: string;
   isDestructive?: boolean;
   canSubmit?: boolean;
-  /** Returns the confirmation to show. If it throws, the dialog shows the error and stays open. */
-  onSubmit: () => Promise<string>;
+  /** Returns the confirmation to show, if any. If it throws, the dialog shows the error and stays open. */
+  onSubmit: () => Promise<string | undefined>;
   onClose: () => void;
   children: ReactNode;
 }
@@ -42,13 +42,14 @@ export function FormDialog(props: Props) {
     return "Saved the settings.";
   }
 
-  async function perform(action: () => Promise<string>) {
+  async function perform(action: Props["onSubmit"]) {
     if (isBusy) return;
     setBusy(true);
     setError(undefined);
     setQuestion(undefined);
     try {
-      showToast(await action());
+      const confirmation = await action();
+      if (confirmation) showToast(confirmation);
       close();
     } catch (failure) {
       const { message } = failure as Error;

@@ -33,6 +33,8 @@ export function useSettingsForm<Setting extends FormSetting>(settings: Setting[]
   const shown = settings.filter(({ isShown }) => isShown?.(values) ?? true);
   return {
     values,
+    /** The same, with the spaces at their ends. */
+    typed,
     shown,
     /** The settings to send. The others are left out, so that a request does not undo a concurrent edit. */
     changed: shown.filter(({ key }) => values[key] !== initial[key].trim()),

@@ -4,11 +4,11 @@ import { usePoll } from "../api/poll";
 import { ConsumerCharts } from "../charts/ConsumerCharts";
 import { capitalize, formatCount, formatMs, formatTime, missing } from "../components/format";
 import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
-import { Badge, Empty, Loaded, Notice } from "../components/Status";
+import { Badge, Empty, Loaded, Notice, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { activityFacts, BacklogWarning } from "./Backlog";
-import { consumerCondition } from "./conditions";
+import { isOfQueue, useCondition } from "./conditions";
 import { ConsumerActions } from "./ConsumerActions";
 import { unusualValues, useSettings } from "./settings";
 import { UnackedMessages } from "./UnackedMessages";
@@ -46,12 +46,13 @@ export function ConsumerPage({ topic, name }: { topic: string; name: string }) {
 function Details({ consumer }: { consumer: ConsumerDocument }) {
   const { config, delivered, ack_floor: floor } = consumer;
   const { rows } = useSettings();
+  const condition = useCondition(consumer);
   const time = (value?: string) => (value ? formatTime(value) : missing);
   return (
     <div className="page">
       <p className="card consumer-state">
         <BacklogWarning activity={consumer.wiber_activity} />
-        <Badge {...consumerCondition(consumer)} />{consumer.wiber_explanation}
+        <Badge {...condition} /><span>{withCode(condition.sentence)}</span>
       </p>
       <Facts layout="figures" facts={[
         ["Pending", formatCount(consumer.num_pending)],
@@ -88,8 +89,7 @@ function DeadLetters({ consumer }: { consumer: ConsumerDocument }) {
   const { wiber_dead_letters: status, wiber_condition: condition } = consumer;
   const topic = consumer.config.metadata?.["wiber.dlq"];
   if (!status || !topic) return null;
-  // A job queue is its own dead-letter topic, and copies nothing.
-  const isQueue = topic === consumer.stream_name;
+  const isQueue = isOfQueue(consumer);
   return (
     <Panel title={isQueue ? "Dead jobs" : "Dead letters"}>
       <div className="flush-section">

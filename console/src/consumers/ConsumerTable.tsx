@@ -7,11 +7,11 @@ import { formatCount, joinWithAnd, missing } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Kinds, useKindFilter } from "../components/KindFilter";
 import { Panel } from "../components/Layout";
-import { Badge, Empty, Loaded, Notice } from "../components/Status";
+import { Badge, Empty, Loaded, Notice, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { topicName } from "../topics/kinds";
 import { Backlog, backlogRank, BacklogWarning } from "./Backlog";
-import { consumerCondition } from "./conditions";
+import { consumerCondition, useCondition } from "./conditions";
 import { CreateConsumerButton } from "./ConsumerDialog";
 
 const limit = 1000;
@@ -83,6 +83,11 @@ function NoConsumers({ topic, search }: { topic?: TopicReport; search: string })
   );
 }
 
+function State({ consumer, isExplained }: { consumer: ConsumerDocument; isExplained?: boolean }) {
+  const { sentence, ...condition } = useCondition(consumer);
+  return <><Badge {...condition} />{isExplained && <small className="explanation">{withCode(sentence)}</small>}</>;
+}
+
 const columns: Column<ConsumerDocument>[] = [
   {
     title: "Consumer",
@@ -93,7 +98,7 @@ const columns: Column<ConsumerDocument>[] = [
           {row.name}
         </a>
         <small className="clipped">{row.stream_name} · {kindOf(row)}</small>
-        <div className="phone-only"><Badge {...consumerCondition(row)} /></div>
+        <div className="phone-only"><State consumer={row} /></div>
         <div className="phone-only"><BacklogWarning activity={row.wiber_activity} /></div>
       </>
     ),
@@ -129,8 +134,6 @@ const columns: Column<ConsumerDocument>[] = [
     title: "State",
     sortKey: (row) => consumerCondition(row).label,
     isSecondary: true,
-    cell: (row) => (
-      <><Badge {...consumerCondition(row)} /><small className="explanation">{row.wiber_explanation}</small></>
-    ),
+    cell: (row) => <State consumer={row} isExplained />,
   },
 ];

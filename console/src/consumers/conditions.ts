@@ -1,5 +1,6 @@
 import { ConsumerDocument } from "../api/generated";
 import { Condition } from "../components/Status";
+import { queueMark, useQueue } from "../queues/marks";
 
 /** A warning means that a client wants messages, and that the consumer cannot deliver them. */
 const conditions: Record<string, Condition | undefined> = {
@@ -32,4 +33,13 @@ export function consumerCondition({ wiber_condition: word, wiber_activity: activ
   const isGivingUp = (activity?.last_given_up_ms ?? recentMs) < recentMs && !config.metadata?.["wiber.dlq"];
   return isGivingUp && (condition.tone === "ok" || condition.tone === "accent")
     ? { tone: "warn", label: "Giving up" } : condition;
+}
+
+/** A job queue is its own dead-letter topic. */
+export const isOfQueue = ({ config, stream_name }: ConsumerDocument) => config.metadata?.["wiber.dlq"] === stream_name;
+
+/** A consumer's condition and its explanation. If its queue is paused or has no worker, that comes first. */
+export function useCondition(consumer: ConsumerDocument): Condition & { sentence: string } {
+  const mark = queueMark(useQueue(isOfQueue(consumer) ? consumer.stream_name : null));
+  return mark ?? { ...consumerCondition(consumer), sentence: consumer.wiber_explanation };
 }

@@ -24,9 +24,15 @@ export interface ShownMessage extends ShownPayload, MessageFields {
   replyTo?: string;
 }
 
-export function preparePayload({ data, data_base64 }: Pick<StoredMessage, "data" | "data_base64">): ShownPayload {
-  const isBinary = data_base64 !== undefined;
-  const payload = data_base64 === undefined ? new TextEncoder().encode(data ?? "") : decodeBase64(data_base64);
+type Data = Pick<StoredMessage, "data" | "data_base64">;
+
+export function bytesOf({ data, data_base64 }: Data): Uint8Array {
+  return data_base64 === undefined ? new TextEncoder().encode(data ?? "") : decodeBase64(data_base64);
+}
+
+export function preparePayload(data: Data): ShownPayload {
+  const isBinary = data.data_base64 !== undefined;
+  const payload = bytesOf(data);
   const bytes = payload.slice(0, shownBytesMax);
   const preview = isBinary
     ? hexPairs(bytes.subarray(0, 32))
@@ -64,9 +70,14 @@ function decodeBase64(text: string): Uint8Array {
   return bytes;
 }
 
-/** Decodes UTF-8. Control characters become visible symbols, and direction overrides cannot reorder the text. */
+/** Decodes UTF-8 into `visible` text. */
 export function toText(bytes: Uint8Array): string {
-  return new TextDecoder().decode(bytes)
+  return visible(new TextDecoder().decode(bytes));
+}
+
+/** Turns control characters into symbols, and keeps direction overrides from reordering the text. */
+export function visible(text: string): string {
+  return text
     .replace(/[\x00-\x08\x0b\x0c\x0e-\x1f]/g, (control) => String.fromCharCode(0x2400 + control.charCodeAt(0)))
     .replace(/[\u202a-\u202e\u2066-\u2069]/g, (mark) => `\\u${mark.charCodeAt(0).toString(16)}`);
 }
@@ -91,6 +102,22 @@ export function indentJson(text: string): string | undefined {
     if (token === "}" || token === "]") return newline() + token;
     return token === ":" ? ": " : token.trim();
   });
+}
+
+/** Returns the JSON text of each field of a valid object, whose numbers `JSON.parse` could round. */
+export function rawFields(object: string): Map<string, string> {
+  const fields = new Map<string, string>();
+  let [depth, name, start] = [0, "", -1];
+  for (const { 0: token, index = 0 } of object.matchAll(/"(?:[^"\\]|\\.)*"|[{}[\],:]/g)) {
+    if (depth === 1 && start >= 0 && (token === "," || token === "}")) {
+      fields.set(name, object.slice(start, index));
+      start = -1;
+    } else if (depth === 1 && token === ":") start = index + 1;
+    else if (start < 0) name = token.slice(1, -1);
+    if (token === "{" || token === "[") depth += 1;
+    if (token === "}" || token === "]") depth -= 1;
+  }
+  return fields;
 }
 
 function hexPairs(bytes: Uint8Array): string {

@@ -58,10 +58,10 @@ export function Attention({ only }: { only?: (finding: DoctorReportFinding) => b
 }
 
 function Item({ finding }: { finding: DoctorReportFinding }) {
-  const { login, overseesCluster } = useSession();
+  const { info, login, overseesCluster } = useSession();
   const account = finding.account ?? "$G";
   const isElsewhere = finding.topic !== undefined && account !== (chosenAccount ?? login?.account ?? "$G");
-  const page = href(...pageOf(finding));
+  const page = href(...pageOf(finding, !info.monitoring_only));
   return (
     <li>
       <Badge {...severities[finding.severity]} />
@@ -82,9 +82,12 @@ const pagesOfKinds: Record<string, string | undefined> = {
   account_closed: "topics", failover_unfinished: "topics", old_primary_open: "topics",
 };
 
+const queueKinds = ["no_workers", "workers_silent", "queue_paused"];
+
 /** The page on which the user sees the details, and can act. */
-function pageOf({ kind, topic, consumer }: DoctorReportFinding): string[] {
+function pageOf({ kind, topic, consumer }: DoctorReportFinding, hasQueuePages: boolean): string[] {
   if (topic === undefined) return [pagesOfKinds[kind] ?? "cluster"];
+  if (hasQueuePages && queueKinds.includes(kind)) return ["queues", topic];
   if (consumer !== undefined) return ["consumers", topic, consumer];
   if (kind.startsWith("archive_")) return ["topics", topic, "archive"];
   if (kind === "consumers_unchecked" || kind === "jobs_unmatched") return ["topics", topic, "consumers"];

@@ -1,63 +1,58 @@
 import { useState } from "react";
-import { change, endpoint } from "../api/client";
-import { JobChangeCounts, JobDocument } from "../api/generated";
-import { plural } from "../components/format";
+import { change } from "../api/client";
+import { JobDocument } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
 import { ActionButton, DangerButton } from "../components/RowActions";
-import { useSession } from "../shell/session";
-import { delayHint, ListedState } from "./jobs";
+import { changeJob } from "./changes";
+import { canRetry, delayHint, isRunning, isStored, jobUrl } from "./jobs";
 
 interface Props {
   queue: string;
   job: JobDocument;
 }
 
-async function send({ queue, job: { id, key } }: Props, action: "retry" | "cancel" | "reschedule", body = {}) {
-  const job = await change<JobDocument>("POST", endpoint(["queues", queue, "jobs", id, action], { key }), body);
-  if (job.state === "unknown") throw new Error(`The queue no longer has the job ${id}.`);
-  return job;
-}
-
-/** The buttons in a job's row. */
-export function JobActions(props: Props) {
-  const { id, state } = props.job;
+/** The buttons that retry and cancel a job, as far as its state allows that. */
+export function JobActions({ queue, job }: Props) {
+  const { id, state } = job;
   async function retry() {
-    await send(props, "retry");
+    await changeJob(queue, job, "retry");
     return `The job ${id} is due now.`;
   }
   async function cancel() {
-    const job = await send(props, "cancel");
-    if (job.state === "done") throw new Error(`The job ${id} is already done.`);
-    return job.state === "canceling" ? `The job ${id} may finish, but is not retried.` : `Canceled the job ${id}.`;
+    const status = await changeJob(queue, job, "cancel");
+    return status.state === "canceling" ? `The job ${id} may finish, but is not retried.` : `Canceled the job ${id}.`;
   }
-  if (["canceling", "done", "canceled"].includes(state)) return null;
   return (
     <>
-      {state !== "running" && state !== "waiting" && (
-        <ActionButton label={state === "delayed" ? "Run now" : "Retry"} action={retry} />
+      {canRetry(state) && <ActionButton label={state === "delayed" ? "Run now" : "Retry"} action={retry} />}
+      {isStored(state) && state !== "canceling" && (
+        <DangerButton label="Cancel job" question={`Cancel the job ${id}?`} action={cancel}>
+          The job is deleted, and gets no further attempt. A worker that has it may still finish it.
+        </DangerButton>
       )}
-      {state !== "running" && (
-        <DialogButton label="Reschedule" className="small">
-          {(close) => <RescheduleDialog {...props} onClose={close} />}
-        </DialogButton>
-      )}
-      <DangerButton label="Cancel job" question={`Cancel the job ${id}?`} action={cancel}>
-        The job is deleted, and gets no further attempt. A worker that already has it is not interrupted.
-      </DangerButton>
     </>
   );
 }
 
-function RescheduleDialog({ onClose, ...props }: Props & { onClose: () => void }) {
+export function RescheduleButton({ queue, job }: Props) {
+  if (!isStored(job.state) || isRunning(job.state)) return null;
+  return (
+    <DialogButton label="Reschedule" className="small">
+      {(close) => <RescheduleDialog queue={queue} job={job} onClose={close} />}
+    </DialogButton>
+  );
+}
+
+function RescheduleDialog({ queue, job, onClose }: Props & { onClose: () => void }) {
   const [delay, setDelay] = useState("");
   async function reschedule() {
-    await send(props, "reschedule", { delay: delay.trim() });
-    return `Rescheduled the job ${props.job.id}.`;
+    await changeJob(queue, job, "reschedule", { delay: delay.trim() });
+    return `Rescheduled the job ${job.id}.`;
   }
   return (
     <FormDialog
-      title={`Reschedule the job ${props.job.id}`} submitLabel="Reschedule" canSubmit={delay.trim() !== ""}
+      title={`Reschedule the job ${job.id}`} submitLabel="Reschedule" canSubmit={delay.trim() !== ""}
       onSubmit={reschedule} onClose={onClose}
     >
       <Field label="Delay" hint={delayHint} isWide><TextInput value={delay} onChange={setDelay} /></Field>
@@ -65,32 +60,16 @@ function RescheduleDialog({ onClose, ...props }: Props & { onClose: () => void }
   );
 }
 
-/** The buttons for all jobs in a state. `jobKey` is empty for all keys. */
-export function BulkActions({ queue, state, jobKey }: { queue: string; state: ListedState["id"]; jobKey: string }) {
-  if (!useSession().canChange) return null;
-  const which = `all ${state} jobs${jobKey && ` of the key ${jobKey}`}`;
-  const changeAll = (action: "retry" | "cancel") =>
-    change<JobChangeCounts>("POST", endpoint(["queues", queue, action]), { state, key: jobKey || undefined });
-  const retry = async () => `Retried ${plural((await changeAll("retry")).changed, "job")}.`;
-  async function cancel() {
-    const { changed, canceling } = await changeAll("cancel");
-    return canceling ? `${plural(canceling, "running job")} may still finish.` : `Canceled ${plural(changed, "job")}.`;
+export function EraseButton({ queue, job: { id, key, state, removed } }: Props) {
+  async function erase() {
+    const { warning } = await change<JobDocument>("POST", jobUrl(queue, { id, key }, "erase"));
+    return `Every replica erases the job ${id} in the background. ${warning ?? ""}`.trim();
   }
-  const label = state === "delayed" ? "Run all now" : "Retry all";
+  if (state === "unknown" && !removed) return null;
   return (
-    <>
-      {state !== "running" && state !== "waiting" && (
-        <DialogButton label={label} className="small">
-          {(close) => (
-            <FormDialog title={`Run ${which} now?`} submitLabel={label} onSubmit={retry} onClose={close}>
-              <p className="wide">The jobs become due now. The order and the limits of their keys still apply.</p>
-            </FormDialog>
-          )}
-        </DialogButton>
-      )}
-      <DangerButton label="Cancel all" question={`Cancel ${which}?`} action={cancel}>
-        The jobs are deleted, and get no further attempt. You cannot undo it.
-      </DangerButton>
-    </>
+    <DangerButton label="Erase job" question={`Erase every job with the ID ${id}?`} action={erase}>
+      This deletes <strong>all jobs with this ID{key && " and key"}, including a newer or a running one</strong>. Their
+      payloads, errors and results are erased from the disks. Backups keep their copies.
+    </DangerButton>
   );
 }

@@ -1,57 +1,72 @@
 import { useEffect, useState } from "react";
 import { endpoint, get } from "../api/client";
-import { JobDocument, JobDocumentState, JobListDocument, QueueDocument } from "../api/generated";
+import { JobDocument, JobListDocument, QueueDocument } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { Column, TablePage } from "../components/DataTable";
-import { capitalize, formatCount, missing } from "../components/format";
+import { missing } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Panel } from "../components/Layout";
 import { useActions } from "../components/RowActions";
-import { Badge, Empty, Loaded, Tone } from "../components/Status";
-import { BulkActions, JobActions } from "./JobActions";
-import { JobDetails } from "./JobDetails";
-import { ListedState, When } from "./jobs";
+import { Empty, Loaded } from "../components/Status";
+import { visible } from "../messages/payload";
+import { useSession } from "../shell/session";
+import { BulkActions } from "./BulkActions";
+import { JobActions } from "./JobActions";
+import { formatAttempts, isRunning, JobLink, jobUrl, ListedState, StateBadge, When } from "./jobs";
 import { useCursor } from "./useCursor";
+import { useSelection } from "./useSelection";
 
 const limit = 25;
 
 /** An ID can be reused, so the time is a part of a row's identity. */
-const rowKey = ({ id, key, stored }: JobDocument) => JSON.stringify([id, key, stored]);
+const rowKey = ({ id, key, created }: JobDocument) => JSON.stringify([id, key, created]);
 
 /** One page of the jobs in a state, or the job whose ID the user has entered. */
 export function JobTable({ queue, state }: { queue: QueueDocument; state: ListedState }) {
+  const { canChange } = useSession();
   const [idText, setIdText] = useState("");
   const [keyText, setKeyText] = useState("");
-  const [opened, setOpened] = useState<JobDocument>();
   useEffect(() => setIdText(""), [state]);
   const id = useDebounced(idText.trim());
   const key = useDebounced(keyText.trim());
   const hasKeys = queue.key_token > 0;
   const needsKey = hasKeys && id !== "" && key === "";
-  const { position, pager } = useCursor<number>(JSON.stringify([state.id, key, id]));
+  const filter = JSON.stringify([state.id, key, id]);
+  const { position, pager } = useCursor<number>(filter);
 
-  const url = id
-    ? endpoint(["queues", queue.name, "jobs", id], { key })
-    : endpoint(["queues", queue.name, "jobs"], { state: state.id, key, from: position, limit });
   async function load(signal: AbortSignal): Promise<JobListDocument> {
-    if (!id) return get(url, signal);
-    return { jobs: [await get<JobDocument>(url, signal)].filter((job) => job.state !== "unknown") };
+    const query = { state: state.id, key, from: position, limit };
+    if (!id) return get(endpoint(["queues", queue.name, "jobs"], query), signal);
+    const job = await get<JobDocument>(jobUrl(queue.name, { id, key }), signal);
+    return { jobs: job.state === "unknown" ? [] : [job] };
   }
-  const polled = usePoll(needsKey ? null : url, load, { intervalMs: 2000 });
+  const page = `${filter} ${position}`;
+  const polled = usePoll(needsKey ? null : page, load, { intervalMs: 2000 });
+  const rows = polled.data?.jobs ?? [];
+  const selection = useSelection(page, rows, rowKey, (job) => job.id);
+  const isSelectable = canChange && !id;
+  const facts = factColumns.filter(({ title }) =>
+    title === "Key" ? hasKeys : title !== "State" || id !== "" || state.id === "running");
+  // On a phone, the job's page and the selection have the buttons.
   const columns = useActions(
-    [idColumn(setOpened), ...factColumns.filter(({ title }) => hasKeys || title !== "Key")],
+    [...(isSelectable ? [selection.column] : []), idColumn(queue.name), ...facts],
     (job) => <JobActions queue={queue.name} job={job} />,
-  );
+  ).map((column) => (column.title === "Actions" ? { ...column, isSecondary: true } : column));
 
   const search = (
     <>
       {hasKeys && <TextInput type="search" aria-label="Key" placeholder="Key" value={keyText} onChange={setKeyText} />}
-      <TextInput type="search" aria-label="Job ID" placeholder="Find a job by ID" value={idText} onChange={setIdText} />
-      {!id && queue.jobs[state.id] > 0 && <BulkActions queue={queue.name} state={state.id} jobKey={key} />}
+      <TextInput type="search" aria-label="Job ID" placeholder="Find by ID" value={idText} onChange={setIdText} />
     </>
   );
-  const table = (
+  return (
     <Panel title={id ? "Search" : `${state.title} jobs`} actions={search}>
+      {isSelectable && (
+        <BulkActions
+          key={filter} queue={queue} state={state.id} jobKey={key} selected={selection.selected}
+          isEmpty={rows.length === 0 && !polled.data?.next} onClear={selection.clear}
+        />
+      )}
       {needsKey ? <Empty title="Enter the job's key too">Each key has its own IDs.</Empty> : (
         <Loaded polled={polled} noun="the jobs">
           {({ jobs, next }) => (
@@ -66,25 +81,19 @@ export function JobTable({ queue, state }: { queue: QueueDocument; state: Listed
       )}
     </Panel>
   );
-  const close = () => setOpened(undefined);
-  return <>{opened && <JobDetails key={rowKey(opened)} queue={queue.name} job={opened} onClose={close} />}{table}</>;
 }
-
-const tones: Partial<Record<JobDocumentState, Tone>> = {
-  running: "accent", retrying: "warn", canceling: "warn", dead: "bad", done: "ok",
-};
 
 /** The last line that is not indented, which names the exception in a stack trace. */
 function errorOf({ error_dropped: isDropped, last_error: error }: JobDocument) {
   if (isDropped) return "Dropped to save memory";
-  return error?.split("\n").filter((line) => /^\S/.test(line)).pop() ?? error;
+  return error && visible(error.split("\n").filter((line) => /^\S/.test(line)).pop() ?? error);
 }
 
-const idColumn = (open: (job: JobDocument) => void): Column<JobDocument> => ({
+const idColumn = (queue: string): Column<JobDocument> => ({
   title: "ID",
   cell: (job) => (
     <>
-      <button className="job-id clipped mono strong" title={job.id} onClick={() => open(job)}>{job.id}</button>
+      <JobLink queue={queue} job={job} />
       <small className="clipped" title={job.subject}>{job.subject}</small>
       <div className="phone-only"><small className="job-error">{errorOf(job)}</small></div>
     </>
@@ -93,24 +102,20 @@ const idColumn = (open: (job: JobDocument) => void): Column<JobDocument> => ({
 
 const factColumns: Column<JobDocument>[] = [
   { title: "Key", isSecondary: true, cell: ({ key }) => <span className="clipped mono" title={key}>{key}</span> },
-  { title: "State", cell: ({ state }) => <Badge tone={tones[state] ?? "neutral"} label={capitalize(state)} /> },
-  {
-    title: "Attempts",
-    isNumeric: true,
-    isSecondary: true,
-    cell: (job) => formatCount(job.attempts) + (job.releases ? ` (+${formatCount(job.releases)} released)` : ""),
-  },
+  { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
+  { title: "Attempts", isNumeric: true, isSecondary: true, cell: (job) => formatAttempts(job) },
   {
     title: "Time",
     isSecondary: true,
-    cell: ({ state, next, stored }) => {
-      if (next) return <>{state === "running" || state === "canceling" ? "Lease ends" : "Due"} <When time={next} /></>;
+    cell: ({ state, next, stored, finished }) => {
+      if (next) return <>{isRunning(state) ? "Lease ends" : "Due"} <When time={next} /></>;
+      if (finished) return <>Finished <When time={finished} /></>;
       return stored ? <>{state === "dead" ? "Died" : "Stored"} <When time={stored} /></> : missing;
     },
   },
   {
     title: "Last error",
     isSecondary: true,
-    cell: (job) => <span className="job-error" title={job.last_error}>{errorOf(job) ?? missing}</span>,
+    cell: (job) => <span className="job-error" title={job.last_error}>{errorOf(job) || missing}</span>,
   },
 ];

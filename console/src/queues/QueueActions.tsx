@@ -1,35 +1,25 @@
-import { change, endpoint, get } from "../api/client";
-import { ConsumerDocument, JobReceipt, QueueDocument } from "../api/generated";
-import { usePoll } from "../api/poll";
+import { change, endpoint } from "../api/client";
+import { JobReceipt, QueueDocument } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { FormSetting, useSettingsForm } from "../components/SettingsForm";
-import { Badge } from "../components/Status";
 import { showToast } from "../components/Toasts";
-import { useSession } from "../shell/session";
 import { delayHint } from "./jobs";
+import { EditDialog } from "./QueueSettings";
 
-/** Shows whether a queue is paused, and offers to pause it and to add a job. */
+/** The buttons that add a job, pause the queue and change its settings. */
 export function QueueActions({ queue }: { queue: QueueDocument }) {
-  const { canChange } = useSession();
-  const { name } = queue;
-  const url = endpoint(["topics", name, "consumers", "workers"]);
-  const workers = usePoll(url, (signal) => get<ConsumerDocument>(url, signal), { intervalMs: 1000 }).data;
+  const { name, paused } = queue;
   function toggle() {
-    const isPaused = workers?.paused;
-    change("POST", endpoint(["queues", name, isPaused ? "resume" : "pause"])).then(
-      () => showToast(`${isPaused ? "Resumed" : "Paused"} the queue ${name}.`),
+    change("POST", endpoint(["queues", name, paused ? "resume" : "pause"])).then(
+      () => showToast(`${paused ? "Resumed" : "Paused"} the queue ${name}.`),
       (error: Error) => showToast(error.message, "bad"),
     );
   }
   return (
     <>
-      {workers?.paused && <Badge tone="warn" label="Paused" />}
-      {canChange && (
-        <DialogButton label="Add job">{(close) => <AddDialog queue={queue} onClose={close} />}</DialogButton>
-      )}
-      {canChange && workers && (
-        <button className="button" onClick={toggle}>{workers.paused ? "Resume queue" : "Pause queue"}</button>
-      )}
+      <DialogButton label="Add job">{(close) => <AddDialog queue={queue} onClose={close} />}</DialogButton>
+      <button className="button" onClick={toggle}>{paused ? "Resume queue" : "Pause queue"}</button>
+      <DialogButton label="Edit queue">{(close) => <EditDialog queue={name} onClose={close} />}</DialogButton>
     </>
   );
 }
@@ -43,11 +33,12 @@ const settings: FormSetting[] = [
 ];
 
 function AddDialog({ queue, onClose }: { queue: QueueDocument; onClose: () => void }) {
-  const { values, changed, fields } = useSettingsForm(settings.filter(({ key }) => queue.key_token > 0 || key !== "key"));
+  const shown = settings.filter(({ key }) => queue.key_token > 0 || key !== "key");
+  const { values, typed, changed, fields } = useSettingsForm(shown);
   async function add() {
     const url = endpoint(["queues", queue.name, "jobs"]);
     const given = Object.fromEntries(changed.map(({ key }) => [key, values[key]]));
-    const { id, duplicate } = await change<JobReceipt>("POST", url, { data: "", ...given });
+    const { id, duplicate } = await change<JobReceipt>("POST", url, { ...given, data: typed.data });
     if (duplicate) throw new Error(`No job was added, because the queue remembers the ID ${id}. Use a new ID.`);
     return `Added the job ${id}.`;
   }

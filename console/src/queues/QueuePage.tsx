@@ -1,6 +1,7 @@
 import { change, endpoint, get, hasStatus } from "../api/client";
 import { QueueDocument, TopicReport } from "../api/generated";
 import { usePoll } from "../api/poll";
+import { QueueCharts } from "../charts/QueueCharts";
 import { formatBytes, formatCount } from "../components/format";
 import { ConfirmDialog, DialogButton } from "../components/FormDialog";
 import { Fact, Facts, PageHeader } from "../components/Layout";
@@ -9,12 +10,15 @@ import { href, navigate } from "../shell/route";
 import { useSession } from "../shell/session";
 import { formatAge, listedStates } from "./jobs";
 import { JobTable } from "./JobTable";
+import { QueueBadge, QueueNotice } from "./marks";
 import { QueueActions } from "./QueueActions";
 import { QueueKeys } from "./QueueKeys";
+import { QueueSettings } from "./QueueSettings";
 import { Schedules } from "./Schedules";
+import { Workers } from "./Workers";
 import "./queues.css";
 
-/** `tab` is a state of jobs, `keys` or `schedules`. */
+/** `tab` is a state of jobs, `keys`, `schedules` or `settings`. Without it, the page has the charts and the workers. */
 export function QueuePage({ name, tab }: { name: string; tab?: string }) {
   const { canChange } = useSession();
   const url = endpoint(["queues", name]);
@@ -31,17 +35,16 @@ export function QueuePage({ name, tab }: { name: string; tab?: string }) {
     navigate("queues");
     return `Deleted the queue ${name}.`;
   }
-  const title = <><a className="crumb" href={href("queues")}>Queues</a> <span className="crumb">/</span> {name}</>;
-  const description = (
+  const title = (
     <>
-      Its <a href={href("topics", name)}>topic</a> has the replicas, and
-      its <a href={href("consumers", name, "workers")}>consumer</a> has the retry policy and the limits.
+      <a className="crumb" href={href("queues")}>Queues</a> <span className="crumb">/</span> {name}
+      {" "}<QueueBadge queue={polled.data} />
     </>
   );
   return (
     <div className="page queue-page">
-      <PageHeader title={title} description={description}>
-        {polled.data && <QueueActions queue={polled.data} />}
+      <PageHeader title={title}>
+        {canChange && polled.data && <QueueActions queue={polled.data} />}
         {canChange && (
           <DialogButton label="Delete queue" className="danger">
             {(close) => (
@@ -62,7 +65,10 @@ function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
   const url = endpoint(["topics", name]);
   const topic = usePoll(url, (signal) => get<TopicReport>(url, signal), { intervalMs: 3000 }).data;
   const state = listedStates.find(({ id }) => id === tab) ?? listedStates[1];
-  const tabs = [[state.id, "Jobs"], ...(queue.key_token ? [["keys", "Keys"]] : []), ["schedules", "Schedules"]];
+  const tabs = [
+    ["overview", "Overview"], [state.id, "Jobs"], ...(queue.key_token ? [["keys", "Keys"]] : []),
+    ["schedules", "Schedules"], ["settings", "Settings"],
+  ];
   const [current] = tabs.find(([id]) => id === tab) ?? tabs[0];
   const link = (id: string) =>
     ({ href: href("queues", name, id), "aria-current": id === current ? "page" as const : undefined });
@@ -72,16 +78,19 @@ function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
   });
   return (
     <div className="page">
+      <QueueNotice queue={queue} />
       <Facts layout="figures" facts={[
         ...counts,
         ["Oldest job", formatAge(queue.oldest)],
-        ["Size", formatBytes(topic?.bytes)],
+        ["Workers", formatCount(queue.workers)],
         ["On disk", formatBytes(topic?.disk?.total_bytes)],
       ]} />
       <nav className="nav-tabs underlined" aria-label="Queue">
         {tabs.map(([id, title]) => <a key={title} {...link(id)}>{title}</a>)}
       </nav>
-      {current === "keys" ? <QueueKeys queue={name} />
+      {current === "overview" ? <><QueueCharts queue={name} /><Workers queue={name} /></>
+        : current === "settings" ? <QueueSettings queue={name} />
+        : current === "keys" ? <QueueKeys queue={name} />
         : current === "schedules" ? <Schedules queue={name} />
         : <JobTable queue={queue} state={state} />}
     </div>

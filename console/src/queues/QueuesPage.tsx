@@ -5,10 +5,11 @@ import { Column, ListTable } from "../components/DataTable";
 import { formatBytes, formatCount } from "../components/format";
 import { DialogButton } from "../components/FormDialog";
 import { PageHeader, Panel } from "../components/Layout";
-import { Badge, Empty, Loaded, withCode } from "../components/Status";
+import { Empty, Loaded, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { formatAge, listedStates } from "./jobs";
+import { QueueBadge } from "./marks";
 import { QueueDialog } from "./QueueDialog";
 
 const limit = 100;
@@ -18,10 +19,10 @@ const columns: Column<QueueEntry>[] = [
   {
     title: "Queue",
     sortKey: rowKey,
-    cell: ({ name, error, paused }) => (
+    cell: ({ name, error, state }) => (
       <>
         <a className="clipped strong" href={href("queues", name)} title={name}>{name}</a>
-        {paused && <Badge tone="warn" label="Paused" />}
+        <QueueBadge queue={state} />
         {error && <small className="explanation">{withCode(error)}</small>}
       </>
     ),
@@ -36,6 +37,10 @@ const columns: Column<QueueEntry>[] = [
       return state?.jobs[id] ? <a href={href("queues", name, id)}>{count}</a> : count;
     },
   })),
+  {
+    title: "Workers", sortKey: ({ state }) => state?.workers, isNumeric: true, isSecondary: true,
+    cell: ({ state }) => formatCount(state?.workers),
+  },
   {
     title: "Oldest job", sortKey: ({ state }) => state?.oldest && -Date.parse(state.oldest), isNumeric: true,
     isSecondary: true, cell: ({ state }) => formatAge(state?.oldest),

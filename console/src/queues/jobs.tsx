@@ -1,11 +1,53 @@
-import { capitalize, formatExactTime, missing } from "../components/format";
+import { endpoint } from "../api/client";
+import { JobDocument, JobDocumentState } from "../api/generated";
+import { capitalize, formatCount, formatExactTime, missing } from "../components/format";
+import { Badge, Tone } from "../components/Status";
 import { formatSpan } from "../consumers/Backlog";
+import { visible } from "../messages/payload";
+import { href } from "../shell/route";
 
 /** The states that have a count and a list, in the order of a job's life. */
 export const listedStates = (["delayed", "waiting", "running", "retrying", "dead"] as const)
   .map((id) => ({ id, title: capitalize(id) }));
 
 export type ListedState = (typeof listedStates)[number];
+
+/** An ID can be reused. With `created`, this names one job, and otherwise the newest with that ID. */
+export type JobName = Pick<JobDocument, "id" | "key" | "created">;
+
+export const isStored = (state: JobDocumentState) => !["done", "canceled", "unknown"].includes(state);
+export const isRunning = (state: JobDocumentState) => state === "running" || state === "canceling";
+export const canRetry = (state: JobDocumentState) => ["delayed", "retrying", "dead"].includes(state);
+
+type Action = "message" | "retry" | "cancel" | "reschedule" | "erase";
+
+export function jobUrl(queue: string, { id, key, created }: JobName, action?: Action): string {
+  // A browser resolves these segments, even if they are escaped, and would then ask another route.
+  if (id === "." || id === "..") throw new Error(`A browser cannot ask for the ID “${id}”. Use \`wiber job\`.`);
+  return endpoint(action ? ["queues", queue, "jobs", id, action] : ["queues", queue, "jobs", id], { key, created });
+}
+
+export function jobHref(queue: string, { id, key, created }: JobName): string {
+  const query = new URLSearchParams({ ...(key && { key }), ...(created && { created }) }).toString();
+  return href("queues", queue, "jobs", id) + (query && `?${query}`);
+}
+
+export function JobLink({ queue, job }: { queue: string; job: JobName }) {
+  return <a className="clipped mono strong" href={jobHref(queue, job)} title={job.id}>{visible(job.id)}</a>;
+}
+
+const tones: Partial<Record<JobDocumentState, Tone>> = {
+  running: "accent", retrying: "warn", canceling: "warn", dead: "bad", done: "ok",
+};
+
+export function StateBadge({ state }: { state: JobDocumentState }) {
+  return <Badge tone={tones[state] ?? "neutral"} label={capitalize(state)} />;
+}
+
+export function formatAttempts({ attempts, releases }: JobDocument, limit?: string): string {
+  const count = formatCount(attempts) + (limit && attempts !== undefined ? ` of ${limit}` : "");
+  return count + (releases ? ` (+${formatCount(releases)} released)` : "");
+}
 
 export const delayHint = "A duration such as 90s or 7d, or a time such as 2030-11-23T08:00:00Z.";
 

@@ -19,6 +19,7 @@ import { Guides } from "../guides";
 import { Attention } from "../overview/Attention";
 import { describeHealth } from "../overview/health";
 import { OverviewPage } from "../overview/OverviewPage";
+import { JobPage } from "../queues/JobPage";
 import { QueuePage } from "../queues/QueuePage";
 import { QueuesPage } from "../queues/QueuesPage";
 import { SubjectsPage } from "../subjects/SubjectsPage";
@@ -29,7 +30,7 @@ import { AccountMenu, useSuitableAccount } from "./AccountMenu";
 import { Frame } from "./Frame";
 import { LoginPage, UserMenu } from "./Login";
 import { MonitoringOnly } from "./MonitoringOnly";
-import { href, useRoute } from "./route";
+import { href, useRoute, useRouteQuery } from "./route";
 import { SessionContext, useSessionPolling } from "./session";
 
 const guides = { id: "guides", title: "Guides" };
@@ -124,6 +125,7 @@ function Console({ info, route }: { info: ConsoleInfo; route: string[] }) {
 }
 
 function Page({ path: [section, ...rest] }: { path: string[] }) {
+  const { key, created } = useRouteQuery();
   switch (section) {
     case "overview":
       return <OverviewPage />;
@@ -136,6 +138,7 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
       if (rest.length > 2) return <UnackedMessagePage topic={rest[0]} name={rest[1]} sequence={Number(rest[2])} />;
       return <ConsumerPage key={rest.join("/")} topic={rest[0]} name={rest[1]} />;
     case "queues":
+      if (rest.length > 2) return <JobPage key={location.hash} queue={rest[0]} name={{ id: rest[2], key, created }} />;
       return rest.length ? <QueuePage key={rest[0]} name={rest[0]} tab={rest[1]} /> : <QueuesPage />;
     case "buckets":
       if (rest.length === 0) return <BucketsPage />;

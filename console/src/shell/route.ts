@@ -19,6 +19,12 @@ export function useRoute(): string[] {
   return useMemo(() => hash.slice(1).split("?")[0].split("/").filter(Boolean).map(decode), [hash]);
 }
 
+/** The parameters after the `?` in the address after `#`. */
+export function useRouteQuery(): Record<string, string | undefined> {
+  const hash = useSyncExternalStore(subscribe, () => location.hash);
+  return useMemo(() => Object.fromEntries(new URLSearchParams(hash.split("?")[1])), [hash]);
+}
+
 export function href(...segments: string[]): string {
   return "#/" + segments.map(encodeURIComponent).join("/");
 }

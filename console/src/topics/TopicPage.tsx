@@ -15,6 +15,7 @@ import { mirrorOf } from "../origins/Mirror";
 import { OriginSummary, Sources } from "../origins/Sources";
 import { SearchTab } from "../search/SearchTab";
 import { MonitoringOnly } from "../shell/MonitoringOnly";
+import { QueueNotice, useQueue } from "../queues/marks";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { Archive, ArchiveNotice } from "./Archive";
@@ -44,6 +45,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   const isMirror = !!mirrorOf(polled.data);
   const onlyCopies = !!polled.data?.origins && polled.data.subjects.length === 0;
   const isQueue = polled.data?.kind === "queue" && !polled.data.inert;
+  const queue = useQueue(isQueue ? name : null);
   const tabs = allTabs.filter(({ id }) => id !== "archive" || polled.data?.tiering)
     .filter(({ id }) => !(isMirror || isQueue) || (id !== "delayed" && id !== "sources"));
   const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];
@@ -61,6 +63,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
       <Loaded polled={polled} noun="the topic">
         {(topic) => (
           <div className="page">
+            <QueueNotice queue={queue} />
             <Figures topic={topic} />
             <OriginSummary topic={topic} />
             <SingleReplicaNotice topic={topic.name} count={topic.replicas.length} />

@@ -8,6 +8,7 @@ import { TextInput, useDebounced } from "../components/Inputs";
 import { Kinds, useKindFilter } from "../components/KindFilter";
 import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
+import { PolledQueueBadge } from "../queues/marks";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { SingleReplicaBadge } from "./ReplicaCount";
@@ -88,9 +89,10 @@ const inertLabels: Record<string, string> = {
 export const nameColumn: Column<TopicReport> = {
   title: "Topic",
   sortKey: ({ name }) => name,
-  cell: ({ name, tiering, internal, part_of, standby_of, inert, inert_reason }) => (
+  cell: ({ name, kind, tiering, internal, part_of, standby_of, inert, inert_reason }) => (
     <>
       <a className="clipped strong" href={href("topics", name)} title={name}>{name}</a>
+      {kind === "queue" && !inert && <PolledQueueBadge name={name} />}
       {internal && <small>{part_of ? `Internal: a part of ${part_of}` : "Internal"}</small>}
       {standby_of && <small>Standby of {standby_of}</small>}
       {inert && inert !== "standby" && <small title={inert_reason}>{inertLabels[inert]}</small>}

@@ -70,8 +70,13 @@ extension Queue {
         /// Returns the job's subject, headers and payload; `nil` if it has ended or is unknown.
         ///
         /// - Throws: The errors of ``status()``.
-        public func message() async throws -> TopicMessage? {
-            try await queue.topic.message(["id": JSON(id)], from: queue.endpoint("GET", key: key))
+        public func message() async throws -> TopicMessage? { try await message(created: nil) }
+
+        /// Does the same for the job that was published at an RFC 3339 time, if the ID has several.
+        package func message(created: String?) async throws -> TopicMessage? {
+            var query: JSON = ["id": JSON(id)]
+            if let created { query["created"] = JSON(created) }
+            return try await queue.topic.message(query, from: queue.endpoint("GET", key: key))
         }
 
         private func send(

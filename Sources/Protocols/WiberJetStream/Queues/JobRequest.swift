@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// The payload of all `JOB.*` requests but `JOB.LIST`, whose subject has the key.
 ///
 /// A cancel or a retry that has no ID changes many jobs, and needs ``state`` or ``isForAll``. Its
@@ -8,6 +10,8 @@ public struct JobRequest: Equatable, Sendable {
 
     /// The job's ID.
     public var id = ""
+    /// The ``JobStatus/created`` of the only job that is meant, because an ID can have several.
+    public var created: Timestamp?
     /// For `JOB.RESCHEDULE`, a duration or an RFC 3339 time, as in the header `Wiber-Delay`.
     public var delay = ""
     /// For `JOB.INFO`, the longest wait for a state that ``JobState/isFinal``, in nanoseconds.
@@ -26,6 +30,7 @@ public struct JobRequest: Equatable, Sendable {
         JobRequest(),
         [
             Field("id", \.id, .text),
+            Field("created", \.created, .optional(.time)),
             Field("delay", \.delay, .text),
             Field("wait", \.wait, .duration),
             Field("state", \.state, .optional(JobState.kind)),

@@ -120,7 +120,7 @@ package struct AccountState {
         do {
             while true {
                 let reply = try await client.call(
-                    API.queues.schedules,
+                    API.schedules.list,
                     queue.text,
                     query: ["after": position],
                     retrying: .whileBusy

@@ -47,8 +47,8 @@ extension ManagementClient {
         case .deleteConsumer: try await call(API.consumers.delete, topic, consumer)
         case .setSchedule:
             let settings = try ScheduleConfig(json: body.bytes)
-            try await call(API.queues.setSchedule, topic, step.schedule ?? "", body: settings)
-        case .deleteSchedule: try await call(API.queues.deleteSchedule, topic, step.schedule ?? "")
+            try await call(API.schedules.set, topic, step.schedule ?? "", body: settings)
+        case .deleteSchedule: try await call(API.schedules.delete, topic, step.schedule ?? "")
         }
     }
 }

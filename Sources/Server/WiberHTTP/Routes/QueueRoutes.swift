@@ -87,17 +87,17 @@ struct QueueRoutes: Sendable {
                     "Invalid `wait`: use a duration such as 30s, up to 2m."
                 )
             }
-            let key = call.query("key")
-            return try await status(.job(.jobInfo, call["id"], key: key, in: call.name, wait: wait))
+            return try await status(Self.job(.jobInfo, call, wait: wait))
         }
         router.respond(to: API.queues.message) { call in
-            let (id, key) = (call["id"], call.query("key"))
+            let (id, key, created) = (call["id"], call.query("key"), try Self.created(call))
             return try await clients.answer { client in
                 guard
                     let message = try await QueueCall.message(
                         ofJob: id,
                         key: key,
                         in: call.name,
+                        created: created,
                         with: client
                     )
                 else {
@@ -114,9 +114,7 @@ struct QueueRoutes: Sendable {
             let delay = try Delay(checking: await call.body().delay)
             let key = call.query("key")
             Caller.current.created.withLock { $0 = key }
-            return try await send(
-                .job(.jobReschedule, call["id"], key: key, in: call.name, delay: delay)
-            )
+            return try await send(Self.job(.jobReschedule, call, delay: delay))
         }
         let changes = [
             (API.queues.cancel, Endpoint.jobCancel), (API.queues.retry, .jobRetry),
@@ -127,7 +125,7 @@ struct QueueRoutes: Sendable {
                 _ = try await call.body()
                 let key = call.query("key")
                 Caller.current.created.withLock { $0 = key }
-                return try await status(.job(endpoint, call["id"], key: key, in: call.name))
+                return try await status(Self.job(endpoint, call))
             }
         }
     }
@@ -190,10 +188,10 @@ struct QueueRoutes: Sendable {
     }
 
     private func addSchedules(to router: APIRouter) {
-        router.on(API.queues.schedules) { call in
+        router.on(API.schedules.list) { call in
             try await send(.schedules(after: call.query("after") ?? "", in: call.name))
         }
-        router.on(API.queues.setSchedule) { call in
+        router.on(API.schedules.set) { call in
             let body = try await call.body()
             var settings = ScheduleRequest()
             settings.cron = body.cron
@@ -207,8 +205,8 @@ struct QueueRoutes: Sendable {
             )
         }
         let changes = [
-            (API.queues.pauseSchedule, Endpoint.schedulePause),
-            (API.queues.resumeSchedule, .scheduleResume),
+            (API.schedules.pause, Endpoint.schedulePause),
+            (API.schedules.resume, .scheduleResume),
         ]
         for (route, endpoint) in changes {
             router.on(route) { call in
@@ -216,7 +214,7 @@ struct QueueRoutes: Sendable {
                 return try await send(.schedule(endpoint, call["schedule"], in: call.name))
             }
         }
-        router.on(API.queues.deleteSchedule) { call in
+        router.on(API.schedules.delete) { call in
             try await send(.schedule(.scheduleDelete, call["schedule"], in: call.name))
         }
     }
@@ -280,6 +278,31 @@ struct QueueRoutes: Sendable {
 
     private func bytes<Wire>(of call: QueueCall<Wire>) async throws -> [UInt8] {
         try await api.call(call.subject, call.payload, failure: call.failure).bytes
+    }
+
+    private static func job<Body>(
+        _ endpoint: Endpoint,
+        _ call: APICall<Body>,
+        delay: Delay? = nil,
+        wait: UInt64 = 0
+    ) throws -> QueueCall<JobStatus> {
+        try .job(
+            endpoint,
+            call["id"],
+            key: call.query("key"),
+            in: call.name,
+            created: created(call),
+            delay: delay,
+            wait: wait
+        )
+    }
+
+    private static func created<Body>(_ call: APICall<Body>) throws(APIFailure) -> Timestamp? {
+        guard let text = call.query("created") else { return nil }
+        guard let time = Timestamp(rfc3339: text) else {
+            throw APIFailure(.badArguments, "Invalid `created`: copy it from the job's status.")
+        }
+        return time
     }
 
     private static func plan(_ body: JSONObject) throws(APIFailure) -> QueuePlan {

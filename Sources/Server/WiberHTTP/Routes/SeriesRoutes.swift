@@ -2,6 +2,7 @@ import Foundation
 import Hummingbird
 import WiberBase
 import WiberJSON
+import WiberJetStream
 import WiberManagementAPI
 import WiberNIO
 import WiberNode
@@ -9,7 +10,7 @@ import WiberOperations
 import WiberSeries
 import WiberShardContext
 
-/// The routes with the recent history of the cluster, a topic or a consumer, for charts.
+/// The routes with the recent history of the cluster, a topic, a consumer or a queue.
 struct SeriesRoutes: Sendable {
     let host: ShardHost
     /// The ID of this node.
@@ -43,6 +44,12 @@ struct SeriesRoutes: Sendable {
             let id = try await group(ofTopic: topic)
             let key = SeriesKey(topic: id, consumer: ByteString(name), created: created)
             return try await report(key, call)
+        }
+        router.respond(to: API.queues.series) { call in
+            // This request checks the user's permissions, and that the topic is a queue.
+            let info = try QueueCall.info(of: call.name)
+            _ = try await api.call(info.subject, info.payload, failure: info.failure)
+            return try await report(SeriesKey(queue: group(ofTopic: call.name)), call)
         }
         router.respond(to: API.monitoring.seriesPart) { call in
             guard let key = call.query("key").flatMap({ SeriesKey($0) }),

@@ -1,6 +1,11 @@
-/// The routes for job queues, and for their jobs, keys and schedules.
+/// The routes for job queues, and for their jobs and keys.
 package struct QueueAPI: Sendable {
     private static let key = RouteParameter("key", .text, "The job's key, if the queue has keys.")
+    private static let created = RouteParameter(
+        "created",
+        .text,
+        "The job's `created`, which leaves out all other jobs with its ID."
+    )
 
     package let list = Route<NoBody, QueueList>(
         .get,
@@ -20,6 +25,25 @@ package struct QueueAPI: Sendable {
         "/api/queues",
         "Creates a job queue, or completes a partly created one.",
         access: .manage
+    )
+    package let settings = Route<NoBody, QueueSettingList>(
+        .get,
+        "/api/queues/{name}/settings",
+        "Returns a queue's settings.",
+        access: .readAccount
+    )
+    package let edit = Route<QueueEdit, Done>(
+        .patch,
+        "/api/queues/{name}",
+        "Changes some settings of a queue, and keeps all others.",
+        access: .manage
+    )
+    package let series = Route<NoBody, SeriesHistory>(
+        .get,
+        "/api/queues/{name}/series",
+        "Returns the recent rates and waiting times of a queue's jobs.",
+        access: .readAccount,
+        query: RouteParameter.series
     )
     package let delete = Route<NoBody, Done>(
         .delete,
@@ -88,7 +112,7 @@ package struct QueueAPI: Sendable {
         "Returns a job's state, with its progress or its result.",
         access: .readAccount,
         query: [
-            QueueAPI.key,
+            QueueAPI.key, QueueAPI.created,
             RouteParameter("wait", .text, "The longest wait for the job's end, up to 2m."),
         ]
     )
@@ -97,28 +121,28 @@ package struct QueueAPI: Sendable {
         "/api/queues/{name}/jobs/{id}/message",
         "Returns a job's subject, headers and payload.",
         access: .readAccount,
-        query: [QueueAPI.key]
+        query: [QueueAPI.key, QueueAPI.created]
     )
     package let cancel = Route<EmptyRequest, JobDocument>(
         .post,
         "/api/queues/{name}/jobs/{id}/cancel",
         "Cancels a job.",
         access: .write,
-        query: [QueueAPI.key]
+        query: [QueueAPI.key, QueueAPI.created]
     )
     package let retry = Route<EmptyRequest, JobDocument>(
         .post,
         "/api/queues/{name}/jobs/{id}/retry",
         "Makes a job due now, or sends a dead one back.",
         access: .write,
-        query: [QueueAPI.key]
+        query: [QueueAPI.key, QueueAPI.created]
     )
     package let reschedule = Route<DelayChange, JobDocument>(
         .post,
         "/api/queues/{name}/jobs/{id}/reschedule",
         "Gives a job another due time.",
         access: .write,
-        query: [QueueAPI.key]
+        query: [QueueAPI.key, QueueAPI.created]
     )
     package let erase = Route<EmptyRequest, JobDocument>(
         .post,
@@ -162,37 +186,6 @@ package struct QueueAPI: Sendable {
         .post,
         "/api/queues/{name}/keys/{key}/limit",
         "Gives a key limits or a weight of its own.",
-        access: .manage
-    )
-    package let schedules = Route<NoBody, ScheduleListDocument>(
-        .get,
-        "/api/queues/{name}/schedules",
-        "Lists a queue's schedules.",
-        access: .readAccount,
-        query: [RouteParameter("after", .text, "The `next` of the last page.")]
-    )
-    package let setSchedule = Route<ScheduleConfig, ScheduleDocument>(
-        .post,
-        "/api/queues/{name}/schedules/{schedule}",
-        "Creates or replaces a schedule.",
-        access: .manage
-    )
-    package let pauseSchedule = Route<EmptyRequest, ScheduleDocument>(
-        .post,
-        "/api/queues/{name}/schedules/{schedule}/pause",
-        "Pauses a schedule.",
-        access: .manage
-    )
-    package let resumeSchedule = Route<EmptyRequest, ScheduleDocument>(
-        .post,
-        "/api/queues/{name}/schedules/{schedule}/resume",
-        "Resumes a paused schedule.",
-        access: .manage
-    )
-    package let deleteSchedule = Route<NoBody, ScheduleDocument>(
-        .delete,
-        "/api/queues/{name}/schedules/{schedule}",
-        "Deletes a schedule.",
         access: .manage
     )
 }

@@ -5,9 +5,12 @@ import WiberJetStream
 package struct QueueCreation: RequestDocument, CustomSchema {
     package static let example = #"{"name":"mail","key":"subject:2"}"#
 
-    package static var schema: Schema {
+    static var settings: [Schema.Field] {
         let value = Schema.named("QueueValue", .either([.text, .unsigned, .flag, .list(.text)]))
-        let settings = QueueSetting.all.map { Schema.Field($0.name, value) }
+        return QueueSetting.all.map { Schema.Field($0.name, value) }
+    }
+
+    package static var schema: Schema {
         let name = Schema.Field("name", .text, isRequired: true)
         return .named("QueueCreation", .object([name] + settings))
     }

@@ -8,6 +8,7 @@ package enum API {
     package static let buckets = BucketAPI()
     package static let consumers = ConsumerAPI()
     package static let queues = QueueAPI()
+    package static let schedules = ScheduleAPI()
     package static let plans = PlanAPI()
     package static let cluster = ClusterAPI()
     package static let monitoring = MonitoringAPI()
@@ -24,6 +25,7 @@ package enum API {
         ("Bucket", rows(of: buckets)),
         ("Consumer", rows(of: consumers)),
         ("Queue", rows(of: queues)),
+        ("Schedule", rows(of: schedules)),
         ("Plan", rows(of: plans)),
         ("Cluster", rows(of: cluster)),
         ("Monitoring", rows(of: monitoring)),

@@ -130,11 +130,13 @@ extension QueueCall<JobStatus> {
         _ id: String,
         key: String?,
         in queue: String,
+        created: Timestamp? = nil,
         delay: Delay? = nil,
         wait: UInt64 = 0
     ) throws -> Self {
         var request = JobRequest()
         request.id = id
+        request.created = created
         request.delay = delay?.text ?? ""
         request.wait = wait
         return try Self(
@@ -151,10 +153,12 @@ extension QueueCall<JobStatus> {
         ofJob id: String,
         key: String?,
         in queue: String,
+        created: Timestamp? = nil,
         with client: WiberClient
     ) async throws -> StoredMessage? {
         try await job(.jobGet, id, key: key, in: queue).perform(with: client) {
-            try await $0.queue(queue).job(id, key: key).message().map(StoredMessage.init)
+            try await $0.queue(queue).job(id, key: key).message(created: created?.apiText)
+                .map(StoredMessage.init)
         }
     }
 }

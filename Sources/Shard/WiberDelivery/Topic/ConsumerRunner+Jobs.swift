@@ -22,6 +22,9 @@ extension ConsumerRunner {
     /// The sequence of the oldest job that is waiting, running or retrying, or else the topic's end.
     package var oldestJob: Sequence { host.firstKept(from: .zero) }
 
+    /// The starts and the failed attempts that this leader has seen; `nil` unless this is a queue.
+    package var jobCounts: (JobStarts, failures: UInt64)? { JobStarts.counts(of: dispatcher) }
+
     /// Returns the progress that the present worker of a job has last reported to this leader.
     package func report(on sequence: Sequence) -> [UInt8]? {
         let job = progress.job(sequence)

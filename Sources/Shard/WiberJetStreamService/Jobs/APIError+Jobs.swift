@@ -26,6 +26,9 @@ extension APIError {
         tooManyRequests.code,
         "Too many requests wait for jobs of this key or account. Ask without a wait, or later."
     )
+    static let unusedCreationTime = badJobRequest(
+        "An erasure covers all jobs with an ID. Remove the field created."
+    )
     static let unusedDelay = badJobRequest("Only JOB.RESCHEDULE takes a delay. Remove it.")
     static let invalidJobSelection = badJobRequest(
         "Only a cancel or a retry can name many jobs. Give it either state or all."

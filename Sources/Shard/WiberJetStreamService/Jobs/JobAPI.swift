@@ -92,11 +92,12 @@ final class JobAPI {
             throw .invalidJobID
         }
         guard wanted.delay.isEmpty || request.endpoint == .jobReschedule else { throw .unusedDelay }
+        if wanted.created != nil, request.endpoint == .jobErase { throw .unusedCreationTime }
         guard wanted.wait == 0 || request.endpoint == .jobInfo, wanted.wait <= JobRequest.waitMax
         else { throw .invalidJobWait }
         if wanted.wait > 0 { task.allowWait(of: Instant.Span(nanoseconds: wanted.wait)) }
         let respond = reply(JobStatus.table, request, task)
-        let job = SingleJobRequest(id: wanted.id, task) { [responder] result in
+        let job = SingleJobRequest(wanted, task) { [responder] result in
             switch result {
             case .success(let status): respond(status)
             case .failure(let error): task.confirm { responder.fail(request, error) }

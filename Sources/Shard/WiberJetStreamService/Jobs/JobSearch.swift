@@ -22,6 +22,7 @@ final class JobSearch {
     private let task: QueueTask
     private let topic: StoredJobs
     private let identity: JobIdentity
+    private let created: Timestamp?
     private let limit: Int
     private let followed: StoredJob?
     private let completion: (Result) -> Void
@@ -30,9 +31,11 @@ final class JobSearch {
 
     /// Prepares a search for the newest `limit` jobs with an ID.
     ///
-    /// With `followed`, it reports only that job, even if a later one has taken its ID.
+    /// With `followed`, it reports only that job, even if a later one has taken its ID. The same
+    /// holds for the job that was published at `created`, to which no limit applies.
     init(
         id: String,
+        created: Timestamp? = nil,
         limit: Int,
         following followed: StoredJob? = nil,
         _ task: QueueTask,
@@ -40,7 +43,8 @@ final class JobSearch {
     ) {
         self.followed = followed
         self.task = task
-        self.limit = limit
+        self.created = created
+        self.limit = created == nil ? limit : .max
         self.completion = completion
         topic = StoredJobs(task: task)
         identity = JobIdentity(key: task.key.utf8, id: id.utf8)
@@ -61,8 +65,13 @@ final class JobSearch {
         guard let sequence = unread.first else { return finish() }
         topic.read(sequence) { [self] job in
             guard let job else { return restart(after: sequence) }
-            jobs.append(job)
-            read(unread.dropFirst())
+            guard let created else {
+                jobs.append(job)
+                return read(unread.dropFirst())
+            }
+            guard job.status.created == created else { return read(unread.dropFirst()) }
+            jobs = [job]
+            finish()
         }
     }
 
@@ -72,9 +81,9 @@ final class JobSearch {
             guard let status = topic.status(of: job) else { return restart(after: job.sequence) }
             matches.append((job, status))
         }
-        if let followed {
-            matches.removeAll { $0.job.origin != followed.origin }
-            guard let match = matches.last else { return findEnd(of: followed) }
+        if let followed { matches.removeAll { $0.job.origin != followed.origin } }
+        if let start = followed?.status.stored ?? created {
+            guard let match = matches.last else { return findEnd(after: start) }
             return completion(Result(matches: matches, status: match.status))
         }
         // A move gives an older job a higher sequence.
@@ -93,11 +102,11 @@ final class JobSearch {
         completion(Result(matches: matches, status: newest))
     }
 
-    private func findEnd(of job: StoredJob) {
+    private func findEnd(after start: Timestamp) {
         task.broker.jobs.store.find(identity, task.slot, for: .end) { [self] found in
             task.then { [self] in
                 guard let found else { return task.abandon() }
-                let stored = JobStore.Trace(time: job.status.stored ?? .zero)
+                let stored = JobStore.Trace(time: start)
                 report(
                     found.trace.flatMap { $0.time > stored.time ? $0 : nil } ?? stored,
                     besides: []
@@ -110,7 +119,7 @@ final class JobSearch {
     private func report(_ trace: JobStore.Trace?, besides matches: [Match]) {
         let status = JobStatus(of: identity, after: trace)
         guard status.isResultDropped, let sequence = trace?.sequence, topic.isLive(sequence) else {
-            return complete(ended: status, besides: matches)
+            return complete(with: status, besides: matches)
         }
         topic.read(sequence, as: { JobResult($0.body) }) { [self] result in
             if let gone = matches.first(where: { !topic.isLive($0.job.sequence) }) {
@@ -119,16 +128,18 @@ final class JobSearch {
             var status = status
             if let result { status.add(result) }
             task.shard.work.charge(formatted: status.result?.count ?? 0)
-            complete(ended: status, besides: matches)
+            complete(with: status, besides: matches)
         }
     }
 
-    private func complete(ended status: JobStatus, besides matches: [Match]) {
-        guard let stored = followed?.status.stored, let created = status.created, created > stored
-        else { return completion(Result(matches: matches, status: status)) }
-        // The queue remembers one end for each ID, and a later job has replaced the followed one's.
-        let removed = JobStatus(of: identity, after: JobStore.Trace(time: stored))
-        completion(Result(matches: [], status: removed))
+    /// Completes the search with an end, unless that is known to be the end of another job.
+    ///
+    /// The queue remembers only the last end for each ID.
+    private func complete(with end: JobStatus, besides matches: [Match]) {
+        guard let start = followed?.status.stored ?? created, let published = end.created,
+            published > start || published != created ?? published
+        else { return completion(Result(matches: matches, status: end)) }
+        report(JobStore.Trace(time: start), besides: [])
     }
 
     private func restart(after sequence: Sequence) {

@@ -13,6 +13,8 @@ final class SingleJobRequest {
     private static let jobsMax = 4
 
     private let id: String
+    /// The time at which the only job that is meant was published.
+    private let created: Timestamp?
     private let task: QueueTask
     private let actions: JobActions
     /// Receives the job's status after the request, or the reason for a refusal.
@@ -20,9 +22,13 @@ final class SingleJobRequest {
     /// The jobs that this request has removed.
     private var removed: [JobSearch.Match] = []
 
-    init(id: String, _ task: QueueTask, completion: @escaping (Result<JobStatus, APIError>) -> Void)
-    {
-        self.id = id
+    init(
+        _ request: JobRequest,
+        _ task: QueueTask,
+        completion: @escaping (Result<JobStatus, APIError>) -> Void
+    ) {
+        id = request.id
+        created = request.created
         self.task = task
         self.completion = completion
         actions = JobActions(task: task)
@@ -32,8 +38,7 @@ final class SingleJobRequest {
     func describe() { describe(following: nil) }
 
     private func describe(following followed: StoredJob?) {
-        let search = JobSearch(id: id, limit: Self.jobsMax, following: followed, task) {
-            [self] found in
+        find(following: followed) { [self] found in
             var status = found.status
             guard !status.state.isFinal, let job = found.matches.last?.job else {
                 return completion(.success(status))
@@ -44,11 +49,22 @@ final class SingleJobRequest {
             if status.state.isRunning { status.progress = task.workers?.report(on: job.sequence) }
             completion(.success(status))
         }
-        search.start()
     }
 
-    private func find(limit: Int = jobsMax, then next: @escaping (JobSearch.Result) -> Void) {
-        JobSearch(id: id, limit: limit, task, completion: next).start()
+    private func find(
+        limit: Int = jobsMax,
+        following followed: StoredJob? = nil,
+        then next: @escaping (JobSearch.Result) -> Void
+    ) {
+        JobSearch(
+            id: id,
+            created: created,
+            limit: limit,
+            following: followed,
+            task,
+            completion: next
+        )
+        .start()
     }
 
     // MARK: Reading the message

@@ -44,6 +44,16 @@ public struct LeaderLoad: Sendable {
     ///
     /// It is `nil` while a consumer still searches for its pending messages.
     public let levels: (UInt64, UInt64)?
+    /// The jobs, if this is the consumer of a queue.
+    public fileprivate(set) var jobs: JobLoad?
+}
+
+/// The jobs of a queue, as its leader sees them; all times are in microseconds.
+public struct JobLoad: Sendable {
+    /// The done jobs, the failed attempts, the dead jobs, the started jobs and their total wait.
+    public let counts: [UInt64]
+    /// The waiting jobs, and the longest wait of a job that has just started.
+    public let levels: [UInt64]
 }
 
 /// Some of the topics and consumers that a node leads.
@@ -109,13 +119,14 @@ public struct LoadReader {
     ///
     /// If consumers are deleted between two slices, one of the others may be left out.
     public func leaderLoads(from start: LoadSlice.Position) -> LoadSlice {
-        var slice = LoadSlice(now: core.shard.now)
+        let now = core.shard.now
+        var slice = LoadSlice(now: now)
         slice.next = visit(from: start, stepsPerConsumer: 1) { slot, topic, consumer in
             let group = core.replicas.groups[slot]
             let term = group.raft?.currentTerm.rawValue ?? 0
             let refused = core.cluster.reports.troubles.refusedCount(slot)
             slice.loads.append(
-                consumer.map { LeaderLoad(group, $0, term: term) }
+                consumer.map { LeaderLoad(group, $0, term: term, now: now) }
                     ?? LeaderLoad(
                         group: group.id,
                         levels: core.replicas.groups.withTopic(slot) {
@@ -190,7 +201,7 @@ extension LeaderLoad {
         (self.group, consumer, epoch, self.counts, self.levels) = (group, nil, term, counts, levels)
     }
 
-    fileprivate init(_ topic: Group, _ runner: ConsumerRunner, term: UInt64) {
+    fileprivate init(_ topic: Group, _ runner: ConsumerRunner, term: UInt64, now: Instant) {
         let definition = runner.definition
         group = topic.id
         consumer = (definition.configuration.name, definition.created)
@@ -200,5 +211,11 @@ extension LeaderLoad {
         levels =
             runner.scanPosition == nil
             ? (runner.pendingCount, UInt64(runner.progress.unackedCount)) : nil
+        guard let (starts, failures) = runner.jobCounts, let waiting = levels?.0 else { return }
+        let dead = outcomes.terminated &+ outcomes.givenUp
+        jobs = JobLoad(
+            counts: [outcomes.acknowledged, failures, dead, starts.count, starts.totalWait],
+            levels: [waiting, starts.longestWait(at: now)]
+        )
     }
 }

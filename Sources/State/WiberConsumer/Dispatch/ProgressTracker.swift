@@ -30,6 +30,8 @@ struct ProgressTracker {
     /// The keys whose pause or limits have changed.
     private var changedKeys: Set<ByteString> = []
     var counter: OutcomeCounter
+    /// The attempts of jobs that this leader has seen fail.
+    var failedAttempts: UInt64 = 0
 
     init(_ progress: ConsumerProgress, isOfQueue: Bool = false) {
         self.progress = progress

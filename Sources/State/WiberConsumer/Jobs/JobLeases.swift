@@ -22,6 +22,7 @@ final class JobLeases {
     /// The number of channels at which the leader forgets them, which makes their nodes start anew.
     private static let channelsMax = 4_096
 
+    private(set) var starts = JobStarts()
     /// A random start keeps the numbers of different leaders apart.
     private var lastNumber: UInt64
     /// The number of the last job that was sent on each channel.
@@ -226,6 +227,7 @@ final class JobLeases {
             return .congested
         }
         let isFirst = open.deliveries == 0
+        if isFirst { starts.add(due: job.time, at: pass.time, now: pass.now) }
         open.countDelivery()
         var delivery = pass.delivery(
             of: job,

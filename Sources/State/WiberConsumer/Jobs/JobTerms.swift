@@ -104,6 +104,7 @@ extension ProgressTracker {
     /// Notes how the current delivery of a job has ended.
     mutating func endDelivery(at position: Int, _ end: DeliveryEnd) {
         setRecipient(nil, of: progress.open[position].sequence)
+        if end == .failure || end == .timeout || end == .termination { failedAttempts &+= 1 }
         update(at: position, .now) { job in
             job.terms.end = end
             job.terms.isRepeat = false

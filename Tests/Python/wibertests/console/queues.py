@@ -5,6 +5,7 @@ from playwright.sync_api import expect
 from wibertests.console.settings import Steps
 from wibertests.console.support import wiber
 from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow, button, figure
+from wibertests.rig.connection import Connection
 from wibertests.rig.nodes import LaunchedCluster
 from wibertests.rig.web import HTTPClient
 
@@ -15,6 +16,7 @@ authorization:
   users:
     - { user: sam, token: sam, role: operator, account: shop }
     - { user: acme, token: acme, role: operator, account: shop, permissions: { publish: "$JS.API.JOB.*.mail.acme" } }
+    - { user: rita, token: rita, role: reader, account: shop }
     - user: lister
       token: lister
       role: reader
@@ -27,6 +29,18 @@ def row(page, text):
     return page.get_by_role("row").filter(has_text=text)
 
 
+def link(scope, name):
+    return scope.get_by_role("link", name=name, exact=True)
+
+
+def take(worker, job_id, payload=b"x", **headers):
+    """Adds a job, and returns the subject for the answers of the worker that has pulled it."""
+    worker.send_request("mail.acme.send", payload, {"Wiber-Unique-Id": job_id} | headers)
+    assert b"duplicate" not in worker.next().payload
+    worker.send_request("$JS.API.CONSUMER.MSG.NEXT.mail.workers", "1")
+    return worker.next().reply
+
+
 def test_a_dead_job_is_retried_and_canceled(cluster, page, steps):
     settings = {"Name": "mail", "Key": "Second subject token", "Attempts": "1", "Ack wait": "1h"}
     steps.perform("Create queue", settings, "Create")
@@ -34,12 +48,13 @@ def test_a_dead_job_is_retried_and_canceled(cluster, page, steps):
         wiber(cluster, *line.split(), "--token", "sam")
     page.get_by_role("link", name="1 dead").click()
     expect(row(page, "invoice/7")).to_contain_text("nak")
-    button(page, "invoice/7").click()
+    link(page, "invoice/7").click()
     expect(page.get_by_label("Payload", exact=True)).to_have_text("x")
-    button(page, "Close").click()
+    expect(figure(page, "Attempts")).to_have_text("1 of 1")
     button(page, "Retry").click()
-    expect(figure(page, "Dead")).to_have_text("0")
+    expect(page.get_by_text("Waiting", exact=True)).to_be_visible()
 
+    steps.go("queues/mail/dead")
     page.get_by_label("Job ID").fill("invoice/7")
     page.get_by_label("Key", exact=True).fill("acme")
     expect(row(page, "invoice/7")).to_contain_text("Waiting")
@@ -47,21 +62,86 @@ def test_a_dead_job_is_retried_and_canceled(cluster, page, steps):
     expect(row(page, "invoice/7")).to_contain_text("Canceled")
 
 
+def test_a_job_shows_hostile_data_as_text(worker, page, steps):
+    markup = "<img src=x onerror=alert(1)>"
+    payload = bytes(range(256)) * 400
+    reply = take(worker, markup + "?#%", payload, Note=markup)
+    worker.request(reply, '+WPI {"progress":{"a":"},:\\"","sent":[1,2]}}')
+    steps.go("queues/mail")
+    expect(page.get_by_role("region", name="Waiting time")).to_be_visible()
+    link(row(page, "mailer-1"), markup + "?#%").click()
+    expect(page.get_by_label("Progress", exact=True)).to_have_text('{ "a": "},:\\"", "sent": [ 1, 2 ] }')
+    expect(figure(page, "Note")).to_have_text(markup)
+    expect(page.get_by_label("Payload", exact=True)).to_contain_text("00 01 02")
+    with page.expect_download() as download:
+        link(page, "Download").click()
+    assert download.value.path().read_bytes() == payload
+    worker.request(reply, '+ACK {"result":12345678901234567890}')
+    expect(page.get_by_label("Result", exact=True)).to_have_text("12345678901234567890")
+    expect(page.get_by_label("Payload", exact=True)).to_have_count(0)
+
+
+def test_a_change_spares_a_newer_job_with_the_same_id(worker, page, steps, browser):
+    for job_id in "twin", "single":
+        worker.request(take(worker, job_id, b"old"), "+TERM Error: first line\n  at second line")
+    newer = take(worker, "twin", b"new")
+    steps.go("queues/mail/dead")
+    link(page, "twin").click()
+    expect(page.get_by_label("Payload", exact=True)).to_have_text("old")
+    expect(page.get_by_role("region", name="Last error")).to_contain_text("first line at second line")
+    expect(page.get_by_text("Another job with this ID is running.")).to_be_visible()
+
+    reader = browser.log_in(page.url, "rita")
+    for content, path in [("Last error", "dead"), ("Dead jobs", "overview")]:
+        expect(reader.get_by_role("region", name=content)).to_contain_text("first line")
+        expect(reader.locator("main :is(button.button, [type=checkbox])")).to_have_count(0)
+        reader.goto(f"{steps.cluster.console}/#/queues/mail/{path}")
+    reader.close()
+
+    page.go_back()
+    expect(link(page, "single")).to_be_visible()
+    page.get_by_label("Select this page").check()
+    steps.perform("Retry selected", {}, "Retry selected")
+    expect(page.get_by_text("Retried 1 job. The change failed for 1 job:")).to_be_visible()
+    expect(page.get_by_role("listitem").filter(has_text="twin")).to_contain_text("an unfinished job has its ID")
+    steps.perform("Retry all", {}, "Retry all")
+    expect(page.get_by_text("Retried 0 jobs. Skipped 1 dead job")).to_be_visible()
+    page.get_by_label("Select twin").check()
+    steps.perform("Cancel selected", {}, "Cancel selected")
+    expect(page.get_by_text("Canceled 1 job.")).to_be_visible()
+    assert "applied" in worker.request(newer, "+WPI")
+    worker.request(newer, "+ACK")
+    wiber(steps.cluster, "job", "cancel", "mail", "single", "--key", "acme", "--token", "sam")
+
+
+def test_a_queue_is_edited(page, steps):
+    steps.go("queues/mail/settings")
+    steps.perform("Edit queue", {"Attempts": "7", "Keep dead jobs for": "2d"}, "Save")
+    for label, value in [("Attempts", "7"), ("Keep dead jobs for", "2d"), ("Ack wait", "1h")]:
+        expect(figure(page, label)).to_have_text(value)
+
+
 def test_jobs_are_added_rescheduled_and_erased_in_a_paused_queue(page, steps):
     button(page, "Pause queue").click()
     expect(button(page, "Resume queue")).to_be_visible()
+    for path in "queues", "topics", "consumers":
+        steps.go(path)
+        expect(row(page, "mail").get_by_text("Paused", exact=True).last).to_be_visible()
+    steps.go("queues/mail/waiting")
+    expect(page.get_by_text("The queue mail is paused.")).to_be_visible()
     expect(figure(page, "On disk")).to_contain_text("B")
     for name in "first", "second", "third":
         steps.perform("Add job", {"Key": "hooli", "Payload": "private", "ID": name}, "Add")
     page.get_by_label("Key", exact=True).fill("hooli")
     page.get_by_label("Job ID").fill("first")
     expect(row(page, "first")).to_contain_text("Waiting")
+    link(page, "first").click()
     steps.perform("Reschedule", {"Delay": "2h"}, "Reschedule")
-    expect(row(page, "first")).to_contain_text("Delayed")
-    button(page, "first").click()
+    expect(page.get_by_text("Delayed", exact=True)).to_be_visible()
     steps.perform("Erase job", {}, "Erase job")
-    expect(figure(page, "Delayed")).to_have_text("0")
+    expect(page.get_by_text("Canceled", exact=True)).to_be_visible()
 
+    link(page, "mail").click()
     page.get_by_role("link", name="2 waiting").click()
     steps.perform("Cancel all", {}, "Cancel all")
     expect(figure(page, "Waiting")).to_have_text("0")
@@ -69,11 +149,26 @@ def test_jobs_are_added_rescheduled_and_erased_in_a_paused_queue(page, steps):
     expect(button(page, "Pause queue")).to_be_visible()
 
 
+def test_a_queue_without_a_worker_is_marked(cluster, page, steps):
+    # The server would take 30 seconds to report that.
+    absent = HTTPClient(cluster.first.http, "sam").ok("GET /api/queues/mail").json
+    absent["no_worker_since"] = "2020-01-01T00:00:00Z"
+    page.route("**/api/queues/mail", lambda route: route.fulfill(json=absent))
+    for path in "topics", "consumers", "queues/mail":
+        steps.go(path)
+        expect(page.get_by_text("No worker", exact=True).last).to_be_visible()
+        expect(page.locator("main .status-badge.tone-ok")).to_have_count(0)
+    page.unroute("**/api/queues/mail")
+
+
 def test_a_tenant_reaches_only_its_own_jobs(cluster):
     client = HTTPClient(cluster.first.http, "acme")
     assert client.ok("GET /api/queues/mail/jobs/invoice%2F7?key=acme").json["state"] == "canceled"
     assert client.ok("GET /api/queues").json["queues"] == []
-    client.ok("GET /api/queues/mail/jobs", status=403)
+    for path in "jobs", "settings", "series":
+        client.ok(f"GET /api/queues/mail/{path}", status=403)
+    client.ok("PATCH /api/queues/mail", {"attempts": 1}, status=403)
+    client.ok("POST /api/queues/mail/jobs/a/cancel?key=acme&created=", {}, status=400)
     for path in ["jobs/a/cancel?key=initech", "keys/acme/resume", "purge", "pause"]:
         client.ok(f"POST /api/queues/mail/{path}", {}, status=403)
     client.ok("POST /api/queues/mail/cancel", {"state": "waiting"}, status=403)
@@ -118,7 +213,12 @@ if __name__ == "__main__":
         window = chromium.log_in(shared.console + "/#/queues", "sam")
         actions = Steps(shared, window)
         test_a_dead_job_is_retried_and_canceled(shared, window, actions)
+        with Connection(shared.first.port, name="mailer-1", auth_token="sam").ready() as mailer:
+            test_a_job_shows_hostile_data_as_text(mailer, window, actions)
+            test_a_change_spares_a_newer_job_with_the_same_id(mailer, window, actions, chromium)
+        test_a_queue_is_edited(window, actions)
         test_jobs_are_added_rescheduled_and_erased_in_a_paused_queue(window, actions)
+        test_a_queue_without_a_worker_is_marked(shared, window, actions)
         test_a_tenant_reaches_only_its_own_jobs(shared)
         test_listing_delayed_messages_needs_only_the_permission_to_get_them(shared)
         test_a_key_and_a_schedule_are_paused(window, actions)

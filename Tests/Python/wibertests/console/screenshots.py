@@ -2,6 +2,7 @@
 
 console.png shows the overview of a cluster with traffic, and guide.png the replication guide.
 consumers.png shows consumers in several states, and keys.png the keys of a bucket.
+queue.png shows the charts and the workers of a job queue, and job.png one of its dead jobs.
 """
 
 import contextlib
@@ -17,6 +18,7 @@ import time
 from playwright.sync_api import expect
 
 from wibertests.console import faults
+from wibertests.console.job_traffic import JobTraffic
 from wibertests.console.support import wiber
 from wibertests.rig.browser import Browser
 from wibertests.rig.connection import Connection
@@ -141,6 +143,21 @@ def show_keys(cluster, browser, path):
     page.screenshot(path=path)
 
 
+def show_queue(cluster, browser, directory):
+    """Runs jobs, and takes pictures of their queue and of a dead one."""
+    with JobTraffic(cluster):
+        page = browser.open(cluster.console + "/#/queues/mail", viewport={"width": 1280, "height": 1200})
+        page.wait_for_timeout(CHART_SECONDS * 1000)
+        expect(page.get_by_text("mailer-3")).to_be_visible()
+        page.screenshot(path=directory / "queue.png")
+        page.set_viewport_size({"width": 1280, "height": 880})
+        page.goto(cluster.console + "/#/queues/mail/dead")
+        page.get_by_role("region", name="Dead jobs").get_by_role("link").first.click()
+        expect(page.get_by_label("Payload", exact=True)).to_be_visible()
+        page.screenshot(path=directory / "job.png")
+    wiber(cluster, "queue", "rm", "mail", "--yes")
+
+
 def main(directory):
     directory.mkdir(parents=True, exist_ok=True)
     with LaunchedCluster(settings=TOPICS) as cluster, Browser() as browser:
@@ -159,6 +176,7 @@ def main(directory):
         page.screenshot(path=directory / "guide.png")
         show_consumers(cluster, browser, directory / "consumers.png")
         show_keys(cluster, browser, directory / "keys.png")
+        show_queue(cluster, browser, directory)
         show_faults(cluster, browser, directory / "findings.png")
 
 

@@ -59,6 +59,33 @@ struct UniqueJobTests {
         #expect(desk.state("a") == .waiting)
     }
 
+    @Test func `the time of its publish names one of the jobs with an ID`() throws {
+        let desk = JobDesk()
+        // An ID alone reaches only its newest jobs.
+        for index in 0..<6 { run("+TERM error \(index)", desk) }
+        #expect(isAdded(desk.publish("newest", Self.unique)))
+        let dead = try #require(desk.ask(JobPage.table, "JOB.LIST.mail", #"{"state":"dead"}"#)).jobs
+        func query(_ job: JobStatus?) -> String {
+            #"{"id":"a","created":"\#(job?.created?.apiText ?? "")"}"#
+        }
+        func send(_ verb: String, _ job: JobStatus?) -> JobStatus? {
+            desk.ask(JobStatus.table, "JOB.\(verb).mail.acme", query(job))
+        }
+        #expect(dead.count == 6 && dead.allSatisfy { send("INFO", $0) == $0 })
+        #expect(desk.text("JOB.GET.mail.acme", query(dead[0])).contains(#""data":"eA==""#))
+        #expect(desk.text("JOB.RETRY.mail.acme", query(dead[0])).contains("has its ID"))
+        #expect(desk.text("JOB.ERASE.mail.acme", query(dead[0])).contains("covers all jobs"))
+        for _ in 0..<2 { #expect(send("CANCEL", dead[0])?.state == .canceled) }
+        #expect(desk.counts == [.waiting: 1, .dead: 5] && desk.state("a") == .waiting)
+
+        let newest = desk.job("INFO", "a")
+        desk.work(1, #"+ACK {"result":7}"#)
+        #expect(send("INFO", newest)?.result == Array("7".utf8))
+        #expect(send("INFO", dead[0])?.state == .unknown)
+        #expect(send("RETRY", dead[1])?.state == .waiting)
+        #expect(desk.job("INFO", "a")?.created == dead[1].created)
+    }
+
     @Test func `with both headers, the message ID only recognizes a repeated request`() {
         let desk = JobDesk(["dedup_window": "10s"])
         #expect(isAdded(desk.publish("x", Self.unique, "Nats-Msg-Id: r1")))

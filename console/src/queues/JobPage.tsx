@@ -1,0 +1,170 @@
+import { useEffect, useMemo, useState } from "react";
+import { get, getText, hasStatus } from "../api/client";
+import { JobDocument, JobDocumentState, StoredMessage } from "../api/generated";
+import { usePoll } from "../api/poll";
+import { formatTime } from "../components/format";
+import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
+import { Empty, Loaded, Notice } from "../components/Status";
+import { bytesOf, prepare, preparePayload, rawFields, visible } from "../messages/payload";
+import { PayloadView } from "../messages/PayloadView";
+import { href } from "../shell/route";
+import { useSession } from "../shell/session";
+import { EraseButton, JobActions, RescheduleButton } from "./JobActions";
+import { formatAttempts, isRunning, isStored, jobHref, JobName, jobUrl, StateBadge, When } from "./jobs";
+import { QueueNotice, useQueue } from "./marks";
+import { useQueueSettings } from "./QueueSettings";
+
+interface Props {
+  queue: string;
+  job: JobDocument;
+}
+
+/** One job in any state, with all that its queue knows about it. */
+export function JobPage({ queue, name }: { queue: string; name: JobName }) {
+  const { canChange } = useSession();
+  async function load(signal: AbortSignal) {
+    const text = await getText(jobUrl(queue, name), signal);
+    return { job: JSON.parse(text) as JobDocument, raw: rawFields(text) };
+  }
+  const polled = usePoll(jobHref(queue, name), load, { intervalMs: 1000 });
+  const queueState = useQueue(queue);
+  useEffect(() => { window.scrollTo({ top: 0 }); }, []);
+  const job = polled.data?.job;
+  const separator = <span className="crumb"> / </span>;
+  const title = (
+    <>
+      <a className="crumb" href={href("queues")}>Queues</a>{separator}
+      <a className="crumb" href={href("queues", queue)}>{queue}</a>{separator}{visible(name.id)}
+    </>
+  );
+  return (
+    <div className="page queue-page">
+      <PageHeader title={title}>
+        {canChange && job && (
+          <>
+            <RescheduleButton queue={queue} job={job} />
+            <JobActions queue={queue} job={job} />
+            <EraseButton queue={queue} job={job} />
+          </>
+        )}
+      </PageHeader>
+      <QueueNotice queue={queueState} />
+      <Loaded polled={polled} noun="the job">
+        {({ job, raw }) => (
+          <div className="page">
+            {name.created && <Successor queue={queue} name={name} />}
+            <Summary queue={queue} job={job} />
+            <JsonPanel title="Progress" json={raw.get("progress")} />
+            <JsonPanel title="Result" json={raw.get("result")} />
+            {job.result_dropped && <Notice tone="warn">The job's result was erased, or has found no space.</Notice>}
+            {job.error_dropped && <Notice tone="warn">The job's last error was dropped to save memory.</Notice>}
+            {job.last_error && (
+              <Panel title="Last error">
+                <pre className="flush-section job-trace" tabIndex={0}>{visible(job.last_error)}</pre>
+              </Panel>
+            )}
+            {isStored(job.state) && <Panel title="Message"><Message queue={queue} job={job} /></Panel>}
+          </div>
+        )}
+      </Loaded>
+    </div>
+  );
+}
+
+/** Points to the unfinished job that has taken this job's ID, if there is one. */
+function Successor({ queue, name: { id, key, created } }: { queue: string; name: JobName }) {
+  const load = async (signal: AbortSignal) => get<JobDocument>(jobUrl(queue, { id, key }), signal);
+  const other = usePoll(jobHref(queue, { id, key }), load, { intervalMs: 5000 }).data;
+  if (!other || other.created === created || !isStored(other.state) || other.state === "dead") return null;
+  return <Notice tone="accent"><a href={jobHref(queue, other)}>Another job with this ID</a> is {other.state}.</Notice>;
+}
+
+const explanations: Record<JobDocumentState, string> = {
+  delayed: "The job is not due yet.",
+  waiting: "The job is due, and waits for a worker.",
+  running: "A worker has the job.",
+  retrying: "An attempt has ended without success, and the job waits for the next one.",
+  canceling: "The job was canceled while it ran, and its worker has not answered.",
+  dead: "The job gets no further attempt, unless it is retried.",
+  done: "A worker has finished the job. Its payload is deleted.",
+  canceled: "The job was canceled. Its payload is deleted.",
+  unknown: "The queue never had this job, or no longer remembers it.",
+};
+
+function Summary({ queue, job }: Props) {
+  const { state, key, subject, created, stored, next, finished } = job;
+  const limit = useQueueSettings(queue).data?.settings.find(({ name }) => name === "attempts")?.value;
+  const code = (text?: string) => text && <span className="mono">{visible(text)}</span>;
+  const time = (value?: string) => value && <>{formatTime(value)} <small><When time={value} /></small></>;
+  const known = (facts: Fact[]) => facts.filter(([, value]) => value);
+  return (
+    <Panel>
+      <p className="flush-section consumer-state">
+        <StateBadge state={state} />
+        {job.removed ? "The job was removed, and the queue does not know its outcome." : explanations[state]}
+      </p>
+      <div className="flush-section settings-columns job-facts">
+        <Facts layout="rows" facts={known([
+          ["ID", code(job.id)],
+          ["Key", code(key)],
+          ["Subject", code(subject)],
+          ["Attempts", job.attempts !== undefined && formatAttempts(job, limit === "none" ? undefined : limit)],
+        ])} />
+        <Facts layout="rows" facts={known([
+          ["Created", time(created)],
+          [storedLabels[state] ?? "Due since", stored !== created && time(stored)],
+          [isRunning(state) ? "Lease ends" : state === "retrying" ? "Next attempt" : "Due", time(next)],
+          ["Finished", time(finished)],
+        ])} />
+      </div>
+    </Panel>
+  );
+}
+
+const storedLabels: Partial<Record<JobDocumentState, string>> = { dead: "Died", delayed: "Rescheduled" };
+
+function JsonPanel({ title, json }: { title: string; json?: string }) {
+  const payload = useMemo(() => preparePayload({ data: json }), [json]);
+  if (json === undefined) return null;
+  return <Panel><div className="flush-section"><PayloadView title={title} payload={payload} /></div></Panel>;
+}
+
+function Message({ queue, job }: Props) {
+  async function load(signal: AbortSignal) {
+    const message = await get<StoredMessage>(jobUrl(queue, job, "message"), signal);
+    return { ...prepare(message), file: new Blob([bytesOf(message)], { type: "application/octet-stream" }) };
+  }
+  // The headers change whenever the job is stored again.
+  const polled = usePoll(`${job.created} ${job.stored}`, load, { intervalMs: 60_000 });
+  const downloadUrl = useObjectUrl(polled.data?.file);
+  if (hasStatus(polled.error, 404)) return <Empty title="The job has ended">Its payload is deleted.</Empty>;
+  return (
+    <Loaded polled={polled} noun="the payload">
+      {(message) => {
+        // The page already has the error, with its line breaks.
+        const headers = message.headers.filter(([name]) => name !== "Wiber-Dead-Detail" || job.state !== "dead")
+          .map(([name, value]): Fact => [visible(name), visible(value)]);
+        return (
+          <div className="message-detail">
+            <PayloadView title="Payload" payload={message} downloadUrl={downloadUrl} />
+            <div>
+              <div className="action-row"><h3>Headers</h3></div>
+              {headers.length ? <Facts layout="rows" facts={headers} /> : <small>None</small>}
+            </div>
+          </div>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function useObjectUrl(file?: Blob): string | undefined {
+  const [url, setUrl] = useState<string>();
+  useEffect(() => {
+    if (!file) return;
+    const created = URL.createObjectURL(file);
+    setUrl(created);
+    return () => URL.revokeObjectURL(created);
+  }, [file]);
+  return url;
+}

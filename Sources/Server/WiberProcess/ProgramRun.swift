@@ -4,7 +4,7 @@ import Synchronization
 /// One run of another program, with its input in memory and a limit on the output that is kept.
 ///
 /// The program gets a session of its own. A terminal's Ctrl-C therefore does not reach it, a prompt
-/// for a password fails instead of waiting, and one signal reaches the program and its children.
+/// for a password fails instead of waiting, and its children can be found in any process group.
 package struct ProgramRun: Sendable {
     /// The outcome of a run.
     package struct Report: Sendable {
@@ -49,9 +49,9 @@ package struct ProgramRun: Sendable {
         }
     }
 
-    /// Runs the program, and then kills whatever is left of its process group.
+    /// Runs the program, and then kills whatever is left of its session.
     ///
-    /// Cancelling the task sends the group SIGTERM, and SIGKILL after ``stopTimeout``. The call
+    /// Cancelling the task sends the session SIGTERM, and SIGKILL after ``stopTimeout``. The call
     /// still returns only after the program has ended.
     package func run() async throws(ChildProcess.Failure) -> Report {
         let events = try EventPipe()
@@ -123,19 +123,29 @@ private struct Pump {
     var killTime: ContinuousClock.Instant?
     var buffer = [UInt8](repeating: 0, count: 64 << 10)
 
-    /// Returns after the program has ended, and its group has been killed.
+    /// Returns after the program has ended, and its session has been killed.
     mutating func runToEnd() -> ProgramRun.Report {
         _ = fcntl(input.number, F_SETFL, O_NONBLOCK)
         repeat {
             step()
             guard let killTime, killTime <= .now else { continue }
-            // A process that has left the group can keep the pipes open.
+            // A process that has left the session can keep the pipes open.
             if hasExited { break }
-            kill(-group, SIGKILL)
+            signalSession(SIGKILL)
             self.killTime = .now + Self.linger
         } while !hasExited || output.isOpen || errors.isOpen
-        kill(-group, SIGKILL)
+        signalSession(SIGKILL)
         return report
+    }
+
+    /// Also reaches the children that have a group of their own, as `timeout` has.
+    private func signalSession(_ number: Int32) {
+        kill(-group, number)
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+        for id in names.compactMap({ Int32($0) }) where getsid(id) == group && getpgid(id) != group
+        {
+            kill(id, number)
+        }
     }
 
     private mutating func step() {
@@ -171,7 +181,7 @@ private struct Pump {
         case .stop:
             guard !hasExited else { return }
             report.wasStopped = true
-            kill(-group, SIGTERM)
+            signalSession(SIGTERM)
             killTime = .now + run.stopTimeout
         }
     }

@@ -108,8 +108,23 @@ struct OutageDetectorTests {
         _ = outages.handled(0, startedAt: at(0))
         let releases = (1...600).map { outages.doubtful(UInt64($0 % 3), at: at($0 * 60)) }
         #expect(releases.allSatisfy { $0 != nil })
-        #expect(releases[0] == .init(pause: .milliseconds(250)))
-        #expect(releases[599] == .init(pause: .seconds(5), delay: .seconds(3_600)))
+        #expect(releases[0] == .init(pause: .milliseconds(250), delay: .seconds(2)))
+        #expect(releases[599] == .init(pause: .milliseconds(250), delay: .seconds(3_600)))
+    }
+
+    @Test func `twenty harmful jobs do not keep the next job from its turn`() throws {
+        var outages = OutageDetector()
+        var now = start
+        var due: [ContinuousClock.Instant] = []
+        while due.count < 20, now < at(30) {
+            // The queue prefers a job that is due again to one that has not been tried.
+            let job = due.firstIndex { $0 <= now } ?? due.count
+            if job == due.count { due.append(now) }
+            let release = outages.doubtful(UInt64(job), at: now)
+            now += try #require(release).pause
+            due[job] = try now + #require(release).delay
+        }
+        #expect(due.count == 20)
     }
 
     @Test func `a job's failures count once a later job has been handled`() {

@@ -128,6 +128,7 @@ struct FindingKindTests {
             info.jobs.waiting = 40
             info.isPaused = kind == .queuePaused
             if kind == .noWorkers { info.noWorkerSince = FindingKindTests.now }
+            if kind == .workersBlocked { info.blockedSince = FindingKindTests.now }
             if kind == .workersSilent { info.silentSince = FindingKindTests.now }
             scan.jobs.queues["orders"]?.info = info
         }
@@ -212,7 +213,7 @@ struct FindingKindTests {
                 makeQueue()
                 scan.jobs.queues["orders"] = QueueScan.Queue(lacksConsumer: true)
             case .runsMissed: makeQueue(missed: [("nightly", FindingKindTests.now)])
-            case .noWorkers, .workersSilent, .queuePaused: causeQueueProblem(kind)
+            case .noWorkers, .workersBlocked, .workersSilent, .queuePaused: causeQueueProblem(kind)
             case .jobsDead: makeQueue(dead: 2)
             case .zoneMajority: (state.criticalZone, state.zoneCount) = ("a", 3)
             case .backupOld: backupAgeMax = second

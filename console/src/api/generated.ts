@@ -1163,6 +1163,7 @@ export interface QueueDocument {
   paused_until?: string;
   no_worker_since?: string;
   silent_since?: string;
+  blocked_since?: string;
 }
 
 export interface QueueEdit {

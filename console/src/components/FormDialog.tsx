@@ -72,7 +72,9 @@ export function FormDialog(props: Props) {
           {question && (
             <button type="button" className="button danger" onClick={() => perform(confirm)}>Save anyway</button>
           )}
-          <button type="button" className="button" onClick={close}>Cancel</button>
+          <button type="button" className="button" onClick={close}>
+            {submitLabel.startsWith("Cancel") ? "Back" : "Cancel"}
+          </button>
           <button className={submitClass} disabled={!canSubmit} aria-busy={isBusy}>
             {isBusy && <span className="spinner" />}{submitLabel}
           </button>

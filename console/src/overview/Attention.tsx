@@ -82,7 +82,7 @@ const pagesOfKinds: Record<string, string | undefined> = {
   account_closed: "topics", failover_unfinished: "topics", old_primary_open: "topics",
 };
 
-const queueKinds = ["no_workers", "workers_silent", "queue_paused"];
+const queueKinds = ["no_workers", "workers_blocked", "workers_silent", "queue_paused"];
 
 /** The page on which the user sees the details, and can act. */
 function pageOf({ kind, topic, consumer }: DoctorReportFinding, hasQueuePages: boolean): string[] {

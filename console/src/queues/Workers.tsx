@@ -26,7 +26,7 @@ const columns = (queue: string): Column<Row>[] => [
     title: "Worker",
     cell: ({ name, address, state }) => (
       <>
-        <span className="clipped strong" title={name}>{visible(name ?? address ?? "Unnamed")}</span>
+        <span className="worker-name strong">{visible(name ?? address ?? "Unnamed")}</span>
         {name && <small className="clipped">{address}</small>}
         <div className="phone-only"><Badge {...conditions[state]} /></div>
       </>

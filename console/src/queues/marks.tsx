@@ -18,6 +18,10 @@ export function queueMark(queue?: QueueDocument): (Condition & { sentence: strin
     const sentence = `Jobs are waiting, and the queue ${name} has had no worker for ${formatAge(absent)}.`;
     return { tone: "bad", label: "No worker", sentence: `${sentence} Start one, for example with \`wiber work\`.` };
   }
+  if (queue.blocked_since) {
+    const sentence = `The workers of the queue ${name} have only handed jobs back for ${formatAge(queue.blocked_since)}.`;
+    return { tone: "bad", label: "Workers blocked", sentence: `${sentence} The retrying jobs show the errors.` };
+  }
   if (!silent) return undefined;
   const sentence = `Jobs are waiting, and the workers of the queue ${name} have been silent for ${formatAge(silent)}.`;
   return { tone: "warn", label: "Workers silent", sentence: `${sentence} They may be busy, or they may have stopped.` };

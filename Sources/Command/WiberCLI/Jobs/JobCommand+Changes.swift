@@ -150,8 +150,8 @@ extension JobCommand {
                         + JobText.skipped(total.skipped)
                 }
             }
-            try await client.show(name.call(.jobRetry), check: name.requireKnown) { _ in
-                Terminal.say("Job \(name.id) is due now.")
+            try await client.show(name.call(.jobRetry), check: name.requireKnown) { job in
+                Terminal.say("Job \(name.id) is due now.\(JobText.pause(of: job))")
             }
         }
     }

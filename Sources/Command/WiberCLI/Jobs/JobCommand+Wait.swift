@@ -82,6 +82,7 @@ extension JobCommand {
         /// Returns the exit status, and a description for standard error.
         private func outcome(of job: JobStatus) -> (status: Int32, text: String) {
             let start = "Job \(names.id)"
+            let pause = JobText.pause(of: job)
             let error = JobText.error(of: job).map { " Last error: \($0)" } ?? ""
             return switch job.state {
             case .done where job.isResultDropped:
@@ -90,7 +91,10 @@ extension JobCommand {
             case .dead: (2, "\(start) is dead.\(error)")
             case .canceled: (3, "\(start) was canceled.")
             case .delayed, .waiting, .running, .retrying, .canceling:
-                (4, "\(start) has not ended in time, and is still \(job.state.rawValue).\(error)")
+                (
+                    4,
+                    "\(start) has not ended in time, and is still \(job.state.rawValue).\(pause)\(error)"
+                )
             case .unknown: (5, names.job.absence(job))
             }
         }

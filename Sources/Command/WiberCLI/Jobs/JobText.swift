@@ -28,6 +28,11 @@ enum JobText {
         "\(time.rfc3339.prefix(19))Z (\(relative(time)))"
     }
 
+    /// A sentence to append if a pause keeps the job from starting.
+    static func pause(of job: JobStatus) -> String {
+        job.isQueuePaused ? " Its queue is paused." : ""
+    }
+
     /// One line of the job's last error.
     static func error(of job: JobStatus) -> String? {
         job.isErrorDropped

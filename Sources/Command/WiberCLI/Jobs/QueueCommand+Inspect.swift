@@ -128,15 +128,20 @@ extension QueueCommand {
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
+            var hasWorkers = true
             try await client.guarded {
-                try await client.connected(as: "queue") { server in
+                hasWorkers = try await client.connected(as: "queue") { server in
                     let topic = client.topicReport(named: queue)
-                    print(try await Overview(of: queue, topic: topic, with: server))
+                    let overview = try await Overview(of: queue, topic: topic, with: server)
+                    print(overview)
+                    return overview.info.workers > 0
                 }
             }
             guard client.output == .text else { return }
             do {
-                try await client.connected(as: "queue") { try await printSettings(QueueSetup($0)) }
+                try await client.connected(as: "queue") { [hasWorkers] in
+                    try await printSettings(QueueSetup($0), hasWorkers: hasWorkers)
+                }
             } catch {
                 // A user may have the permission for the counts only.
                 let reason = ClientError(reporting: error)?.failure.error ?? "\(error)"
@@ -162,9 +167,9 @@ extension QueueCommand {
             ])
         }
 
-        private func printSettings(_ setup: QueueSetup) async throws {
+        private func printSettings(_ setup: QueueSetup, hasWorkers: Bool) async throws {
             let plan = try await setup.settings(of: queue)
-            let explanation = try await setup.explanation(of: queue)
+            let explanation = try await setup.explanation(of: queue, hasWorkers: hasWorkers)
             let hasKeys = plan.topic.stream.queue?.keyToken != 0
             let hidden = hasKeys ? ["key"] : ["key", "ordered", "key_in_flight", "key_rate"]
             let rows: [DetailSection.Row] = QueueSetting.all.filter { !hidden.contains($0.name) }

@@ -84,6 +84,7 @@ enum WorkerText {
     static func status(of queue: QueueInfo) -> String {
         if queue.isPaused { return "PAUSED" }
         if queue.noWorkerSince != nil { return "NO WORKERS" }
+        if queue.blockedSince != nil { return "BLOCKED" }
         return queue.silentSince == nil ? "ok" : "silent workers"
     }
 
@@ -91,6 +92,10 @@ enum WorkerText {
     static func summary(of queue: QueueInfo) -> String {
         if let since = queue.noWorkerSince {
             return "NONE. Jobs have waited without a worker since \(JobText.exact(since))."
+        }
+        if let since = queue.blockedSince {
+            return "\(Units.count(queue.workers)), and BLOCKED. They have only handed jobs back"
+                + " since \(JobText.exact(since))."
         }
         let silence = queue.silentSince.map { ", and no sign of life since \(JobText.exact($0))" }
         return Units.count(queue.workers) + (silence ?? "")

@@ -43,16 +43,17 @@ struct OutageDetector {
 
     /// Records a doubtful failure, and returns `nil` if it is the job's own.
     mutating func doubtful(_ job: Job, at now: ContinuousClock.Instant) -> Release? {
-        guard let first = suspects[job] else {
-            if suspects.count == Self.suspectsMax, let oldest = suspects.min(by: { $0.1 < $1.1 }) {
-                suspects[oldest.key] = nil
-            }
-            suspects[job] = now
-            return unreachable(at: now)
+        if suspects[job] == nil, suspects.count == Self.suspectsMax,
+            let oldest = suspects.min(by: { $0.1 < $1.1 })
+        {
+            suspects[oldest.key] = nil
         }
+        let first = suspects[job] ?? now
+        suspects[job] = first
         if let lastHandled, first < lastHandled { return nil }
-        var release = unreachable(at: now)
-        release.delay = min(max((now - first) / 2, .seconds(1)), .seconds(3_600))
-        return release
+        outageStart = outageStart ?? now
+        // Only a job that has not been tried can show that the target works, so it must get a turn.
+        let delay = min(max((now - first) / 2, .seconds(2)), .seconds(3_600))
+        return Release(pause: .milliseconds(250), delay: delay)
     }
 }

@@ -6,7 +6,7 @@ import WiberProcess
 
 /// Runs a program for each job.
 struct ProgramTarget: JobTarget {
-    /// The time between SIGTERM and SIGKILL for a program that must stop.
+    /// The longest time between SIGTERM and SIGKILL for a program that must stop.
     static let stopTimeout = Duration.seconds(5)
     private static let prefix = "WIBER_JOB_"
 
@@ -22,7 +22,6 @@ struct ProgramTarget: JobTarget {
                     + " For a shell command, use `-- sh -c 'COMMAND'`."
             )
         }
-        template.stopTimeout = Self.stopTimeout
         template.outputBytesMax = TargetOutcome.outputBytesMax
         template.errorBytesMax = TargetOutcome.errorBytesMax
         // A worker that a job has started must not pass that job's fields on.
@@ -33,6 +32,8 @@ struct ProgramTarget: JobTarget {
 
     func perform(_ job: RunningJob) async -> TargetOutcome {
         var run = template
+        // This is also the time that is left of a lease which cannot be renewed.
+        run.stopTimeout = min(Self.stopTimeout, job.lease / 4)
         run.input = job.payload.bytes
         for (name, value) in Self.fields(of: job) {
             run.environment[Self.prefix + name] = value.replacing("\0", with: "\u{fffd}")

@@ -64,7 +64,7 @@ final class TargetHandler: Sendable {
         }
         if isNew { log.note("Jobs cannot run, and are handed back with no attempt lost: \(cause)") }
         await stop.wait(upTo: release.pause)
-        return .later(release.delay)
+        return .later(release.delay, obstacle: error)
     }
 
     private func noteHandled(_ job: RunningJob, startedAt start: ContinuousClock.Instant) {

@@ -112,9 +112,12 @@ final class WebTarget: JobTarget {
     static func outcome(status: Int, retryAfter: Duration?, body: [UInt8]) -> TargetOutcome {
         if (200..<300).contains(status) { return .done(body) }
         if let retryAfter { return .later(retryAfter) }
+        // Lists show the last line that is not indented, and that of a web page says nothing.
+        let isPage = body.first == UInt8(ascii: "<")
+        let details = isPage ? body.split(separator: 0x0a).flatMap { [0x20] + $0 + [0x0a] } : body
         let error = TargetOutcome.error(
             "HTTP \(status) \(HTTPResponseStatus(statusCode: status).reasonPhrase)",
-            details: body.prefix(TargetOutcome.errorBytesMax)
+            details: details.prefix(TargetOutcome.errorBytesMax)
         )
         switch status {
         case 422: return .dead(error)

@@ -101,6 +101,7 @@ struct WorkCommand: AsyncParsableCommand {
         options.gracePeriod = grace?.duration ?? .seconds(20)
         // The job must not reach another worker while its program still runs.
         options.cancellationTimeout += ProgramTarget.stopTimeout
+        options.leaseMargin = ProgramTarget.stopTimeout
         options.onReport = log.print
         let handler = TargetHandler(try makeTarget(log: log), stop: stop, log: log)
         let name = name ?? "\(Self.hostName):\(getpid())"
@@ -110,14 +111,17 @@ struct WorkCommand: AsyncParsableCommand {
                 job in RawResult(try await handler.handle(job) ?? Payload())
             }
             let signals = await UnixSignalsSequence(trapping: Self.stopSignals)
+            // Ctrl-Z would stop the renewals of leases, but not the programs.
+            for number in [SIGTSTP, SIGTTOU] { signal(number, SIG_IGN) }
             log.start(worker: name, queue: queue.name)
             let running = Task { try await worker.run { await stop.wait() } }
             let listening = Task {
                 for await _ in signals {
                     if stop.isMade {
+                        log.note("Stopping the running jobs, and handing them back.")
                         running.cancel()
                     } else {
-                        log.note("Stopping. Repeat the signal to hand running jobs back at once.")
+                        log.note("Stopping. Repeat the signal to stop the running jobs now.")
                     }
                     stop.make()
                 }

@@ -61,10 +61,12 @@ final class WorkLog: Sendable {
         }
     }
 
-    /// Waits until all lines are written, and returns `false` if standard output has failed.
+    /// Waits until all lines are written, and returns `false` if the output has failed or is not read.
     func finish() async -> Bool {
-        await withCheckedContinuation { continuation in queue.async { continuation.resume() } }
-        return !isBroken.load(ordering: .relaxed)
+        let written = StopRequest()
+        queue.async { written.make() }
+        await written.wait(upTo: .seconds(5))
+        return written.isMade && !isBroken.load(ordering: .relaxed)
     }
 
     private func enqueue(_ write: @escaping @Sendable () -> Void) {

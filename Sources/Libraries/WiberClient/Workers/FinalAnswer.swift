@@ -34,7 +34,8 @@ struct FinalAnswer {
         case (.giveUp, _):
             let reason = Self.shortened(chosen?.description ?? "")
             self.init(.dead, ["+TERM \(reason)", "+TERM"], error: reason)
-        case (.later(let delay), _): self.init(.released, releasingFor: delay)
+        case (.later(let delay, let obstacle), _):
+            self.init(.released, releasingFor: delay, error: obstacle.map(Self.shortened))
         case (_, .timeLimit?):
             let text = "The job has exceeded its time limit of \(timeLimit?.settingText ?? "0s")."
             let detail = chosen?.description ?? ""
@@ -52,9 +53,10 @@ struct FinalAnswer {
         (self.ending, self.wordings, self.error) = (ending, wordings, error)
     }
 
-    private init(_ ending: JobWorker.Ending, releasingFor delay: Duration) {
-        let nanoseconds = max(0, delay.wholeNanoseconds)
-        self.init(ending, [#"-NAK {"release":true,"delay":\#(nanoseconds)}"#])
+    private init(_ ending: JobWorker.Ending, releasingFor delay: Duration, error: String? = nil) {
+        let start = #"-NAK {"release":true,"delay":\#(max(0, delay.wholeNanoseconds))"#
+        let explained = error.map { [#"\#(start),"reason":\#(Self.quoted($0).json)}"#] } ?? []
+        self.init(ending, explained + [start + "}"], error: error)
     }
 
     private init(failure: String, retryAfter: Duration?) {

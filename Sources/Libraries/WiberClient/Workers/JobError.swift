@@ -4,7 +4,7 @@
 public struct JobError: Error, Sendable, CustomStringConvertible {
     enum Kind {
         case fail(retryAfter: Duration?)
-        case later(Duration)
+        case later(Duration, obstacle: String?)
         case giveUp
     }
 
@@ -18,8 +18,12 @@ public struct JobError: Error, Sendable, CustomStringConvertible {
     }
 
     /// Lets the job wait for `delay`, without using up an attempt.
-    public static func later(_ delay: Duration) -> JobError {
-        JobError(kind: .later(delay), description: "The job waits for \(delay.settingText).")
+    ///
+    /// Name an `obstacle` if something is broken, such as a database that is down. It becomes the
+    /// job's last error, and `wiber doctor` warns if no job gets past it for a minute.
+    public static func later(_ delay: Duration, obstacle: String? = nil) -> JobError {
+        let description = obstacle ?? "The job waits for \(delay.settingText)."
+        return JobError(kind: .later(delay, obstacle: obstacle), description: description)
     }
 
     /// Makes the job dead, because no retry can help.

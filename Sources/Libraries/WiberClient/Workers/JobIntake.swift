@@ -98,6 +98,9 @@ struct JobIntake: Sendable {
             do {
                 let consumer = try await queue.workers()
                 try consumer.requireQueue(for: "A worker")
+                if try await consumer.info().isPaused {
+                    session.log(.warning, "the queue is paused")
+                }
                 return consumer
             } catch let error as WiberError where queue.topic.jetStream.canRetry(after: error) {
                 warn(of: error, in: session)

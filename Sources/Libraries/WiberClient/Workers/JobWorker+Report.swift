@@ -30,7 +30,7 @@ extension JobWorker {
         public let job: RunningJob
         /// The way in which the worker's turn has ended.
         public let ending: Ending
-        /// The error of a failed attempt, or the reason for giving up.
+        /// The error of a failed attempt, the reason for giving up, or the obstacle of a release.
         public let error: String?
         /// The time from the job's arrival until the handler's end.
         public let duration: Duration

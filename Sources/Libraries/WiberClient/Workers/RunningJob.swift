@@ -38,7 +38,7 @@ public struct RunningJob: Sendable {
 
     let message: TopicMessage
     let consumer: Consumer
-    let lease: Duration
+    package let lease: Duration
     let arrival = ContinuousClock.now
     let state: Monitor<State>
 
@@ -74,7 +74,7 @@ public struct RunningJob: Sendable {
 
     /// The reason why the worker has cancelled the handler's task, if it has.
     ///
-    /// The job is still done if the handler returns, and ``JobError/later(_:)`` and
+    /// The job is still done if the handler returns, and ``JobError/later(_:obstacle:)`` and
     /// ``JobError/giveUp(_:)`` still apply. The worker attributes any other error to the
     /// interruption.
     public var interruption: Interruption? { state.access { $0.interruption } }

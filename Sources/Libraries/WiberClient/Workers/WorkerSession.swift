@@ -204,8 +204,9 @@ final class WorkerSession: Sendable {
     /// Waits until the handler has returned or must be cancelled.
     private func watch(_ job: RunningJob) async {
         let limit = worker.options.timeLimit.map { job.arrival + $0 }
+        let margin = min(worker.options.leaseMargin, job.lease / 4)
         while !Task.isCancelled {
-            let leaseEnd = job.state.access { $0.leaseEnd }
+            let leaseEnd = job.state.access { $0.leaseEnd } - margin
             if let limit, .now >= limit { job.interrupt(because: .timeLimit) }
             if .now >= leaseEnd { job.interrupt(because: .leaseLost) }
             let isOver = try? await job.state.wait(until: min(leaseEnd, limit ?? leaseEnd)) {

@@ -6,7 +6,7 @@ import WiberJSON
 /// The answers to a queue's jobs, as NATS clients send them to an ack subject (decision 147).
 ///
 ///     +ACK [{"result":<JSON>}]
-///     -NAK [<duration> | {"delay":<ns>,"reason":"<text>"} | {"release":true,"delay":<ns>}]
+///     -NAK [<duration> | {"delay":<ns>,"reason":"<text>"} | {"release":true, and the same}]
 ///     +TERM [<text>]
 ///     +WPI [{"lease":<ns>,"progress":<JSON>}]
 extension JobAnswer {
@@ -40,7 +40,7 @@ extension JobAnswer {
             return .failed(delay: span.nanoseconds, error: "")
         }
         let fields = try AnswerFields(text, known: ["delay", "reason", "release"])
-        guard !fields.isRelease else { return .release(delay: fields.delay ?? 0) }
+        if fields.isRelease { return .release(delay: fields.delay ?? 0, error: fields.reason) }
         return .failed(delay: fields.delay, error: fields.reason)
     }
 
@@ -62,10 +62,11 @@ extension JobAnswer {
                 if let delay { json.field("delay", signed: Int64(clamping: delay)) }
                 if !error.isEmpty { json.field("reason", error) }
             }
-        case .release(let delay):
+        case .release(let delay, let error):
             return joined("-NAK") { json in
                 json.field("release", true)
                 if delay > 0 { json.field("delay", signed: Int64(clamping: delay)) }
+                if !error.isEmpty { json.field("reason", error) }
             }
         case .extend(let lease, let progress):
             return joined("+WPI") { json in

@@ -51,6 +51,8 @@ public struct QueueInfo: Equatable, Sendable {
     public var noWorkerSince: Timestamp?
     /// The same for jobs that wait while the only workers may be either busy or dead.
     public var silentSince: Timestamp?
+    /// The same for workers that end no attempt, and release jobs with an error.
+    public var blockedSince: Timestamp?
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -66,6 +68,7 @@ public struct QueueInfo: Equatable, Sendable {
             Field("paused_until", \.pausedUntil, .optional(.time)),
             Field("no_worker_since", \.noWorkerSince, .optional(.time)),
             Field("silent_since", \.silentSince, .optional(.time)),
+            Field("blocked_since", \.blockedSince, .optional(.time)),
         ]
     )
 

@@ -84,7 +84,11 @@ package struct QueueSetting: Sendable {
             "duration",
             "Give a job up this long after it first became due, unless it is running, or none."
         ),
-        Self("dead_max_age", "duration", "Keep dead jobs for this long, or none. (default: 30d)"),
+        Self(
+            "dead_max_age",
+            "duration",
+            "Keep dead jobs for this long, or forever with none. (default: 30d)"
+        ),
         Self(
             "dedup_window",
             "duration",

@@ -41,6 +41,7 @@ struct Finding: Sendable {
         case messagesGivenUp = "messages_given_up"
         case queueIncomplete = "queue_incomplete"
         case noWorkers = "no_workers"
+        case workersBlocked = "workers_blocked"
         case workersSilent = "workers_silent"
         case queuePaused = "queue_paused"
         case runsMissed = "runs_missed"
@@ -185,6 +186,7 @@ extension Finding.Kind {
     private static let queuePhrases: [Self: (noun: String, rest: String)] = [
         .queueIncomplete: ("incomplete queue", ""),
         .noWorkers: ("queue", "without workers"),
+        .workersBlocked: ("queue", "with blocked workers"),
         .workersSilent: ("queue", "with silent workers"),
         .queuePaused: ("paused queue", ""),
         .runsMissed: ("queue", "with missed runs"),
@@ -219,7 +221,8 @@ extension Finding.Kind {
         case .messagesExpired: of("consumer", "losing messages")
         case .messagesGivenUp: of("consumer", "with given-up messages")
         case .jobsUnmatched: of("work queue", "with unmatched jobs")
-        case .queueIncomplete, .noWorkers, .workersSilent, .queuePaused, .runsMissed, .jobsDead:
+        case .queueIncomplete, .noWorkers, .workersBlocked, .workersSilent, .queuePaused,
+            .runsMissed, .jobsDead:
             Self.queuePhrases[self].map { of($0.noun, $0.rest) }
         case .retriesFull: of("consumer", "without memory for retries")
         case .backlogHeld: of("consumer", "with planned waits")

@@ -22,6 +22,7 @@ enum QueueFindings {
             if let info = queue.info {
                 all.append(info.noWorkerSince.map { noWorkers(in: topic.name, info, for: age($0)) })
                 all.append(info.silentSince.map { silent(in: topic.name, info, for: age($0)) })
+                all.append(info.blockedSince.map { blocked(in: topic.name, info, for: age($0)) })
                 all.append(paused(topic.name, info))
             }
             all.append(missed(in: topic.name, queue.missed.map { ($0.name, age($0.time)) }))
@@ -53,6 +54,20 @@ enum QueueFindings {
                     + " \(Wording.duration(milliseconds: age)).",
                 remedy: "Start a worker. If the jobs should wait, run"
                     + " `wiber queue pause \(queue.name)`."
+            )
+        }
+    }
+
+    private static func blocked(in queue: TopicName, _ info: QueueInfo, for age: UInt64) -> Finding
+    {
+        Finding(severity: .warning, kind: .workersBlocked, topic: queue, weight: info.jobs.waiting)
+        {
+            .init(
+                title: "The workers of queue \(queue) cannot run its jobs",
+                cause: "\(backlog(of: info)) The workers have only handed jobs back for"
+                    + " \(Wording.duration(milliseconds: age)).",
+                remedy: "`wiber job ls \(queue.name) --state retrying` and the workers' logs show"
+                    + " the errors. Fix their cause."
             )
         }
     }

@@ -11,7 +11,7 @@ package struct QueueDocument: Document {
     let oldest: String?
     let schedules, workers: UInt64
     package let paused: Bool
-    let pausedUntil, noWorkerSince, silentSince: String?
+    let pausedUntil, noWorkerSince, silentSince, blockedSince: String?
 }
 
 /// The name of a worker's job.

@@ -95,10 +95,13 @@ package struct QueueSetup: Sendable {
     }
 
     /// Returns the sentences that say why a queue is or is not starting jobs.
-    package func explanation(of name: String) async throws -> String? {
+    package func explanation(of name: String, hasWorkers: Bool) async throws -> String? {
         let info = try await server.send(
             .info(topic: name, consumer: JobQueue.consumerName.text, explains: true)
         )
+        if !hasWorkers, info.text("wiber_condition") == "worker_busy" {
+            return "The queue knows no connected worker. Start one, for example with `wiber work`."
+        }
         // The server describes the queue's consumer, of which a queue's user need not know.
         return info.text("wiber_explanation")?
             .replacing("`wiber consumer keys`", with: "`wiber queue keys`")

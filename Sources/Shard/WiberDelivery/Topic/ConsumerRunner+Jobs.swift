@@ -72,7 +72,8 @@ extension ConsumerRunner {
         switch answer {
         case .failed(let delay, let error): .failed(delay: delay, error: storable(error))
         case .terminate(let error): .terminate(error: storable(error))
-        case .done, .release, .extend: answer
+        case .release(let delay, let error): .release(delay: delay, error: storable(error))
+        case .done, .extend: answer
         }
     }
 

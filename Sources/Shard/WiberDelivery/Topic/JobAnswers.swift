@@ -226,8 +226,7 @@ extension JobAnswer {
     fileprivate var byteCount: Int {
         switch self {
         case .done(let bytes), .extend(_, let bytes): bytes?.count ?? 0
-        case .failed(_, let error), .terminate(let error): error.utf8.count
-        case .release: 0
+        case .failed(_, let error), .release(_, let error), .terminate(let error): error.utf8.count
         }
     }
 

@@ -57,6 +57,7 @@ final class JobCounter {
         guard let workers = task.workers else { return completion(info) }
         let (survey, time) = (workers.surveyWorkers(), task.shard.clock.estimate)
         info.workers = UInt64(survey.workers.count { $0.state != .disconnected })
+        if task.pauseEnd == nil { info.blockedSince = survey.blockedSince }
         if let end = task.pauseEnd {
             info.isPaused = true
             info.pausedUntil = end < .endOfLongestPause ? end : nil

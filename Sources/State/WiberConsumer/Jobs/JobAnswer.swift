@@ -6,8 +6,9 @@ public enum JobAnswer: Equatable, Sendable {
     case done(result: [UInt8]?)
     /// The attempt has failed. Without a `delay`, the retry policy chooses one.
     case failed(delay: UInt64?, error: String)
-    /// The worker hands the job back, and the attempt does not count.
-    case release(delay: UInt64)
+    /// The worker hands the job back, and the attempt does not count. An `error` says why the worker
+    /// cannot run it.
+    case release(delay: UInt64, error: String = "")
     /// The job can never succeed.
     case terminate(error: String)
     /// The worker is still working, and may give its lease a new length or report progress in JSON.

@@ -25,6 +25,7 @@ extension JobLeases {
         let step = JobMachine.step(JobMachine.State(job), answer.event, isCurrent: isCurrent)
         queue.jobs?.workers
             .noteAnswer(to: sequence, step.effect, isCurrent: isCurrent, from: worker, at: host.now)
+        queue.jobs?.workers.noteEffect(step.effect, of: answer, to: sequence, at: host.now)
         if step.effect != .keep, let position = open(sequence, &queue, host) {
             perform(step.effect, answer, delivery, at: position, &queue, host)
         }
@@ -63,7 +64,9 @@ extension JobLeases {
             host.report(.naked(delivery))
             queue.tracker.endDelivery(at: position, .failure)
             queue.redelivery.fail(at: position, after: delay, reason: error, &queue.tracker, host)
-        case (.release, .release(let delay)): release(at: position, after: delay, &queue, host)
+        case (.release, .release(let delay, let error)):
+            if !error.isEmpty { queue.tracker.setError(error, at: position, host) }
+            release(at: position, after: delay, &queue, host)
         case (.terminate, .terminate(let error)):
             queue.lastAck = host.now
             terminate(delivery.sequence, error, .termination, &queue, host)

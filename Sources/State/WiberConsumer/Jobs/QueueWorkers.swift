@@ -42,6 +42,7 @@ public enum QueueWorkers {
             queue.redelivery.dueCount + queue.dueRetryCount
             + (queue.keys?.scheduler.retryCount ?? 0)
         if retries == 0, queue.pendingCount(host) == 0 { survey.trouble = nil }
+        survey.blockedSince = roster.outageStart(queue.progress, host)
         return survey
     }
 }

@@ -40,6 +40,8 @@ final class WorkerRoster {
     private var lastSurvey: Instant
     /// The last time at which a worker has found no space.
     private var lastRefusal: Instant?
+    /// The time since which workers have only released jobs with an error, and the last such job.
+    private var outage: (start: Instant, job: Sequence)?
 
     init(at now: Instant) { (lastSign, lastSurvey) = (now, now) }
 
@@ -121,6 +123,32 @@ final class WorkerRoster {
         } else if isCurrent {
             holder?.lastSeen = now
         }
+    }
+
+    /// Notes whether an answer shows that its worker can run jobs.
+    func noteEffect(
+        _ effect: JobMachine.Effect,
+        of answer: JobAnswer,
+        to sequence: Sequence,
+        at now: Instant
+    ) {
+        switch (effect, answer) {
+        case (.release, .release(_, let error)) where !error.isEmpty:
+            outage = (outage?.start ?? now, sequence)
+        case (.finish, _), (.fail, _), (.terminate, _): outage = nil
+        case _: break
+        }
+    }
+
+    /// Returns the time since which the workers cannot run jobs, once that is long enough to warn.
+    func outageStart(_ progress: borrowing ConsumerProgress, _ host: any DispatchHost) -> Timestamp?
+    {
+        guard let (start, job) = outage else { return nil }
+        guard progress.unfinished(job) != nil else {
+            outage = nil
+            return nil
+        }
+        return host.now < start + WorkerSurvey.patience ? nil : host.time(ofPast: start)
     }
 
     /// Returns the job's former worker.

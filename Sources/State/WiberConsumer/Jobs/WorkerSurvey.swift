@@ -48,6 +48,8 @@ public struct WorkerSurvey: Sendable {
     public var isIncomplete = false
     /// `nil` also if no job is ready for a worker.
     public var trouble: Trouble?
+    /// The time since which the workers have ended no attempt, and have released jobs with an error.
+    public var blockedSince: Timestamp?
 
     /// Creates a survey without workers.
     public init() {}

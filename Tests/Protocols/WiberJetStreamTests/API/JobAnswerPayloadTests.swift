@@ -11,7 +11,7 @@ struct JobAnswerPayloadTests {
     @Test(arguments: [
         JobAnswer.done(result: nil), .done(result: Array(#"{"a":[1]}"#.utf8)),
         .failed(delay: nil, error: ""), .failed(delay: 0, error: "one\ntwo"), .release(delay: 0),
-        .release(delay: 5), .terminate(error: ""), .terminate(error: "one\ntwo"),
+        .release(delay: 5, error: "down"), .terminate(error: ""), .terminate(error: "one\ntwo"),
         .extend(lease: nil, progress: nil), .extend(lease: 0, progress: Array("50".utf8)),
     ])
     func `an answer is read as it was written`(answer: JobAnswer) {

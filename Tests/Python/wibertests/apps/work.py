@@ -60,16 +60,20 @@ class Queue:
     def reach(self, job, state):
         until(lambda: self.status(job).get("state") == state, f"{job} to be {state}")
 
+    def outcome(self, job):
+        """Returns the status if an attempt has ended, which a release does not show."""
+        status = self.status(job)
+        has_failed = status.get("state") in ("retrying", "dead") and status.get("attempts")
+        return status if "finished" in status or has_failed else None
+
     def result(self, job):
         """Waits for the end of a job, which must be done at its first attempt."""
-        status = until(
-            lambda: {"finished", "last_error"} & set(found := self.status(job)) and found, f"the end of {job}"
-        )
+        status = until(lambda: self.outcome(job), f"the end of {job}")
         assert (status["state"], status["attempts"]) == ("done", 1), status
         return status.get("result")
 
     def error(self, job, state="retrying"):
-        error = until(lambda: self.status(job).get("last_error"), f"the error of {job}")
+        error = until(lambda: self.outcome(job), f"the error of {job}")["last_error"]
         self.reach(job, state)
         return error
 
@@ -148,8 +152,10 @@ def check_programs():
 
 
 def start_family(queue, job):
-    """Adds a job whose program has a child, and returns a function that waits for the end of both."""
-    queue.add(job, f"test -e {job} && exit; trap 'exit 0' TERM; sleep 600 & echo $$ $! > new; mv new {job}; wait")
+    """Adds a job whose program has children, and returns a function that waits for the end of all."""
+    # `timeout` starts a process group of its own.
+    children = "sleep 600 & echo $$ $! > new; timeout 600 sleep 600 & echo $! >> new"
+    queue.add(job, f"test -e {job} && exit; trap 'exit 0' TERM; {children}; mv new {job}; wait")
     until(Path(job).exists, f"the start of {job}")
 
     def is_gone(process):
@@ -173,6 +179,9 @@ def check_stops():
         await_end()
         queue.reach(verb, "canceled")
         worker.await_line(f"acme {verb}: {ending}")
+
+    os.killpg(worker.process.pid, signal.SIGTSTP)
+    expect(queue.result(queue.add("awake", "echo yes")), "yes")
 
     # Ctrl-C signals the whole group of the terminal. One job finishes, and the second signal hands the other back.
     queue.add("short", "touch short; until test -e gate; do sleep 0.05; done; echo finished")
@@ -245,6 +254,7 @@ def check_web():
 
     queue.await_releases(queue.add("a.b/1", b"\xff\0", Wiber_Header_Host="evil", traceparent="00-1"), 2)
     worker.await_note("Connection refused")
+    assert "Connection refused" in queue.status("a.b/1")["last_error"]
     application = start_application(port, [SECRET, OLD_SECRET])
     queue.result("a.b/1")
     wanted = {
@@ -261,6 +271,7 @@ def check_web():
     expect(queue.result(add("json", status=201, body='{"a":1}')), {"a": 1})
     assert queue.result(add("long", body="x", times=9_999_999)).endswith("(cut)")
     expect(queue.error(add("failing", status=500, body="Boom\n")), "HTTP 500 Internal Server Error\nBoom")
+    expect(queue.error(add("page", status=500, body="<h1>\n<p>\n")), "HTTP 500 Internal Server Error\n <h1>\n <p>")
     assert queue.error(add("hopeless", status=422), "dead").startswith("HTTP 422")
     for job, after in [("seconds", "7200"), ("date", formatdate(time.time() + 7_200, usegmt=True))]:
         queue.await_releases(add(job, status=429, after=after), 1)

@@ -64,6 +64,36 @@ struct QueueWorkerTests {
         #expect(desk.info.noWorkerSince != nil)
     }
 
+    @Test(arguments: ["+ACK", "cancel"])
+    func `workers that only hand jobs back with an error are blocked`(end: String) {
+        let desk = JobDesk(nodes: 3)
+        desk.add("a", in: .running)
+        desk.answer(#"-NAK {"release":true}"#, settling: .seconds(65))
+        #expect(desk.info.blockedSince == nil && desk.pull())
+        desk.answer(#"-NAK {"release":true,"reason":"HTTP 401"}"#, settling: .seconds(50))
+        #expect(desk.info.blockedSince == nil)
+        desk.harness.run(for: .seconds(15))
+        #expect(desk.info.blockedSince != nil)
+        let status = desk.job("INFO", "a")
+        #expect(status?.lastError == "HTTP 401" && status?.attempts == 0)
+
+        if end == "cancel" {
+            #expect(desk.job("CANCEL", "a")?.state == .canceled)
+        } else {
+            #expect(desk.pull())
+            desk.answer(end)
+        }
+        #expect(desk.info.blockedSince == nil)
+    }
+
+    @Test func `the error of a release outlasts a restart`() {
+        let desk = JobDesk(nodes: 3)
+        desk.add("a", in: .running)
+        desk.answer(#"-NAK {"release":true,"delay":3600000000000,"reason":"HTTP 401"}"#)
+        #expect(desk.job("INFO", "a")?.lastError == "HTTP 401")
+        #expect(desk.restarted().job("INFO", "a")?.lastError == "HTTP 401")
+    }
+
     @Test func `a new leader gives a running job the benefit of the doubt`() {
         let desk = JobDesk(nodes: 3, Self.longLease)
         for id in ["a", "b"] { desk.add(id) }

@@ -170,9 +170,6 @@ extension EndToEnd {
             let owner = try cluster.leader(of: "lone")
             let node = cluster.others(than: owner)[0]
             for topic in ["lone", "orders"] { try succeed("consumer add \(topic) w", on: node) }
-            try eventually("the leader has reported its consumer") {
-                try rows("topic info lone", on: node).contains("Consumers 1")
-            }
             try owner.kill()
             try eventually("a partial list", within: .seconds(30)) {
                 let list = try node.run("consumer ls")

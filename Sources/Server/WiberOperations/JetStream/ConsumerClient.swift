@@ -97,7 +97,8 @@ package struct ConsumerClient: Sendable {
             )
         }
         let areFew = topics.count <= Self.topicsAskedMax
-        return topics.filter { areFew && !$0.isLeaderless || $0.consumers > 0 }
+        // A leader can fail before it has reported its first consumer.
+        return topics.filter { areFew || $0.isLeaderless || $0.consumers > 0 }
             .map { ($0.configuration.name, !$0.isLeaderless, Int($0.consumers)) }
     }
 

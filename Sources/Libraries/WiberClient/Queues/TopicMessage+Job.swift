@@ -63,6 +63,7 @@ extension TopicMessage {
     /// - Parameters:
     ///   - lease: A new length for the lease, up to 12 hours.
     ///   - progress: A value of up to 1 KiB in JSON, which the job's status shows.
+    /// - Returns: Whether the job is still this worker's.
     /// - Throws: ``WiberError/Code/unsupported`` unless the message is a job of a ``Queue``, or
     ///   ``WiberError/Code/refused`` if an argument exceeds its limit.
     @discardableResult

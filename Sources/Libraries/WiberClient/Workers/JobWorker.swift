@@ -31,7 +31,9 @@ public struct JobWorker: Service, Sendable {
         /// The worker learns of a cancel with the next renewal.
         public var renewalInterval = Duration.seconds(2)
         /// The time before the end of a lease at which a handler is cancelled, if no renewal has
-        /// succeeded. The worker takes at most a quarter of the lease.
+        /// succeeded.
+        ///
+        /// The worker takes at most a quarter of the lease.
         package var leaseMargin = Duration.zero
         /// Is called once for each job that the worker has received, after the answer.
         public var onReport: (@Sendable (Report) -> Void)?

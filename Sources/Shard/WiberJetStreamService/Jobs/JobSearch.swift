@@ -121,7 +121,9 @@ final class JobSearch {
         guard status.isResultDropped, let sequence = trace?.sequence, topic.isLive(sequence) else {
             return complete(with: status, besides: matches)
         }
-        topic.read(sequence, as: { JobResult($0.body) }) { [self] result in
+        topic.read(sequence) { message in
+            JobResult(message.body)
+        } then: { [self] result in
             if let gone = matches.first(where: { !topic.isLive($0.job.sequence) }) {
                 return restart(after: gone.job.sequence)
             }

@@ -13,7 +13,9 @@ public struct WaitingRetry: Sendable {
     /// The number of deliveries.
     public let deliveries: UInt32
     /// From the lowest bit: the end of a job's delivery (2 bits), whether it has releases, and their
-    /// number. Without releases, ``firstSent`` takes their place, so that an entry has 40 bytes.
+    /// number.
+    ///
+    /// Without releases, ``firstSent`` takes their place, so that an entry has 40 bytes.
     private var history: UInt32
 
     /// Creates the entry that a run of the kind `retrying` describes.

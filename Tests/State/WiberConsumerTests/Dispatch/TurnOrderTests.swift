@@ -36,7 +36,9 @@ struct TurnOrderTests {
         }
     }
 
-    /// Takes messages, and lets their leases end. Their retries are then due.
+    /// Takes messages, and lets their leases end.
+    ///
+    /// Their retries are then due.
     private func fail(_ count: UInt64) {
         #expect(pull(count).count == count)
         rig.wait(milliseconds: 40_000)

@@ -17,7 +17,9 @@ final class JobChecker {
     private(set) var jobs: [JobRecord] = []
     /// The last committed entry.
     private(set) var last = (index: LogIndex.zero, term: Term.zero)
-    /// The true time of the last committed message. A stalled disk or link only delays its commit.
+    /// The true time of the last committed message.
+    ///
+    /// A stalled disk or link only delays its commit.
     private var writtenAt: UInt64 = 0
     private var forms = QueueForms()
     /// The messages that are jobs, in order.

@@ -19,7 +19,7 @@ final class JobLeases {
 
     /// The time for which a worker with a full connection can hold up the jobs of the others.
     private static let patience = Instant.Span.milliseconds(20)
-    /// The number of channels at which the leader forgets them, which makes their nodes start anew.
+    /// The most channels that the leader tracks before it clears its table of them.
     private static let channelsMax = 4_096
 
     private(set) var starts = JobStarts()

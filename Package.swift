@@ -199,6 +199,7 @@ targets += folder(
         pure("WiberSettings", ["WiberBase", "WiberJSON", "WiberSubject"]),
         pure("WiberAppProtocol", ["WiberBase", "WiberJSON"]),
         tests("WiberAppProtocolTests", ["WiberAppProtocol", "WiberBase", "WiberJSON"]),
+        pure("WiberSQS", ["WiberAppProtocol", "WiberBase", "WiberJSON"]),
         pure("WiberMQTT", ["WiberBase"]),
         tests("WiberMQTTTests", ["WiberMQTT"]),
         library("WiberNATSProtocol", settings: librarySettings),
@@ -359,7 +360,7 @@ targets += folder(
                 "WiberAppProtocol", "WiberAuth", "WiberBase", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberCopies", "WiberFrontend", "WiberJSON",
                 "WiberJetStream", "WiberJetStreamService", "WiberMeta", "WiberPeerProtocol",
-                "WiberReplica", "WiberShardContext", "WiberSubject", "WiberTransport",
+                "WiberReplica", "WiberSQS", "WiberShardContext", "WiberSubject", "WiberTransport",
             ]
         ),
         pure(

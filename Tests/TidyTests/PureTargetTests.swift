@@ -43,6 +43,7 @@ struct PureTargetTests {
         PureTarget("WiberMQTT", ["WiberBase"]),
         PureTarget("WiberSettings", ["WiberBase", "WiberJSON", "WiberSubject"]),
         PureTarget("WiberAppProtocol", ["WiberBase", "WiberJSON"]),
+        PureTarget("WiberSQS", ["WiberAppProtocol", "WiberBase", "WiberJSON"]),
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget(
             "WiberJetStream",
@@ -77,7 +78,7 @@ struct PureTargetTests {
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
         "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
         "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup", "WiberSnapshot", "WiberMQTT",
-        "WiberAppProtocol", "WiberSettings", "WiberIndexFiles",
+        "WiberAppProtocol", "WiberSettings", "WiberIndexFiles", "WiberSQS",
     ]
 
     /// The layers of a shard, from the bottom up.

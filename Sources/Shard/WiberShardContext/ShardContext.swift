@@ -10,6 +10,7 @@ package final class ShardContext {
     package let configuration: NodeConfiguration
     /// Computes the digests for deduplication.
     package let digester: Digester
+    package let hashes: Hashes
     package let clock: NodeClock
     package let work: WorkMeter
     package let budgets = BudgetMonitor()
@@ -62,6 +63,7 @@ package final class ShardContext {
         limits: NodeLimits,
         superblock: Superblock,
         digester: @escaping Digester,
+        hashes: Hashes,
         random: KeyedRandom,
         time: ShardTime
     ) {
@@ -72,6 +74,7 @@ package final class ShardContext {
         remotes = configuration.jetStream.remotes
         diskLimits = DiskLimits(configuration)
         self.digester = digester
+        self.hashes = hashes
         clock = NodeClock(settings: configuration.clock, time: time)
         work = WorkMeter(budget: limits.turnWork)
         startedAt = time.now

@@ -10,6 +10,10 @@ import WiberTopic
 
 /// A whole node on a simulated disk, in which no turn or queue may exceed its limit.
 final class FuzzedNode {
+    static let digester: Digester = {
+        Digest128(high: UInt64($0.count), low: UInt64(CRC32C.checksum($0)))
+    }
+
     let core: ShardCore
     /// Gets the bytes that the node writes to a connection.
     var output: (ConnectionID, [UInt8]) -> Void = { _, _ in }
@@ -63,7 +67,8 @@ final class FuzzedNode {
             indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             // Parts of a node that is dropped while it runs stay in memory, and must not keep its disk.
             reader: { [unowned disk] (plan) throws(LogError) in try plan.run(on: disk) },
-            digester: { Digest128(high: UInt64($0.count), low: UInt64(CRC32C.checksum($0))) },
+            digester: Self.digester,
+            hashes: Hashes(imitatedBy: Self.digester),
             random: KeyedRandom(unkeyed: 1),
             time: time
         )

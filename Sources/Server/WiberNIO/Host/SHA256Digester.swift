@@ -12,3 +12,23 @@ public let sha256Digester: Digester = { bytes in
         )
     }
 }
+
+extension Hashes {
+    /// The functions for production shards.
+    public static let standard = Hashes(
+        md5: { bytes in
+            var hash = Insecure.MD5()
+            hash.update(bufferPointer: bytes)
+            return hash.finalize().withUnsafeBytes { Array($0) }
+        },
+        sha256: { bytes in
+            var hash = SHA256()
+            hash.update(bufferPointer: bytes)
+            return hash.finalize().withUnsafeBytes { Array($0) }
+        },
+        hmac: { key, message in
+            HMAC<SHA256>.authenticationCode(for: message, using: SymmetricKey(data: key))
+                .withUnsafeBytes { Array($0) }
+        }
+    )
+}

@@ -465,6 +465,7 @@ package struct NodeRunner: Sendable {
             indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
+            hashes: .standard,
             random: KeyedRandom(using: &random),
             time: clock.time
         )

@@ -76,6 +76,7 @@ public final class ShardCore {
         indexes: IndexDirectory,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
         digester: @escaping Digester,
+        hashes: Hashes,
         random: KeyedRandom,
         time: ShardTime
     ) {
@@ -84,6 +85,7 @@ public final class ShardCore {
             limits: limits,
             superblock: store.writer.superblock,
             digester: digester,
+            hashes: hashes,
             random: random,
             time: time
         )

@@ -50,6 +50,7 @@ extension World {
                 indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
+                hashes: Hashes(imitatedBy: Self.digester),
                 random: KeyedRandom(unkeyed: random.next()),
                 time: time(machineIndex)
             )

@@ -81,6 +81,7 @@ final class TestHost: Sendable {
             indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
+            hashes: .standard,
             random: KeyedRandom(unkeyed: 1),
             time: SystemClock().time
         )

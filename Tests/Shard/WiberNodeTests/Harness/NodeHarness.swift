@@ -199,6 +199,7 @@ final class NodeHarness {
                 indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
+                hashes: Hashes(imitatedBy: Self.digester),
                 random: KeyedRandom(unkeyed: random.next()),
                 time: time(nodeIndex)
             )

@@ -5,10 +5,8 @@ import WiberSubject
 public struct TopicChanges: Equatable, Sendable {
     /// The topics to copy from; `nil` keeps the current ones.
     public var sources: [TopicConfiguration.Origin]?
-    /// The time for which a job queue keeps dead jobs, as in `JobQueue`; `nil` keeps the current one.
-    public var deadMaxAge: UInt64?
-    /// The time after which a queue's jobs expire, as in `JobQueue`; `nil` keeps the current one.
-    public var expireAfter: UInt64?
+    /// The valid texts of those settings of a job queue that get new values.
+    public var queue: [JobQueue.Setting: String] = [:]
     private var values: [String: TopicValue] = [:]
 
     /// Creates an empty set of changes.
@@ -46,8 +44,7 @@ public struct TopicChanges: Equatable, Sendable {
             new.stream.copying.sources = sources
             new.stream.copying.inheritModes(of: configuration.stream.copying)
         }
-        if let deadMaxAge { new.stream.queue?.deadMaxAge = deadMaxAge }
-        if let expireAfter { new.stream.queue?.expireAfter = expireAfter }
+        for (setting, text) in queue { _ = new.stream.queue?.set(setting, to: text) }
         new.inheritSubjects(of: configuration)
         return new
     }
@@ -75,7 +72,7 @@ public struct TopicChanges: Equatable, Sendable {
 
     /// Returns the reason why an existing topic does not accept the changes, if it does not.
     public func refusal(for topic: TopicConfiguration) -> String? {
-        if deadMaxAge != nil || expireAfter != nil, !topic.isJobQueue {
+        if !queue.isEmpty, !topic.isJobQueue {
             return "Topic \(topic.name) is not a job queue."
         }
         return entries.lazy.compactMap { setting, value in

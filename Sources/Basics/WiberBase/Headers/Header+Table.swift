@@ -9,7 +9,7 @@ extension Header {
     /// The rows, by feature.
     package static let sections = [
         timeSection, publishSection, batchSection, scheduleSection, deadSection, copySection,
-        requestSection, traceSection, mqttSection, httpSection, reservedSection,
+        requestSection, traceSection, mqttSection, sqsSection, httpSection, reservedSection,
     ]
 
     // MARK: Delays, priorities and time
@@ -145,6 +145,12 @@ extension Header {
         [.refusedInJob])
     package static let jobSchedule = Self("Wiber-Schedule", .server,
         "The name of the queue's schedule that has added the job.", [.refusedInJob])
+    package static let jobCreated = Self("Wiber-Job-Created", .server,
+        "For a pull with wiber_times, the job's first timestamp, in Unix nanoseconds.",
+        [.refusedInJob])
+    package static let firstDelivery = Self("Wiber-First-Delivery", .server,
+        "For a pull with wiber_times, the time of the job's first delivery, in Unix nanoseconds.",
+        [.refusedInJob])
 
     private static let scheduleSection = Section(
         "Schedules and jobs",
@@ -153,7 +159,8 @@ extension Header {
         [
             .schedules, .schedule, .scheduleTarget, .scheduleSource, .scheduleTimeToLive,
             .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .uniqueID, .jobID,
-            .jobSubject, .attempt, .jobSchedule, .expires, .expiresFrom,
+            .jobSubject, .attempt, .jobSchedule, .expires, .expiresFrom, .jobCreated,
+            .firstDelivery,
         ])
 
     // MARK: Dead letters
@@ -299,6 +306,22 @@ extension Header {
             .mqttQoS, .mqttFlags, .mqttID, .mqttRetain, .mqttStored, .mqttOrigin, .mqttExpires,
             .mqttPayloadFormat, .mqttResponseTopic, .mqttCorrelationData, .mqttUserProperty,
         ])
+
+    // MARK: SQS
+
+    package static let sqsAttribute = Self(family: "Wiber-Attribute-", .client,
+        "A message attribute: its type and its value.")
+    package static let sqsGroup = Self("Wiber-Group", .client,
+        "A message group that is too long for a key.")
+    package static let sqsSender = Self("Wiber-Sender", .client,
+        "The sender's name. Any publisher can write it, so it proves nothing.")
+    package static let sqsTrace = Self("Wiber-AWS-Trace", .client,
+        "The system attribute AWSTraceHeader.")
+
+    private static let sqsSection = Section(
+        "SQS",
+        "These headers carry the parts of an [SQS message](sqs.md).",
+        [.sqsAttribute, .sqsGroup, .sqsSender, .sqsTrace])
 
     // MARK: HTTP
 

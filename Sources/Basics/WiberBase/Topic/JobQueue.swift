@@ -1,5 +1,17 @@
 /// The settings that make a topic a job queue (decision 123).
 public struct JobQueue: Equatable, Sendable {
+    /// The jobs among which a `Nats-Msg-Id` finds a duplicate.
+    public enum DedupScope: String, Sendable {
+        /// The jobs with the same key.
+        case key
+        /// All jobs, so that a publish can suppress the job of another key.
+        case queue
+    }
+
+    /// The longest ``delay``, which is a hundred years, in nanoseconds.
+    public static let delayMax: UInt64 = 100 * 31_557_600 * 1_000_000_000
+    /// The longest ``pollWait``, in nanoseconds.
+    public static let pollWaitMax: UInt64 = 120 * 1_000_000_000
     /// The name of a queue's only consumer.
     public static let consumerName: ByteString = "workers"
     /// The metadata key of an ordinary topic that was a part of a queue in an old backup.
@@ -13,12 +25,34 @@ public struct JobQueue: Equatable, Sendable {
     public var deadMaxAge: UInt64 = 30 * 86_400 * 1_000_000_000
     /// The time from a job's first due time to its ``JobDeadline``, in nanoseconds; 0 for none.
     public var expireAfter: UInt64 = 0
+    /// Whether the leader gives each job a UUID, so that `Nats-Msg-Id` only deduplicates.
+    public var usesUUIDs = false
+    /// The jobs that share deduplication IDs; ``DedupScope/queue`` needs ``usesUUIDs``.
+    public var dedupScope = DedupScope.key
+    /// The delay of a new job without `Wiber-Delay`, in nanoseconds; 0 for none.
+    public var delay: UInt64 = 0
+    /// The wait of an HTTP pull that names none, in nanoseconds; `nil` for the protocol's default.
+    public var pollWait: UInt64?
 
     /// Creates the settings of a queue.
     public init(keyToken: UInt8 = 0) { self.keyToken = keyToken }
 
     /// The key as people write it: `subject:N`, or `none`.
     public var keyText: String { keyToken == 0 ? "none" : "subject:\(keyToken)" }
+
+    /// Returns why an existing queue with these settings cannot get the `new` ones, or `nil`.
+    public func refusal(ofChangeTo new: JobQueue) -> String? {
+        if new.keyToken != keyToken {
+            return "The key of a queue cannot be changed. Create a new queue instead."
+        }
+        if new.usesUUIDs != usesUUIDs {
+            return "The setting ids cannot be changed, because the reply to a duplicate would name"
+                + " the wrong job. Create a new queue instead."
+        }
+        guard new.dedupScope != dedupScope else { return nil }
+        return "The setting dedup_scope cannot be changed, because the queue would not recognize"
+            + " the IDs that it has stored. Create a new queue instead."
+    }
 
     /// Returns disjoint patterns for the subjects to which the jobs of a valid key are published.
     ///

@@ -107,6 +107,10 @@ public struct TopicStatus: Sendable {
                     json.field("key_token", UInt64(queue.keyToken))
                     json.field("dead_max_age_ms", queue.deadMaxAge / 1_000_000)
                     json.field("expire_after_ms", queue.expireAfter / 1_000_000)
+                    json.field("ids", queue.usesUUIDs ? "uuid" : "publisher")
+                    json.field("dedup_scope", queue.dedupScope.rawValue)
+                    json.field("delay_ms", queue.delay / 1_000_000)
+                    if let wait = queue.pollWait { json.field("poll_wait_ms", wait / 1_000_000) }
                 }
             }
             writeInertness(into: &json)

@@ -59,6 +59,7 @@ extension PullRequest {
             if let resumeAfter { json.field("wiber_resume_after", resumeAfter.rawValue) }
             if let lease { json.field("wiber_lease", lease) }
             if !id.isEmpty { json.field("wiber_id", id) }
+            if wantsTimes { json.field("wiber_times", true) }
         }
         return json.bytes
     }
@@ -113,6 +114,8 @@ private struct PullFields {
             request.resumeAfter = try json.integer().map { Sequence(UInt64(clamping: $0)) }
         } else if name.isWord("wiber_lease") {
             request.lease = try json.unsigned()
+        } else if name.isWord("wiber_times") {
+            request.wantsTimes = try json.flag() ?? false
         } else if name.isWord("wiber_id") {
             request.id = try json.byteString() ?? ""
         } else {

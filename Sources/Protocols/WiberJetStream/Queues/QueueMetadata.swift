@@ -6,16 +6,13 @@ import WiberSettings
 package enum QueueMetadata {
     /// The key whose value is always `jobs`.
     package static let markKey: ByteString = "wiber.queue"
-    private static let keyKey: ByteString = "wiber.queue.key"
-    private static let ageKey: ByteString = "wiber.queue.dead_max_age"
-    private static let expiryKey: ByteString = "wiber.queue.expire_after"
+
+    private static func key(of name: String) -> ByteString { "\(markKey).\(name)" }
 
     static func write(_ queue: JobQueue?, into metadata: inout [ByteString: ByteString]) {
         guard let queue else { return }
         metadata[markKey] = "jobs"
-        metadata[keyKey] = ByteString(queue.keyText)
-        metadata[ageKey] = ByteString(queue.deadMaxAgeText)
-        metadata[expiryKey] = ByteString(queue.expireAfterText)
+        for (name, text) in queue.texts { metadata[key(of: name)] = ByteString(text) }
     }
 
     /// Removes the keys from a request's metadata; an omitted key keeps its value.
@@ -26,35 +23,29 @@ package enum QueueMetadata {
         guard let mark = metadata.removeValue(forKey: markKey) else { return }
         guard mark == "jobs" else { throw .invalidStream("Invalid metadata \(markKey): use jobs.") }
         var new = queue ?? JobQueue()
-        do {
-            try new.set(
-                key: metadata.removeValue(forKey: keyKey)?.text,
-                deadMaxAge: metadata.removeValue(forKey: ageKey)?.text,
-                expireAfter: metadata.removeValue(forKey: expiryKey)?.text
-            )
-        } catch {
-            throw .invalidStream(error.text)
+        var texts: [String: String] = [:]
+        for name in JobQueue.settingNames {
+            texts[name] = metadata.removeValue(forKey: key(of: name))?.text
         }
+        do { try new.set(texts) } catch { throw .invalidStream(error.text) }
         queue = new
     }
 }
 
 extension JobQueue {
-    /// The time for which dead jobs are kept, as people write it.
-    package var deadMaxAgeText: String { Self.text(ofSpan: deadMaxAge) }
+    /// The names of the key and of all other settings.
+    package static let settingNames = ["key"] + Setting.allCases.map(\.rawValue)
 
-    /// The time after which jobs expire, as people write it.
-    package var expireAfterText: String { Self.text(ofSpan: expireAfter) }
+    /// The names and the values of all settings, as people write them.
+    package var texts: [(name: String, text: String)] {
+        [("key", keyText)] + Setting.allCases.map { ($0.rawValue, text(of: $0)) }
+    }
 
-    /// Changes the settings whose texts are given.
-    package mutating func set(
-        key: String?,
-        deadMaxAge age: String? = nil,
-        expireAfter expiry: String? = nil
-    ) throws(QueuePlan.Invalid) {
-        if key == "none" {
+    /// Changes the settings whose texts are given, and ignores other names.
+    package mutating func set(_ texts: [String: String]) throws(QueuePlan.Invalid) {
+        if texts["key"] == "none" {
             keyToken = 0
-        } else if let key {
+        } else if let key = texts["key"] {
             guard case .token(let number) = KeySource(key), let token = UInt8(exactly: number)
             else {
                 throw QueuePlan.Invalid(
@@ -63,19 +54,9 @@ extension JobQueue {
             }
             keyToken = token
         }
-        if let age { deadMaxAge = try Self.span(age, of: "dead_max_age") }
-        if let expiry { expireAfter = try Self.span(expiry, of: "expire_after") }
-    }
-
-    private static func text(ofSpan span: UInt64) -> String {
-        span == 0 ? "none" : TopicSetting.duration(nanoseconds: span)
-    }
-
-    private static func span(_ text: String, of name: String) throws(QueuePlan.Invalid) -> UInt64 {
-        let span = DurationText.parse(text.utf8)?.nanoseconds ?? 0
-        guard text == "none" || (1_000_000_000...UInt64(Int64.max)).contains(span) else {
-            throw QueuePlan.Invalid(text: "Invalid \(name): use a duration from 1s on, or none.")
+        for setting in Setting.allCases {
+            guard let text = texts[setting.rawValue], !set(setting, to: text) else { continue }
+            throw QueuePlan.Invalid(text: "Invalid \(setting.rawValue): use \(setting.syntax).")
         }
-        return span
     }
 }

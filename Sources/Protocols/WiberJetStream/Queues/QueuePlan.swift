@@ -44,7 +44,7 @@ package struct QueuePlan: Sendable {
             throw Invalid(text: "Invalid queue name: \(TopicConfiguration.nameRule).")
         }
         var queue = JobQueue()
-        try queue.set(key: settings["key"])
+        try queue.set(settings)
         topic = TopicConfiguration(name: name, replicas: 0)
         topic.stream.queue = queue
         topic.stream.retentionPolicy = .workQueue
@@ -131,8 +131,7 @@ package struct QueuePlan: Sendable {
             return row.text(in: consumer).isEmpty ? "none" : row.text(in: consumer)
         case (.special, "key"): return queue.keyText
         case (.special, "ordered"): return "\(isOrdered)"
-        case (.special, "dead_max_age"): return queue.deadMaxAgeText
-        case (.special, "expire_after"): return queue.expireAfterText
+        case (.queue(let row), _): return queue.text(of: row)
         case (.special, _): return topic.replicas == 0 ? "" : "\(topic.replicas)"
         }
     }
@@ -150,14 +149,8 @@ package struct QueuePlan: Sendable {
             throw Invalid(text: "Unknown setting \(name): use \(known.joined(separator: ", ")).")
         }
         var new = queue
-        try new.set(
-            key: given["key"],
-            deadMaxAge: given["dead_max_age"],
-            expireAfter: given["expire_after"]
-        )
-        guard new.keyToken == queue.keyToken else {
-            throw Invalid(text: "The key of a queue cannot be changed. Create a new queue instead.")
-        }
+        try new.set(given)
+        if let text = queue.refusal(ofChangeTo: new) { throw Invalid(text: text) }
         topic.stream.queue = new
         if let text = given["replicas"] {
             guard let count = Int(text), (1...5).contains(count) else {
@@ -170,7 +163,7 @@ package struct QueuePlan: Sendable {
         for setting in QueueSetting.all {
             guard let text = settings[setting.name] else { continue }
             switch setting.storage {
-            case .special: continue
+            case .special, .queue: continue
             case .topic(let row): topic[row] = try Self.parse(text, row, as: setting.name)
             case .consumer(let row):
                 do { try changes.set(row, to: [text]) } catch {

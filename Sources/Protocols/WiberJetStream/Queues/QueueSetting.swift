@@ -7,6 +7,7 @@ package struct QueueSetting: Sendable {
     enum Storage {
         case topic(TopicSetting)
         case consumer(ConsumerSetting)
+        case queue(JobQueue.Setting)
         /// ``QueuePlan`` has a rule for the value.
         case special
     }
@@ -79,6 +80,12 @@ package struct QueueSetting: Sendable {
             "Start jobs in the order of their \(Header.priority) header.",
             consumer: "message_priorities"
         ),
+        Self("delay", "duration", "Delay each new job that has no delay of its own, or none."),
+        Self(
+            "poll_wait",
+            "duration",
+            "Let an HTTP or SQS pull that names no wait last this long, up to 2m, or none."
+        ),
         Self(
             "expire_after",
             "duration",
@@ -88,6 +95,16 @@ package struct QueueSetting: Sendable {
             "dead_max_age",
             "duration",
             "Keep dead jobs for this long, or forever with none. (default: 30d)"
+        ),
+        Self(
+            "ids",
+            "publisher|uuid",
+            "Let publishers choose the IDs of jobs, or give each job a UUID. (default: publisher)"
+        ),
+        Self(
+            "dedup_scope",
+            "key|queue",
+            "Find duplicates within a key, or with UUIDs in the whole queue. (default: key)"
         ),
         Self(
             "dedup_window",
@@ -162,6 +179,8 @@ package struct QueueSetting: Sendable {
         self.help = help
         if let setting = TopicSetting.named[topic] {
             storage = .topic(setting)
+        } else if let setting = JobQueue.Setting(rawValue: name) {
+            storage = .queue(setting)
         } else {
             storage = ConsumerSetting.named[consumer].map(Storage.consumer) ?? .special
         }

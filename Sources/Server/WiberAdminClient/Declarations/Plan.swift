@@ -178,9 +178,7 @@ package struct Plan {
             first.changes(fromBucket: false).write(into: &json)
             if let queue = topic.stream.queue {
                 json.object("queue") { json in
-                    json.field("key", queue.keyText)
-                    json.field("dead_max_age", queue.deadMaxAgeText)
-                    json.field("expire_after", queue.expireAfterText)
+                    for (name, text) in queue.texts { json.field(name, text) }
                 }
             }
             if let mirror = topic.stream.copying.mirror {
@@ -249,25 +247,25 @@ package struct Plan {
             step.refusal = "Topics and queues cannot be converted. List it under `\(list)`."
             return
         }
-        guard old.keyToken == new.keyToken else {
-            step.note("key", old.keyText, new.keyText, shrinks: false)
-            step.refusal = "The key of a queue cannot be changed. Create a new queue instead."
-            return
-        }
         func shrinks(_ span: KeyPath<JobQueue, UInt64>) -> Bool {
             let (before, after) = (old[keyPath: span], new[keyPath: span])
             return after > 0 && (before == 0 || after < before)
         }
-        let spans = [
-            ("dead_max_age", old.deadMaxAgeText, new.deadMaxAgeText, shrinks(\.deadMaxAge)),
-            ("expire_after", old.expireAfterText, new.expireAfterText, shrinks(\.expireAfter)),
+        let shrinking = [
+            "dead_max_age": shrinks(\.deadMaxAge), "expire_after": shrinks(\.expireAfter),
         ]
-        for (name, before, after, shrinks) in spans where before != after {
-            step.note(name, before, after, shrinks: shrinks)
+        for (before, after) in zip(old.texts, new.texts) where before.text != after.text {
+            step.note(before.name, before.text, after.text, shrinks: shrinking[before.name] == true)
+        }
+        if let refusal = old.refusal(ofChangeTo: new) {
+            step.refusal = refusal
+            return
         }
         let body = Self.object { json in
             json.object("queue") { json in
-                for (name, _, after, _) in spans { json.field(name, after) }
+                for setting in JobQueue.Setting.editable {
+                    json.field(setting.rawValue, new.text(of: setting))
+                }
             }
         }
         step.requests.append(Request(.updateTopic, current.name, body: body, in: .prepare))

@@ -14,10 +14,15 @@ extension TopicConfiguration {
         stream.isSealed = report.flag("sealed") == true
         if let queue = report.object("queue") {
             stream.queue = JobQueue(keyToken: UInt8(clamping: queue.number("key_token") ?? 0))
-            stream.queue?.deadMaxAge =
-                min(queue.number("dead_max_age_ms") ?? 0, .max / 1_000_000) * 1_000_000
-            stream.queue?.expireAfter =
-                min(queue.number("expire_after_ms") ?? 0, .max / 1_000_000) * 1_000_000
+            func span(_ name: String) -> UInt64? {
+                queue.number(name).map { min($0, .max / 1_000_000) * 1_000_000 }
+            }
+            stream.queue?.deadMaxAge = span("dead_max_age_ms") ?? 0
+            stream.queue?.expireAfter = span("expire_after_ms") ?? 0
+            stream.queue?.delay = span("delay_ms") ?? 0
+            stream.queue?.pollWait = span("poll_wait_ms")
+            stream.queue?.usesUUIDs = queue.text("ids") == "uuid"
+            if queue.text("dedup_scope") == "queue" { stream.queue?.dedupScope = .queue }
         }
         for setting in TopicSetting.all {
             let block = setting.block.map(report.object) ?? report

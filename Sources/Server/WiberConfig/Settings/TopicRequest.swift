@@ -9,8 +9,6 @@ import Yams
 package enum TopicRequest {
     /// The most values in a body, which is enough for a topic with the most subjects and sources.
     private static let valuesMax = 8_192
-    /// The settings of a job queue that can change.
-    private static let queueSpans = ["dead_max_age", "expire_after"]
 
     /// Parses a new topic.
     ///
@@ -18,7 +16,7 @@ package enum TopicRequest {
     package static func topic(_ body: Data) throws(ConfigurationError) -> TopicConfiguration {
         var root = try Self.root(of: body).withoutNulls
         var parser = ConfigurationParser()
-        let queue = takeQueue(from: &root, keys: ["key"] + queueSpans, &parser.reader)
+        let queue = takeQueue(from: &root, keys: JobQueue.settingNames, &parser.reader)
         var topic = parser.parseTopic(root, nodes: 15) { topic in
             topic.stream.queue = queue
             topic.stream.storesSubjects = queue != nil
@@ -34,10 +32,12 @@ package enum TopicRequest {
         var root = try Self.root(of: body)
         var parser = ConfigurationParser()
         let given = root.mapping?["queue"]?.mapping
-        let queue = takeQueue(from: &root, keys: queueSpans, &parser.reader)
+        let editable = JobQueue.Setting.editable
+        let queue = takeQueue(from: &root, keys: editable.map(\.rawValue), &parser.reader)
         var changes = parser.parseChanges(root)
-        if given?["dead_max_age"] != nil { changes?.deadMaxAge = queue?.deadMaxAge }
-        if given?["expire_after"] != nil { changes?.expireAfter = queue?.expireAfter }
+        for setting in editable where given?[setting.rawValue] != nil {
+            changes?.queue[setting] = queue?.text(of: setting)
+        }
         return try result(changes, parser)
     }
 
@@ -52,13 +52,10 @@ package enum TopicRequest {
         root = .mapping(mapping)
         guard let fields = reader.fields(node, "queue", known: keys) else { return nil }
         if fields.isEmpty { reader.error(node, "The block `queue` is empty. Remove it.") }
-        let key = reader.text(fields["key"], "key")
-        let age = reader.text(fields["dead_max_age"], "dead_max_age")
-        let expiry = reader.text(fields["expire_after"], "expire_after")
+        var texts: [String: String] = [:]
+        for name in keys { texts[name] = reader.text(fields[name], name) }
         var queue = JobQueue()
-        do { try queue.set(key: key, deadMaxAge: age, expireAfter: expiry) } catch {
-            reader.error(node, error.text)
-        }
+        do { try queue.set(texts) } catch { reader.error(node, error.text) }
         return queue
     }
 

@@ -117,4 +117,12 @@ package struct TopicQueueSettings: Document {
     package let deadMaxAgeMs: UInt64
     /// 0 if only the header of a job gives it a deadline.
     package let expireAfterMs: UInt64?
+    /// `publisher` or `uuid`.
+    package let ids: String?
+    /// `key` or `queue`.
+    package let dedupScope: String?
+    /// The delay of a job that has none of its own; 0 for none.
+    package let delayMs: UInt64?
+    /// The wait of an HTTP pull that names none.
+    package let pollWaitMs: UInt64?
 }

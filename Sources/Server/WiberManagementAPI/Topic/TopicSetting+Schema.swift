@@ -1,3 +1,4 @@
+import WiberBase
 package import WiberJSON
 import WiberSettings
 
@@ -9,10 +10,11 @@ package struct TopicCreation: Document, CustomSchema {
             "NewOrigin",
             .object((Schema(SourceRequest.self).fields ?? []) + [transforms])
         )
+        let fixed = ["key", "ids", "dedup_scope"].map { Schema.Field($0, .text) }
         let own = [
             Schema.Field("name", .text, isRequired: true), Schema.Field("replicas", .unsigned),
             Schema.Field("mirror", origin), Schema.Field("sources", .list(origin)),
-            Schema.Field("queue", .object([.init("key", .text)] + TopicEdit.queueFields)),
+            Schema.Field("queue", .object(fixed + TopicEdit.queueFields)),
         ]
         return .named("TopicCreation", .object(own + TopicSetting.all.fields(\.requestField)))
     }
@@ -30,7 +32,7 @@ package struct TopicCreation: Document, CustomSchema {
 package struct TopicEdit: Document, CustomSchema {
     /// The settings of a job queue that can change.
     fileprivate static var queueFields: [Schema.Field] {
-        [.init("dead_max_age", .text), .init("expire_after", .text)]
+        JobQueue.Setting.editable.map { Schema.Field($0.rawValue, .text) }
     }
 
     package static var schema: Schema {

@@ -85,8 +85,10 @@ package struct QueueSetup: Sendable {
             let old = current.text(of: setting)
             let new = wanted.text(of: setting)
             guard old != new, !new.isEmpty else { continue }
-            guard setting.name != "key" else {
-                return "Its key is \(old), not \(new), and cannot be changed. Choose another name."
+            guard !["key", "ids", "dedup_scope"].contains(setting.name) else {
+                let subject = setting.name == "key" ? "key" : "setting \(setting.name)"
+                return "Its \(subject) is \(old), not \(new), and cannot be changed. Choose another"
+                    + " name."
             }
             differences += "The setting \(setting.name) is \(old), not \(new). "
         }

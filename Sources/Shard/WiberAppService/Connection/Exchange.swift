@@ -20,6 +20,8 @@ final class Exchange {
         var isDuplicate = false
         var isDelayed = false
         var isJob = false
+        /// The UUID of the job, or of the first one for a duplicate, if its queue has `ids: uuid`.
+        var jobID: [UInt8]?
         /// The new value, if the message is an increment.
         var value: String?
         var stamp: LogicalTime?

@@ -33,6 +33,8 @@ public struct PullRequest: Equatable, Sendable {
     public var lease: UInt64?
     /// The name under which a queue's pull can be repeated, or empty (`wiber_id`).
     public var id: ByteString = ""
+    /// Whether each job has the times of its creation and of its first delivery (`wiber_times`).
+    public var wantsTimes = false
     /// The facts that the worker's node adds, which are not a part of the payload.
     public var origin = PullOrigin()
     /// The ID under which a queue's leader lists the worker, or 0; also not a part of the payload.

@@ -56,7 +56,7 @@ extension MetaCommand {
     private static let savedTag: UInt8 = 138
     /// The tag of one of the three topics of a job queue, in a backup of commit c7260db3.
     private static let formerQueueTag: UInt8 = 139
-    /// The tag of a job queue: the key's token, the age of dead jobs, and `expire_after` if set.
+    /// The tag of a job queue, whose value `encoded(_:)` describes.
     private static let queueTag: UInt8 = 140
     private static let overheadMax: UInt64 = 1 << 10
 
@@ -100,12 +100,7 @@ extension MetaCommand {
             settings.append((borrowedTag, value))
         }
         settings += failoverSettings(of: topic)
-        if let queue = stream.queue {
-            var value = [queue.keyToken]
-            value.appendInteger(queue.deadMaxAge)
-            if queue.expireAfter > 0 { value.appendInteger(queue.expireAfter) }
-            settings.append((queueTag, value))
-        }
+        if let queue = stream.queue { settings.append((queueTag, encoded(queue))) }
         bytes.appendInteger(UInt32(settings.count))
         for (tag, value) in settings {
             bytes.append(tag)
@@ -199,6 +194,30 @@ extension MetaCommand {
         stream.hasDelayQueue = false
     }
 
+    /// Encodes a queue's settings, without the last groups of fields if those have their defaults.
+    ///
+    ///     byte  size  field
+    ///     0     1     the key's token
+    ///     1     8     dead_max_age
+    ///     9     8     expire_after, which is a group
+    ///     17    1     flags: 1 for UUIDs, 2 for the scope `queue`, 4 if poll_wait is set
+    ///     18    8     delay
+    ///     26    8     poll_wait
+    private static func encoded(_ queue: JobQueue) -> [UInt8] {
+        var value = [queue.keyToken]
+        value.appendInteger(queue.deadMaxAge)
+        var flags: UInt8 = queue.usesUUIDs ? 1 : 0
+        if queue.dedupScope == .queue { flags |= 2 }
+        if queue.pollWait != nil { flags |= 4 }
+        let hasLastGroup = flags != 0 || queue.delay > 0
+        if hasLastGroup || queue.expireAfter > 0 { value.appendInteger(queue.expireAfter) }
+        guard hasLastGroup else { return value }
+        value.append(flags)
+        value.appendInteger(queue.delay)
+        value.appendInteger(queue.pollWait ?? 0)
+        return value
+    }
+
     private static func queue(_ reader: inout ByteReader) throws(CodecError) -> JobQueue {
         var queue = JobQueue(keyToken: try reader.integer())
         queue.deadMaxAge = try reader.integer()
@@ -209,6 +228,18 @@ extension MetaCommand {
         guard queue.expireAfter <= Int64.max else {
             throw .invalid(field: "expiry of jobs", value: queue.expireAfter)
         }
+        guard reader.remaining > 0 else { return queue }
+        let flags = try reader.integer(UInt8.self)
+        guard flags < 8 else { throw .invalid(field: "flags of a queue", value: UInt64(flags)) }
+        queue.usesUUIDs = flags & 1 != 0
+        queue.dedupScope = flags & 2 != 0 ? .queue : .key
+        queue.delay = try reader.integer()
+        guard queue.delay <= JobQueue.delayMax else {
+            throw .invalid(field: "delay of jobs", value: queue.delay)
+        }
+        let wait = try reader.integer(UInt64.self)
+        guard wait <= JobQueue.pollWaitMax else { throw .invalid(field: "wait", value: wait) }
+        queue.pollWait = flags & 4 != 0 ? wait : nil
         return queue
     }
 

@@ -45,8 +45,8 @@ extension MetaState {
         guard before.isJobQueue == topic.isJobQueue else {
             return "A topic cannot become a job queue, or stop being one. Create a new one instead."
         }
-        guard before.stream.queue?.keyToken == topic.stream.queue?.keyToken else {
-            return "The key of a queue cannot be changed. Create a new queue instead."
+        if let new = topic.stream.queue, let text = before.stream.queue?.refusal(ofChangeTo: new) {
+            return text
         }
         return before.isJobQueue ? topic.retentionRefusal : nil
     }

@@ -1,0 +1,86 @@
+public import WiberBase
+
+/// The settings of a queue as people write them, in commands, files, requests and metadata.
+extension JobQueue {
+    /// A setting that ``JobQueue`` stores, apart from the key.
+    public enum Setting: String, CaseIterable, Sendable {
+        /// The setting for ``JobQueue/usesUUIDs``.
+        case ids
+        /// The setting for ``JobQueue/dedupScope``.
+        case dedupScope = "dedup_scope"
+        /// The setting for ``JobQueue/deadMaxAge``.
+        case deadMaxAge = "dead_max_age"
+        /// The setting for ``JobQueue/expireAfter``.
+        case expireAfter = "expire_after"
+        /// The setting for ``JobQueue/delay``.
+        case delay
+        /// The setting for ``JobQueue/pollWait``.
+        case pollWait = "poll_wait"
+
+        /// The settings that an existing queue can change.
+        public static let editable: [Self] = [.deadMaxAge, .expireAfter, .delay, .pollWait]
+
+        /// The valid values, as a phrase that follows "use".
+        public var syntax: String {
+            switch self {
+            case .ids: "publisher or uuid"
+            case .dedupScope: "key or queue"
+            case .deadMaxAge, .expireAfter: "a duration from 1s on, or none"
+            case .delay: "whole milliseconds up to 100 years, such as 30s, or none"
+            case .pollWait: "whole milliseconds up to 2m, such as 20s, or none"
+            }
+        }
+    }
+
+    /// Returns the value of a setting.
+    public func text(of setting: Setting) -> String {
+        func text(_ span: UInt64) -> String {
+            span == 0 ? "none" : TopicSetting.duration(nanoseconds: span)
+        }
+        return switch setting {
+        case .ids: usesUUIDs ? "uuid" : "publisher"
+        case .dedupScope: dedupScope.rawValue
+        case .deadMaxAge: text(deadMaxAge)
+        case .expireAfter: text(expireAfter)
+        case .delay: text(delay)
+        case .pollWait: pollWait == 0 ? "0s" : text(pollWait ?? 0)
+        }
+    }
+
+    /// Changes a setting, unless the text is invalid, and returns whether it is valid.
+    public mutating func set(_ setting: Setting, to text: String) -> Bool {
+        let second: UInt64 = 1_000_000_000
+        switch setting {
+        case .ids:
+            guard text == "uuid" || text == "publisher" else { return false }
+            usesUUIDs = text == "uuid"
+        case .dedupScope:
+            guard let scope = DedupScope(rawValue: text) else { return false }
+            dedupScope = scope
+        case .deadMaxAge:
+            guard let span = Self.span(text, in: second...UInt64(Int64.max)) else { return false }
+            deadMaxAge = span
+        case .expireAfter:
+            guard let span = Self.span(text, in: second...UInt64(Int64.max)) else { return false }
+            expireAfter = span
+        case .delay:
+            guard let span = Self.milliseconds(text, atMost: Self.delayMax) else { return false }
+            delay = span
+        case .pollWait:
+            guard let span = Self.milliseconds(text, atMost: Self.pollWaitMax) else { return false }
+            pollWait = text == "none" ? nil : span
+        }
+        return true
+    }
+
+    /// Parses a duration in nanoseconds, for which `none` is 0.
+    private static func span(_ text: String, in range: ClosedRange<UInt64>) -> UInt64? {
+        guard text != "none" else { return 0 }
+        return (DurationText.parse(text.utf8)?.nanoseconds).flatMap { range ~= $0 ? $0 : nil }
+    }
+
+    /// Parses a duration that the management API, which counts milliseconds, reports unchanged.
+    private static func milliseconds(_ text: String, atMost limit: UInt64) -> UInt64? {
+        span(text, in: 0...limit).flatMap { $0.isMultiple(of: 1_000_000) ? $0 : nil }
+    }
+}

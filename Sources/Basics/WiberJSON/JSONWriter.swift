@@ -175,7 +175,7 @@ public struct JSONWriter: Sendable {
         key(name)
         value { writer in
             writer.bytes.append(UInt8(ascii: "\""))
-            writer.base64(data)
+            Base64.append(data, to: &writer.bytes)
             writer.bytes.append(UInt8(ascii: "\""))
         }
     }
@@ -226,29 +226,5 @@ public struct JSONWriter: Sendable {
             }
         }
         bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: text[start...]))
-    }
-
-    private mutating func base64(_ data: UnsafeRawBufferPointer) {
-        let digits: StaticString =
-            "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-        let alphabet = UnsafeBufferPointer(start: digits.utf8Start, count: 64)
-        let (start, length) = (bytes.count, (data.count + 2) / 3 * 4)
-        // Leave space for the following fields, so that they do not cause a copy of a large value.
-        if length > MessageSize.large { bytes.reserveCapacity(start + length + (4 << 10)) }
-        bytes.append(contentsOf: repeatElement(UInt8(ascii: "="), count: length))
-        bytes.withUnsafeMutableBufferPointer { text in
-            var (offset, end) = (0, start)
-            while offset < data.count {
-                let left = data.count &- offset
-                let word =
-                    Int(data[offset]) &<< 16 | (left > 1 ? Int(data[offset &+ 1]) &<< 8 : 0)
-                    | (left > 2 ? Int(data[offset &+ 2]) : 0)
-                text[end] = alphabet[word &>> 18]
-                text[end &+ 1] = alphabet[word &>> 12 & 63]
-                if left > 1 { text[end &+ 2] = alphabet[word &>> 6 & 63] }
-                if left > 2 { text[end &+ 3] = alphabet[word & 63] }
-                (offset, end) = (offset &+ 3, end &+ 4)
-            }
-        }
     }
 }

@@ -1,4 +1,4 @@
-/// Reads base64 (RFC 4648 §4).
+/// Reads and writes base64 (RFC 4648 §4).
 package enum Base64 {
     /// The value of each character, or 255 if it is no digit.
     private static let digits: [UInt8] = (0...UInt8.max).map { character in
@@ -35,5 +35,37 @@ package enum Base64 {
             count = text.count / 4 * 3 - padding
         }
         return seen < 64 ? decoded : nil
+    }
+
+    /// Returns the padded text for some bytes.
+    package static func encode(_ data: [UInt8]) -> [UInt8] {
+        var text: [UInt8] = []
+        data.withUnsafeBytes { append($0, to: &text) }
+        return text
+    }
+
+    /// Appends the padded text for borrowed bytes.
+    package static func append(_ data: UnsafeRawBufferPointer, to bytes: inout [UInt8]) {
+        let digits: StaticString =
+            "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+        let alphabet = UnsafeBufferPointer(start: digits.utf8Start, count: 64)
+        let (start, length) = (bytes.count, (data.count + 2) / 3 * 4)
+        // Leave space for the following fields, so that they do not cause a copy of a large value.
+        if length > MessageSize.large { bytes.reserveCapacity(start + length + (4 << 10)) }
+        bytes.append(contentsOf: repeatElement(UInt8(ascii: "="), count: length))
+        bytes.withUnsafeMutableBufferPointer { text in
+            var (offset, end) = (0, start)
+            while offset < data.count {
+                let left = data.count &- offset
+                let word =
+                    Int(data[offset]) &<< 16 | (left > 1 ? Int(data[offset &+ 1]) &<< 8 : 0)
+                    | (left > 2 ? Int(data[offset &+ 2]) : 0)
+                text[end] = alphabet[word &>> 18]
+                text[end &+ 1] = alphabet[word &>> 12 & 63]
+                if left > 1 { text[end &+ 2] = alphabet[word &>> 6 & 63] }
+                if left > 2 { text[end &+ 3] = alphabet[word & 63] }
+                (offset, end) = (offset &+ 3, end &+ 4)
+            }
+        }
     }
 }

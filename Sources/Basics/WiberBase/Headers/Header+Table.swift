@@ -317,11 +317,13 @@ extension Header {
         "The sender's name. Any publisher can write it, so it proves nothing.")
     package static let sqsTrace = Self("Wiber-AWS-Trace", .client,
         "The system attribute AWSTraceHeader.")
+    package static let sqsEncoding = Self("Wiber-Encoding", .server,
+        "An attribute of a received message: base64, if the payload is not valid text.")
 
     private static let sqsSection = Section(
         "SQS",
         "These headers carry the parts of an [SQS message](sqs.md).",
-        [.sqsAttribute, .sqsGroup, .sqsSender, .sqsTrace])
+        [.sqsAttribute, .sqsGroup, .sqsSender, .sqsTrace, .sqsEncoding])
 
     // MARK: HTTP
 

@@ -1,0 +1,178 @@
+import WiberBase
+
+/// An operation of Amazon SQS, in the API of 2012-11-05.
+///
+/// The shapes of its parameters and its result drive both encodings.
+package enum Operation: String, CaseIterable, Sendable {
+    case addPermission = "AddPermission"
+    case cancelMessageMoveTask = "CancelMessageMoveTask"
+    case changeMessageVisibility = "ChangeMessageVisibility"
+    case changeMessageVisibilityBatch = "ChangeMessageVisibilityBatch"
+    case createQueue = "CreateQueue"
+    case deleteMessage = "DeleteMessage"
+    case deleteMessageBatch = "DeleteMessageBatch"
+    case deleteQueue = "DeleteQueue"
+    case getQueueAttributes = "GetQueueAttributes"
+    case getQueueURL = "GetQueueUrl"
+    case listDeadLetterSourceQueues = "ListDeadLetterSourceQueues"
+    case listMessageMoveTasks = "ListMessageMoveTasks"
+    case listQueueTags = "ListQueueTags"
+    case listQueues = "ListQueues"
+    case purgeQueue = "PurgeQueue"
+    case receiveMessage = "ReceiveMessage"
+    case removePermission = "RemovePermission"
+    case sendMessage = "SendMessage"
+    case sendMessageBatch = "SendMessageBatch"
+    case setQueueAttributes = "SetQueueAttributes"
+    case startMessageMoveTask = "StartMessageMoveTask"
+    case tagQueue = "TagQueue"
+    case untagQueue = "UntagQueue"
+
+    package typealias Member = Shape.Member
+
+    /// The members of the request.
+    package var input: [Member] { Self.table[self]?.input ?? [] }
+    /// The members of the result; empty if the operation has none.
+    package var output: [Member] { Self.table[self]?.output ?? [] }
+
+    private static let table = Dictionary(
+        uniqueKeysWithValues: allCases.map { ($0, (input: $0.parameters, output: $0.results)) }
+    )
+
+    // MARK: Shared members
+
+    /// The query encoding can also name the queue in the path, so the decoders do not require it.
+    private static let queue = Member("QueueUrl")
+    private static let id = Member("Id").required
+    private static let receipt = Member("ReceiptHandle").required
+    private static let visibility = Member("VisibilityTimeout", .number)
+    private static let page = [Member("NextToken"), Member("MaxResults", .number)]
+    private static let attributes = Member("Attributes", .map(key: "Name", .text), as: "Attribute")
+    private static let attributeNames = Member("AttributeNames", .list(.text), as: "AttributeName")
+    private static let tagMap = Shape.map(key: "Key", .text)
+    private static let attributeMap = Shape.map(
+        key: "Name",
+        .structure([
+            Member("StringValue"), Member("BinaryValue", .binary),
+            Member("StringListValues", .list(.text), as: "StringListValue"),
+            Member("BinaryListValues", .list(.binary), as: "BinaryListValue"), Member("DataType"),
+        ])
+    )
+    private static let messageAttributes =
+        Member("MessageAttributes", attributeMap, as: "MessageAttribute")
+    /// An entry of a batch that lacks its body fails alone, so the decoders do not require it.
+    private static let newMessage = [
+        Member("MessageBody"), Member("DelaySeconds", .number), messageAttributes,
+        Member("MessageSystemAttributes", attributeMap, as: "MessageSystemAttribute"),
+        Member("MessageDeduplicationId"), Member("MessageGroupId"),
+    ]
+    private static let sentMessage = [
+        Member("MessageId"), Member("MD5OfMessageBody"), Member("MD5OfMessageAttributes"),
+        Member("MD5OfMessageSystemAttributes"), Member("SequenceNumber"),
+    ]
+    private static let message = [
+        Member("MessageId"), Member("ReceiptHandle"), Member("MD5OfBody"), Member("Body"),
+        attributes, Member("MD5OfMessageAttributes"), messageAttributes,
+    ]
+    private static let moveTask = [
+        Member("TaskHandle"), Member("Status"), Member("SourceArn"), Member("DestinationArn"),
+        Member("MaxNumberOfMessagesPerSecond", .number),
+        Member("ApproximateNumberOfMessagesMoved", .number),
+        Member("ApproximateNumberOfMessagesToMove", .number), Member("FailureReason"),
+        Member("StartedTimestamp", .number),
+    ]
+
+    private func batch(of members: [Member]) -> [Member] {
+        let entry = Shape.structure([Self.id] + members)
+        return [Self.queue, Member("Entries", .list(entry), as: "\(rawValue)RequestEntry")]
+    }
+
+    private func batchResult(of members: [Member]) -> [Member] {
+        let failure = [Self.id, Member("SenderFault", .flag), Member("Code"), Member("Message")]
+        return [
+            Member(
+                "Successful",
+                .list(.structure([Self.id] + members)),
+                as: "\(rawValue)ResultEntry"
+            ),
+            Member("Failed", .list(.structure(failure)), as: "BatchResultErrorEntry"),
+        ]
+    }
+
+    // MARK: The table
+
+    private var parameters: [Member] {
+        switch self {
+        case .addPermission:
+            [
+                Self.queue, Member("Label"),
+                Member("AWSAccountIds", .list(.text), as: "AWSAccountId"),
+                Member("Actions", .list(.text), as: "ActionName"),
+            ]
+        case .removePermission: [Self.queue, Member("Label")]
+        case .createQueue:
+            [Member("QueueName").required, Self.attributes, Member("tags", Self.tagMap, as: "Tag")]
+        case .getQueueURL: [Member("QueueName").required, Member("QueueOwnerAWSAccountId")]
+        case .listQueues: [Member("QueueNamePrefix")] + Self.page
+        case .deleteQueue, .purgeQueue, .listQueueTags: [Self.queue]
+        case .getQueueAttributes: [Self.queue, Self.attributeNames]
+        case .setQueueAttributes: [Self.queue, Self.attributes.required]
+        case .tagQueue: [Self.queue, Member("Tags", Self.tagMap, as: "Tag").required]
+        case .untagQueue: [Self.queue, Member("TagKeys", .list(.text), as: "TagKey").required]
+        case .sendMessage: [Self.queue] + Self.newMessage
+        case .sendMessageBatch: batch(of: Self.newMessage)
+        case .receiveMessage:
+            [
+                Self.queue, Self.attributeNames, Self.visibility,
+                Member(
+                    "MessageSystemAttributeNames",
+                    .list(.text),
+                    as: "MessageSystemAttributeName"
+                ),
+                Member("MessageAttributeNames", .list(.text), as: "MessageAttributeName"),
+                Member("MaxNumberOfMessages", .number), Member("WaitTimeSeconds", .number),
+                Member("ReceiveRequestAttemptId"),
+            ]
+        case .deleteMessage: [Self.queue, Self.receipt]
+        case .deleteMessageBatch: batch(of: [Self.receipt])
+        case .changeMessageVisibility: [Self.queue, Self.receipt, Self.visibility.required]
+        case .changeMessageVisibilityBatch: batch(of: [Self.receipt, Self.visibility])
+        case .listDeadLetterSourceQueues: [Self.queue] + Self.page
+        case .startMessageMoveTask:
+            [
+                Member("SourceArn").required, Member("DestinationArn"),
+                Member("MaxNumberOfMessagesPerSecond", .number),
+            ]
+        case .listMessageMoveTasks: [Member("SourceArn").required, Member("MaxResults", .number)]
+        case .cancelMessageMoveTask: [Member("TaskHandle").required]
+        }
+    }
+
+    private var results: [Member] {
+        switch self {
+        case .addPermission, .removePermission, .deleteQueue, .purgeQueue, .setQueueAttributes,
+            .tagQueue, .untagQueue, .deleteMessage, .changeMessageVisibility:
+            []
+        case .createQueue, .getQueueURL: [Self.queue]
+        case .listQueues: [Member("QueueUrls", .list(.text), as: "QueueUrl"), Member("NextToken")]
+        case .getQueueAttributes: [Self.attributes]
+        case .listQueueTags: [Member("Tags", Self.tagMap, as: "Tag")]
+        case .sendMessage: Self.sentMessage
+        case .sendMessageBatch: batchResult(of: Self.sentMessage)
+        case .receiveMessage: [Member("Messages", .list(.structure(Self.message)), as: "Message")]
+        case .deleteMessageBatch, .changeMessageVisibilityBatch: batchResult(of: [])
+        case .listDeadLetterSourceQueues:
+            [Member("queueUrls", .list(.text), as: "QueueUrl"), Member("NextToken")]
+        case .startMessageMoveTask: [Member("TaskHandle")]
+        case .listMessageMoveTasks:
+            [
+                Member(
+                    "Results",
+                    .list(.structure(Self.moveTask)),
+                    as: "ListMessageMoveTasksResultEntry"
+                )
+            ]
+        case .cancelMessageMoveTask: [Member("ApproximateNumberOfMessagesMoved", .number)]
+        }
+    }
+}

@@ -1,0 +1,155 @@
+package import WiberAppProtocol
+package import WiberBase
+
+/// The delivery of a job, from any publisher.
+package struct DeliveredJob {
+    /// `nil` if the queue has no keys.
+    package var key: [UInt8]?
+    package var headers: [UInt8]
+    package var payload: [UInt8]
+    package var receipt: ByteString
+    /// The number of the delivery, from 1.
+    package var count: UInt64
+
+    package init(
+        key: [UInt8]?,
+        headers: [UInt8],
+        payload: [UInt8],
+        receipt: ByteString,
+        count: UInt64
+    ) {
+        self.key = key
+        self.headers = headers
+        self.payload = payload
+        self.receipt = receipt
+        self.count = count
+    }
+
+    fileprivate func value(of header: Header) -> [UInt8]? {
+        headers.withUnsafeBytes { NATSHeaders.bytes(of: header, in: $0) }
+    }
+
+    fileprivate func text(of header: Header) -> [UInt8]? {
+        value(of: header).flatMap { Escaping.percent.decode($0[...]) }
+    }
+
+    /// Returns a header that has nanoseconds in milliseconds.
+    fileprivate func milliseconds(of header: Header) -> [UInt8]? {
+        value(of: header).flatMap { UInt64($0[...].shown) }.map { Array("\($0 / 1_000_000)".utf8) }
+    }
+}
+
+/// The parameters of `ReceiveMessage`, which turn jobs into messages with the wanted attributes.
+package struct MessageReader: Sendable {
+    /// The most messages.
+    package let count: UInt64
+    /// The visibility timeout in seconds; `nil` for that of the queue.
+    package let visibility: UInt64?
+    /// The longest wait in seconds; `nil` for that of the queue.
+    package let wait: UInt64?
+    /// The ID under which the client can repeat the request.
+    package let attemptID: [UInt8]?
+    private let systemNames: [[UInt8]]
+    private let attributeNames: [[UInt8]]
+
+    /// Checks the parameters.
+    ///
+    /// - Throws: `InvalidParameterValue`.
+    package init(_ parameters: Record) throws(Problem) {
+        count = try parameters.number("MaxNumberOfMessages", in: 1...10) ?? 1
+        visibility = try parameters.number("VisibilityTimeout", in: QueueAttribute.visibilityRange)
+        wait = try parameters.number("WaitTimeSeconds", in: QueueAttribute.waitRange)
+        attemptID = parameters.bytes("ReceiveRequestAttemptId")
+        if let attemptID { try MessageGroup.check(attemptID, of: "ReceiveRequestAttemptId") }
+        let names =
+            parameters.list("AttributeNames") + parameters.list("MessageSystemAttributeNames")
+        systemNames = names.compactMap(\.bytes).filter { $0.count <= 64 }
+        attributeNames =
+            parameters.list("MessageAttributeNames").compactMap(\.bytes).filter { $0.count <= 258 }
+    }
+
+    /// Whether a message may need the times of its job's creation and first delivery.
+    package var wantsTimes: Bool { !systemNames.isEmpty }
+
+    /// Returns an element of the result `Messages`.
+    package func message(of job: DeliveredJob, _ hashes: Hashes, _ digester: Digester) -> Record {
+        var attributes =
+            attributeNames.isEmpty ? [] : Self.attributes(in: job.headers).filter(wants)
+        func add(_ attribute: MessageAttribute) {
+            attributes = attributes.filter { $0.name != attribute.name } + [attribute]
+        }
+        var body = job.payload
+        if !XMLText.isValid(body) {
+            // This attribute comes unasked, because a worker would misread the body without it.
+            body = Base64.encode(body)
+            add(MessageAttribute(Header.sqsEncoding, text: Array("base64".utf8)))
+        }
+        var id = job.value(of: .jobID) ?? []
+        if !MessageID.isUUID(id) {
+            let own = MessageAttribute(Header.jobID, text: XMLText.repaired(id))
+            if wants(own) { add(own) }
+            id = MessageID.uuid(((job.key ?? []) + [0x20] + id).withUnsafeBytes(digester))
+        }
+        var map: Record = [:]
+        for attribute in attributes {
+            map.add(ByteString(bytes: attribute.name), .record(attribute.record))
+        }
+        let system = systemAttributes(of: job)
+        return [
+            "MessageId": .bytes(id), "ReceiptHandle": .text(job.receipt),
+            "MD5OfBody": .bytes(hashes.checksum(of: body)), "Body": .bytes(body),
+            "Attributes": system.isEmpty ? nil : .record(system),
+            "MD5OfMessageAttributes":
+                MessageAttribute.checksum(of: attributes, hashes).map(Datum.bytes),
+            "MessageAttributes": map.isEmpty ? nil : .record(map),
+        ]
+    }
+
+    private func systemAttributes(of job: DeliveredJob) -> Record {
+        var record: Record = [:]
+        guard !systemNames.isEmpty else { return record }
+        let wantsAll = systemNames.contains { $0.elementsEqual("All".utf8) }
+        func add(_ name: ByteString, _ value: @autoclosure () -> [UInt8]?) {
+            if wantsAll || systemNames.contains(name.utf8) {
+                record.add(name, value().map(Datum.bytes))
+            }
+        }
+        add("SenderId", job.text(of: .sqsSender) ?? Array(Site.accountID.utf8))
+        add("SentTimestamp", job.milliseconds(of: .jobCreated))
+        add("ApproximateReceiveCount", Array("\(job.count)".utf8))
+        add("ApproximateFirstReceiveTimestamp", job.milliseconds(of: .firstDelivery))
+        add("AWSTraceHeader", job.text(of: .sqsTrace))
+        add(
+            "MessageGroupId",
+            MessageGroup.needsHeader(key: job.key)
+                ? job.value(of: .sqsGroup) : job.key.flatMap(MessageGroup.group)
+        )
+        return record
+    }
+
+    private func wants(_ attribute: MessageAttribute) -> Bool {
+        attributeNames.contains { name in
+            guard name.last == UInt8(ascii: "*") else {
+                return name == attribute.name || name.elementsEqual("All".utf8)
+            }
+            // In SQS, `a.*` selects all names that start with `a`.
+            let stem = name.dropLast()
+            return attribute.name.starts(with: stem.last == 0x2e ? stem.dropLast() : stem)
+        }
+    }
+
+    private static func attributes(in headers: [UInt8]) -> [MessageAttribute] {
+        var found: [MessageAttribute] = []
+        let start = Header.sqsAttribute.utf8
+        for line in headers.split(separator: UInt8(ascii: "\n"))
+        where found.count < MessageAttribute.countMax && line.starts(with: start) {
+            let name = Array(line.dropFirst(start.count).prefix { $0 != UInt8(ascii: ":") })
+            let value = line.dropFirst(start.count + name.count + 1).prefix { $0 != 13 }.trimmed
+            guard !found.contains(where: { $0.name == name }),
+                let attribute = MessageAttribute(name: name, header: value)
+            else { continue }
+            found.append(attribute)
+        }
+        return found
+    }
+}

@@ -1,0 +1,141 @@
+package import WiberAppProtocol
+package import WiberBase
+
+/// A valid message that a client sends, and the job that it becomes.
+package struct NewMessage: Sendable {
+    /// The size of the largest message or batch, with its attributes.
+    package static let bytesMax = 1 << 20
+    /// The size of the attributes' headers that leaves a job's 48 KiB enough space for the others.
+    private static let attributeBytesMax = 46 << 10
+    /// The key of the job for a message without a group.
+    package static let keyWithoutGroup = MessageGroup.noKey
+    private static let traceName: ByteString = "AWSTraceHeader"
+
+    package let body: [UInt8]
+    /// The size by the rules of SQS.
+    package let size: Int
+    /// The job's key.
+    package let key: [UInt8]
+    /// The checksums, which are a part of the result.
+    package let checksums: Record
+    private let group: [UInt8]?
+    /// The header lines that do not depend on the queue, each after a line end.
+    private var lines: [UInt8] = []
+
+    /// Checks the parameters of `SendMessage`, or an entry of its batch.
+    ///
+    /// - Throws: An error of SQS that is about this message alone.
+    package init(_ entry: Record, _ hashes: Hashes) throws(Problem) {
+        body = try Self.body(in: entry)
+        guard entry["MessageDeduplicationId"] == nil else {
+            throw .invalid("Only a FIFO queue takes a MessageDeduplicationId. Leave it out.")
+        }
+        group = entry.bytes("MessageGroupId")
+        if let group { try MessageGroup.check(group, of: "MessageGroupId") }
+        key = group.map { MessageGroup.key(of: $0, hashes) } ?? MessageGroup.noKey
+        let attributes = try Self.attributes(in: entry)
+        let trace = try Self.trace(in: entry)
+        size = attributes.reduce(body.count) { $0 + $1.size }
+        checksums = [
+            "MD5OfMessageBody": .bytes(hashes.checksum(of: body)),
+            "MD5OfMessageAttributes":
+                MessageAttribute.checksum(of: attributes, hashes).map(Datum.bytes),
+            "MD5OfMessageSystemAttributes":
+                MessageAttribute.checksum(of: trace, hashes).map(Datum.bytes),
+        ]
+        for attribute in attributes {
+            lines += "\r\n\(Header.sqsAttribute)".utf8 + attribute.name + ": ".utf8
+            lines += attribute.header
+        }
+        for attribute in trace {
+            lines.startLine(of: .sqsTrace)
+            lines += MessageAttribute.escaped(attribute.value)
+        }
+        guard lines.count <= Self.attributeBytesMax else {
+            throw .invalid(
+                "The message's attributes exceed 46 KiB as headers of a job. Move their data to"
+                    + " the body."
+            )
+        }
+        if let delay = try entry.number("DelaySeconds", in: QueueAttribute.delayRange) {
+            lines.startLine(of: .delay)
+            lines += "\(delay)s".utf8
+        }
+    }
+
+    /// Returns the size of the bodies and the attributes of some entries, even of invalid ones.
+    package static func size(of entries: [Record]) -> Int {
+        entries.reduce(0) { total, entry in
+            let attributes = entry.record("MessageAttributes").entries.map { attribute in
+                let parts = attribute.value.record?.entries ?? []
+                return parts.reduce(attribute.name.utf8.count) { $0 + ($1.value.bytes?.count ?? 0) }
+            }
+            return total + attributes.reduce(entry.bytes("MessageBody")?.count ?? 0, +)
+        }
+    }
+
+    /// The bytes that tell this message from a different one.
+    package var fingerprint: [UInt8] { key + lines + (checksums.bytes("MD5OfMessageBody") ?? []) }
+
+    /// Returns the job's header block.
+    ///
+    /// - Parameters:
+    ///   - id: The ID by which the queue recognizes a repetition.
+    ///   - sender: The user's name.
+    ///   - hasKey: Whether the queue gives its jobs a key.
+    /// - Returns: A block that starts with `NATS/1.0`.
+    package func headers(id: [UInt8], sender: ByteString?, hasKey: Bool) -> [UInt8] {
+        var block = Array("NATS/1.0".utf8)
+        block.startLine(of: .id)
+        block += id
+        if let sender {
+            block.startLine(of: .sqsSender)
+            block += MessageAttribute.escaped(Array(sender.utf8.prefix(256)))
+        }
+        if let group, MessageGroup.needsHeader(key: hasKey ? key : nil) {
+            block.startLine(of: .sqsGroup)
+            block += group
+        }
+        return block + lines + "\r\n\r\n".utf8
+    }
+
+    private static func body(in entry: Record) throws(Problem) -> [UInt8] {
+        guard let body = entry.bytes("MessageBody"), !body.isEmpty else {
+            throw Problem(.missingParameter, "A message needs a MessageBody of at least one byte.")
+        }
+        guard body.count <= bytesMax else { throw .messageTooLarge(limit: bytesMax) }
+        guard XMLText.isValid(body) else {
+            let text = "The body has a character that XML does not allow. Encode it in base64."
+            throw Problem(.invalidMessageContents, text)
+        }
+        return body
+    }
+
+    private static func attributes(in entry: Record) throws(Problem) -> [MessageAttribute] {
+        let given = entry.record("MessageAttributes").entries
+        guard given.count <= MessageAttribute.countMax else {
+            throw .invalid("A message has at most \(MessageAttribute.countMax) attributes.")
+        }
+        return try given.map { entry throws(Problem) in try MessageAttribute(entry) }
+    }
+
+    private static func trace(in entry: Record) throws(Problem) -> [MessageAttribute] {
+        try entry.record("MessageSystemAttributes").entries.map { entry throws(Problem) in
+            let attribute = try MessageAttribute(entry)
+            guard entry.name == traceName, attribute.type.elementsEqual("String".utf8) else {
+                throw .invalid("The only system attribute is \(traceName), with the type String.")
+            }
+            return attribute
+        }
+    }
+}
+
+extension Problem {
+    /// A message that is larger than its queue allows.
+    package static func messageTooLarge(limit: Int) -> Problem {
+        .invalid(
+            "The message exceeds \(limit) bytes with its attributes. Store its data elsewhere, and"
+                + " send a link."
+        )
+    }
+}

@@ -1,0 +1,102 @@
+import WiberBase
+
+/// The rules for the characters of a text, which SQS has from XML 1.0 §2.2 in both encodings.
+package enum XMLText {
+    /// Whether a text is UTF-8 without U+FFFE, U+FFFF and controls other than tab, CR and LF.
+    package static func isValid(_ text: [UInt8]) -> Bool {
+        text.withUnsafeBytes { bytes in
+            guard ByteSearch.contains(bytes, where: { $0 < 0x20 || $0 >= 0x80 }) else {
+                return true
+            }
+            return UTF8Check.isValid(bytes)
+                && !bytes.indices.contains { isForbidden(at: $0, bytes) }
+        }
+    }
+
+    /// Returns a text in which U+FFFD replaces each invalid character.
+    static func repaired(_ text: [UInt8]) -> [UInt8] {
+        guard !isValid(text) else { return text }
+        var result: [UInt8] = []
+        for scalar in String(decoding: text, as: UTF8.self).unicodeScalars {
+            let bytes = Array(scalar.utf8)
+            result += isValid(bytes) ? bytes : Array("\u{fffd}".utf8)
+        }
+        return result
+    }
+
+    private static func isForbidden(at index: Int, _ bytes: UnsafeRawBufferPointer) -> Bool {
+        let byte = bytes[index]
+        guard byte >= 0x20 else { return byte != 9 && byte != 10 && byte != 13 }
+        return byte == 0xef && bytes[index + 1] == 0xbf && bytes[index + 2] >= 0xbe
+    }
+}
+
+/// Writes the responses of the query encoding, in which lists and maps have no enclosing element.
+struct XMLWriter {
+    private(set) var bytes = Array(#"<?xml version="1.0" encoding="UTF-8"?>"#.utf8)
+
+    mutating func root(_ name: ByteString, _ content: (inout XMLWriter) -> Void) {
+        bytes += #"<\#(name) xmlns="http://queue.amazonaws.com/doc/2012-11-05/">"#.utf8
+        content(&self)
+        bytes += "</\(name)>".utf8
+    }
+
+    mutating func element(_ name: ByteString, _ content: (inout XMLWriter) -> Void) {
+        bytes.appendLiteral("<")
+        bytes += name.utf8
+        bytes.appendLiteral(">")
+        content(&self)
+        bytes.appendLiteral("</")
+        bytes += name.utf8
+        bytes.appendLiteral(">")
+    }
+
+    mutating func element(_ name: ByteString, text: [UInt8]) {
+        element(name) { $0.escape(XMLText.repaired(text)) }
+    }
+
+    mutating func members(_ members: [Shape.Member], of record: Record) {
+        for entry in record.entries {
+            guard let member = members.first(where: { $0.name == entry.name }) else {
+                invariant(false, "a result has only the members of its operation")
+                continue
+            }
+            write(entry.value, as: member.shape, named: member.queryName)
+        }
+    }
+
+    private mutating func write(_ value: Datum, as shape: Shape, named name: ByteString) {
+        switch (value, shape) {
+        case (.bytes(let data), .binary): element(name, text: Base64.encode(data))
+        case (.bytes(let text), _): element(name, text: text)
+        case (.number(let number), _): element(name, text: Array("\(number)".utf8))
+        case (.flag(let flag), _): element(name, text: Array("\(flag)".utf8))
+        case (.list(let values), .list(let inner)):
+            for value in values { write(value, as: inner, named: name) }
+        case (.record(let record), .structure(let inner)):
+            element(name) { $0.members(inner, of: record) }
+        case (.record(let record), .map(let key, let inner)):
+            for entry in record.entries {
+                element(name) { xml in
+                    xml.element(key, text: entry.name.utf8)
+                    xml.write(entry.value, as: inner, named: "Value")
+                }
+            }
+        case _: invariant(false, "a result has the shape of its operation")
+        }
+    }
+
+    private mutating func escape(_ text: [UInt8]) {
+        bytes.reserveCapacity(bytes.count + text.count)
+        for byte in text {
+            switch byte {
+            case UInt8(ascii: "&"): bytes.appendLiteral("&amp;")
+            case UInt8(ascii: "<"): bytes.appendLiteral("&lt;")
+            case UInt8(ascii: ">"): bytes.appendLiteral("&gt;")
+            // A parser would turn it into a line feed (XML 1.0 §2.11).
+            case 13: bytes.appendLiteral("&#xD;")
+            default: bytes.append(byte)
+            }
+        }
+    }
+}

@@ -41,4 +41,11 @@ final class AppContext {
     }
 
     var sessions: SessionTable { frontend.sessions }
+
+    /// Sends a request of the node's own to an account's API, and returns whether it is one.
+    @discardableResult
+    func route(_ request: NATSPublish, in account: AccountName) -> Bool {
+        requests.route(request, in: account, with: nil, inbox: { nil }, isPrivate: { _ in false })
+            != nil
+    }
 }

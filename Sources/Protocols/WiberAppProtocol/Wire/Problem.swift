@@ -76,6 +76,7 @@ public struct Problem: Error, Equatable, Sendable {
     /// The response with the problem as its content.
     public var response: Response {
         var response = Response(status, type: "application/problem+json", json: write)
+        response.problem = self
         if isTransient { response.add("Retry-After", text: status == 507 ? "10" : "1") }
         if status == 405 { response.add("Allow", text: allowedMethods) }
         // A Basic challenge would make a browser ask for a password, and then remember it.

@@ -9,6 +9,8 @@ public struct Response: Sendable {
     public var body: [UInt8]
     /// The header fields, each with its line end.
     public private(set) var fields: [UInt8] = []
+    /// The failure that the response describes, which another API words in its own way.
+    public internal(set) var problem: Problem?
 
     /// Creates a response without fields.
     public init(_ status: Int, body: [UInt8] = []) { (self.status, self.body) = (status, body) }

@@ -175,6 +175,11 @@ package struct QueuePlan: Sendable {
         if let text = topic.retentionRefusal { throw Invalid(text: text) }
     }
 
+    /// Replaces the keys and values that the queue keeps for applications.
+    package mutating func setMetadata(_ metadata: [ByteString: ByteString]) {
+        topic.stream.metadata = metadata
+    }
+
     /// Expresses `ordered` as the limit on a key's running jobs.
     private func resolvingOrder(in given: [String: String]) throws(Invalid) -> [String: String] {
         for name in ["ordered", "key_in_flight", "key_rate"] where queue.keyToken == 0 {

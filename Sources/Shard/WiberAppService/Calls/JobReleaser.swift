@@ -78,12 +78,6 @@ final class JobReleaser {
             if !client.isClosing { _ = try? client.request(message) }
             return
         }
-        _ = context.requests.route(
-            message,
-            in: client.account,
-            with: nil,
-            inbox: { nil },
-            isPrivate: { _ in false }
-        )
+        context.route(message, in: client.account)
     }
 }

@@ -7,32 +7,18 @@ import WiberJetStream
 import WiberReplica
 import WiberShardContext
 
-/// A long poll for a consumer's messages, which continues with a new leader.
-final class PullCall {
+/// Pulls a consumer's next message as the content of a response, or several as a list in JSON.
+struct PullCall {
     private static let standardWait = Instant.Span.seconds(10)
-    /// A shorter request could expire before the leader has read its first message.
-    private static let waitMin = Instant.Span.milliseconds(100)
     private static let waitMax = Instant.Span.seconds(120)
-    private static let batchBytesMax: UInt64 = 4 << 20
-    /// The interval at which the leader shows that it still holds the request.
-    private static let heartbeat = Instant.Span.seconds(1)
 
     private let exchange: Exchange
     private let topic: [UInt8]
     private let consumer: [UInt8]
     private let subject: [UInt8]
-    /// Whether the response is one message, and not a list in JSON.
     private let isSingle: Bool
-    private let end: Instant
-    /// Whether the client asks only for the messages that are ready.
-    private let isImmediate: Bool
-    private let releaser: JobReleaser
-    /// Whether the topic is a queue of the client's own account.
-    private var isQueue = false
+    private let wait: Instant.Span?
     private var request = PullRequest()
-    /// The messages so far in JSON, each of which was written in a step of its own.
-    private var deliveries: [[UInt8]] = []
-    private var byteCount = 0
 
     init(_ call: Call, _ exchange: Exchange) throws(Problem) {
         (self.exchange, topic, consumer) = (exchange, call.arguments[0], call.arguments[1])
@@ -40,44 +26,29 @@ final class PullCall {
         try Problem.check(name: consumer, of: "consumer")
         subject = Endpoint.pull.subject(bytes: [topic, consumer])
         isSingle = call.route == .next
-        let wait = try call.duration(.wait, atMost: Self.waitMax) ?? Self.standardWait
-        end = exchange.context.shard.now + wait
-        isImmediate = wait.nanoseconds == 0
+        wait = try call.duration(.wait, atMost: Self.waitMax)
         request.batch = isSingle ? 1 : try call.number(.max, in: 1...1_000) ?? 10
-        request.bytesMax = request.batch > 1 ? Self.batchBytesMax : 0
-        // With an expiry, such a request waits only for its first message.
-        request.isNoWait = request.batch > 1
         request.group = ByteString(bytes: (call[.group] ?? []).prefix(64))
         request.pin = try call.number(.pin, in: 0...UInt64(Int64.max))
         request.lease = try call.lease()
         request.id = try call.name(.id, atMost: PullRequest.idLengthMax)
         exchange.client.nameWorker(try call.worker())
-        releaser = JobReleaser(exchange, keepsJobs: !request.id.isEmpty)
     }
 
     func start() throws(Problem) {
-        exchange.releaser = releaser
-        exchange.permissionsChanged = { [self] in
-            guard !exchange.mayPublish(subject) else { return }
-            exchange.abandonRequest()
-            releaser.keepsJobs = false
-            if releaser.hasCollected { deliveries = [] }
-            releaser.releaseCollected()
-            finish(or: Problem(.forbidden, "This user may no longer pull from the consumer."))
-        }
         guard !exchange.mayPublish(subject) || !hasSingleReply else {
             let text =
                 "A pull needs several replies. Give the consumer's export `response: stream`."
             throw Problem(409, "conflict", text)
         }
-        guard !exchange.needsNoTopic(subject) else { return try send() }
-        exchange.withTopic(topic) { [self] slot throws(Problem) in
+        guard !exchange.needsNoTopic(subject) else { return try pull(from: nil) }
+        exchange.withTopic(topic) { slot throws(Problem) in
             guard let slot else { throw .noTopic(topic) }
-            isQueue = exchange.context.groups[slot].configuration.isJobQueue
-            guard isQueue || request.lease == nil && request.id.isEmpty else {
+            let settings = exchange.context.groups[slot].configuration
+            guard settings.isJobQueue || request.lease == nil && request.id.isEmpty else {
                 throw .needsQueue(request.lease == nil ? "a pull's `id`" : "`lease`", topic)
             }
-            try send()
+            try pull(from: settings.stream.queue)
         }
     }
 
@@ -88,91 +59,32 @@ final class PullCall {
             && subject.withUnsafeBytes { context.frontend.routing.isSingleReply($0, in: account) }
     }
 
-    private var now: Instant { exchange.context.shard.now }
-
-    private func send() throws(Problem) {
-        if isQueue, isImmediate {
-            // A queue answers such a request with its ready jobs, however slow their commit is.
-            request.isNoWait = true
-        } else {
-            let expiry = max(Self.waitMin, now < end ? end.since(now) : Self.waitMin)
-            request.expiry = expiry.nanoseconds
-            request.heartbeat = min(Self.heartbeat.nanoseconds, request.expiry / 2)
+    /// `queue` is `nil` unless the topic is a queue of the client's own account.
+    private func pull(from queue: JobQueue?) throws(Problem) {
+        let standard = queue?.pollWait.map { Instant.Span(nanoseconds: $0) } ?? Self.standardWait
+        let end = exchange.context.shard.now + (wait ?? standard)
+        func poll<Item>(
+            _ convert: @escaping (JetStreamReply, Receipt) -> Item,
+            _ respond: @escaping ([Item]) -> Response
+        ) throws(Problem) {
+            let poll = LongPoll(
+                request,
+                from: (topic, consumer),
+                exchange,
+                convert: convert,
+                completion: { result in
+                    exchange.attempt { () throws(Problem) in
+                        exchange.respond(respond(try result.get()))
+                    }
+                }
+            )
+            try poll.start(until: end, isQueue: queue != nil)
         }
-        awaitLeader()
-        try exchange.ask(subject, request.json) { [self] in receive($0) }
+        guard !isSingle else { return try poll(Self.response) { $0.first ?? Response(204) } }
+        try poll(json) { list in Response(200) { $0.array("messages", list) { $0.rawValue($1) } } }
     }
 
-    private func awaitLeader() {
-        exchange.setDeadline(in: Exchange.replyTime) { [self] in
-            exchange.abandonRequest()
-            sendAgain()
-        }
-    }
-
-    /// Asks the next leader, unless the client has messages or its time is over.
-    private func sendAgain() {
-        guard deliveries.isEmpty, now < end else { return finish(or: Exchange.silence) }
-        exchange.later(after: .milliseconds(100)) { [self] in exchange.attempt(send) }
-    }
-
-    private func receive(_ reply: JetStreamReply) {
-        guard let status = reply.status else {
-            guard let receipt = reply.ackSubject.flatMap({ Receipt(subject: $0) }) else { return }
-            exchange.client.didWriteMessage(bytes: reply.payload.count)
-            exchange.context.shard.work.charge(formatted: reply.headers.count)
-            if isSingle { return respond(with: reply, receipt) }
-            add(reply, receipt)
-            byteCount +=
-                reply.subject.count + receipt.subject.count + reply.headers.count
-                + reply.payload.count
-            let isFull = request.bytesMax > 0 && byteCount >= request.bytesMax
-            return deliveries.count >= request.batch || isFull ? finish(or: nil) : awaitLeader()
-        }
-        let text = status.text
-        switch status.kind {
-        case .control: awaitLeader()
-        case .notFound, .timeout: finish(or: nil)
-        case .leadershipChange:
-            // The node may only suspect that the leader is gone.
-            exchange.abandonRequest()
-            sendAgain()
-        case .messageTooLarge, .bytesTooMany:
-            guard deliveries.isEmpty, request.bytesMax > 0 else { return finish(or: nil) }
-            (request.batch, request.bytesMax) = (1, 0)
-            exchange.attempt(send)
-        case .tooManyWaiting:
-            let cause =
-                "The consumer has max_waiting pulls, or consumer_memory is full. Try again later."
-                + " For a queue, raise the limit with `wiber queue edit NAME --max-waiting N`."
-            finish(or: Problem(.overloaded, cause))
-        case .serverShutdown:
-            exchange.abandonRequest()
-            finish(or: .unavailable("The node is shutting down. Use another node."))
-        case .pullOverLimit:
-            finish(or: .malformed("The consumer refuses the pull: \(text). Lower `wait` or `max`."))
-        case .consumerDeleted, .unavailable: finish(or: noConsumer)
-        case .badRequest: finish(or: .malformed("The consumer refuses the pull: \(text)."))
-        case .forbidden: finish(or: Problem(.forbidden, "\(text)."))
-        case .endOfBatch, .fenced, .staleDelivery, .other:
-            finish(or: Problem(409, "conflict", "The consumer refuses the pull: \(text)."))
-        }
-    }
-
-    private var noConsumer: Problem {
-        let text = "Topic \(topic[...].shown) has no consumer \(consumer[...].shown). Create it."
-        return exchange.inertRefusal(ofConsumersIn: topic) ?? Problem(404, "no_consumer", text)
-    }
-
-    /// Answers with the messages so far, or with `problem` if there are none.
-    private func finish(or problem: Problem?) {
-        if deliveries.isEmpty, let problem { return exchange.fail(problem) }
-        if isSingle { return exchange.respond(Response(204)) }
-        releaser.didRespond()
-        exchange.respond(Response(200) { $0.array("messages", deliveries) { $0.rawValue($1) } })
-    }
-
-    private func respond(with message: JetStreamReply, _ receipt: Receipt) {
+    private static func response(with message: JetStreamReply, _ receipt: Receipt) -> Response {
         var response = MessageFields.response(headers: message.headers, payload: message.payload)
         response.add(Header.httpReceipt, receipt.text.utf8)
         response.add(
@@ -188,10 +100,10 @@ final class PullCall {
         var time: [UInt8] = []
         receipt.delivery.time.appendRFC3339(to: &time)
         response.add(Header.httpTime, time)
-        exchange.respond(response)
+        return response
     }
 
-    private func add(_ message: JetStreamReply, _ receipt: Receipt) {
+    private func json(of message: JetStreamReply, _ receipt: Receipt) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
             json.field("receipt", receipt.text)
@@ -204,10 +116,9 @@ final class PullCall {
             }
             Self.write(message, into: &json)
         }
-        deliveries.append(json.bytes)
-        releaser.collect(message, receipt)
         exchange.heldBytes += json.bytes.count
         exchange.context.shard.work.charge(bytes: 4 * json.bytes.count + 2_048)
+        return json.bytes
     }
 
     private static func write(_ message: JetStreamReply, into json: inout JSONWriter) {

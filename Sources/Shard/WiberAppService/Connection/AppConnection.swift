@@ -3,6 +3,7 @@ import WiberAuth
 import WiberBase
 import WiberFrontend
 import WiberJetStream
+import WiberSQS
 import WiberShardContext
 import WiberTransport
 
@@ -156,6 +157,7 @@ final class AppConnection: ClientCodec {
         }
         exchange.attempt { () throws(Problem) in
             try checkHost(of: head)
+            guard !head.isSQS else { return try SQSCall.start(body, exchange) }
             try start(try Call(head), body, exchange)
         }
     }
@@ -249,17 +251,15 @@ final class AppConnection: ClientCodec {
         cache: inout AnyObject?,
         into output: inout [UInt8]
     ) -> Bool {
-        if let exchange, inbox.isCurrent(target) {
-            exchange.receive(JetStreamReply(message))
+        if let exchange, let index = inbox.index(of: target) {
+            exchange.receive(JetStreamReply(message), for: index)
         } else if let releaser, message.reply != nil {
             releaser.release(JetStreamReply(message))
         }
         return false
     }
 
-    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool, isJob: Bool) {
-        exchange?.didStore(outcome, in: topic, isDelayed: isDelayed, isJob: isJob)
-    }
+    func didStore(_ run: StoredRun) { exchange?.didStore(run) }
 
     func end(_ notice: CloseNotice, into output: inout [UInt8]) {
         if let exchange = exchange.take() {

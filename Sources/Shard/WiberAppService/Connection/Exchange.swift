@@ -29,6 +29,15 @@ final class Exchange {
 
     typealias StoreResult = Result<Stored, Problem>
 
+    /// A published message whose outcome is incomplete.
+    private struct PendingStore {
+        /// The connection's numbers of the publishes, of which each capturing topic has one.
+        let numbers: Range<UInt64>
+        let completion: (StoreResult) -> Void
+        var missingCount: Int
+        var result: StoreResult?
+    }
+
     /// The time after which a publish is given up, although the broker answers it much sooner.
     private static let storeTime = Instant.Span.seconds(30)
     /// The time in which a topic's leader must answer, which includes an election.
@@ -52,12 +61,12 @@ final class Exchange {
     var releaser: JobReleaser? { didSet { connection.releaser = releaser } }
 
     private var onDeadline: (() -> Void)?
-    private var onReply: ((JetStreamReply) -> Void)?
+    private var onReply: ((Int, JetStreamReply) -> Void)?
     /// Grows with each request that is sent or withdrawn, so that earlier replies are ignored.
     private var requestNumber = 0
-    private var onStored: ((StoreResult) -> Void)?
-    /// The number of topics whose outcome is missing, and the outcome so far.
-    private var storing: (count: Int, result: StoreResult?) = (0, nil)
+    private var stores: [PendingStore] = []
+    /// The step that ``setTimer(in:_:)`` has queued.
+    private var timer: UInt64?
 
     init(_ head: RequestHead, on connection: AppConnection) {
         (self.head, self.connection) = (head, connection)
@@ -71,7 +80,7 @@ final class Exchange {
     func respond(_ response: Response) {
         guard !isOver else { return }
         // A late outcome must not be taken for that of the next request.
-        let closes = storing.count > 0
+        let closes = !stores.isEmpty
         release()
         connection.finish(response, to: head, closes: closes)
     }
@@ -93,7 +102,7 @@ final class Exchange {
         if let stream {
             stream.writeEnd(cause, into: &output)
         } else {
-            var problem = storing.count > 0 ? Self.unknownOutcome : cause
+            var problem = stores.isEmpty ? cause : Self.unknownOutcome
             if hasSentChange { problem = Problem(.unknown, cause.detail) }
             let response = context.writer.response(for: problem, to: head)
             context.writer.write(response, to: head, closes: true, into: &output)
@@ -104,7 +113,8 @@ final class Exchange {
 
     private func release() {
         (isOver, stream, permissionsChanged) = (true, nil, nil)
-        (onDeadline, onReply, onStored) = (nil, nil, nil)
+        (onDeadline, onReply, stores) = (nil, nil, [])
+        cancelTimer()
     }
 
     // MARK: Time
@@ -119,6 +129,19 @@ final class Exchange {
         deadline = .distantFuture
         onDeadline.take()?()
     }
+
+    /// Calls `body` after exactly `span`, unless another timer replaces this one.
+    func setTimer(in span: Instant.Span, _ body: @escaping () -> Void) {
+        cancelTimer()
+        guard !isOver else { return }
+        var id: UInt64?
+        id = context.steps.add(after: span, for: client.account) { [self] in
+            if timer == id { body() }
+        }
+        timer = id
+    }
+
+    func cancelTimer() { if let id = timer.take() { context.steps.cancel(id) } }
 
     /// Calls `body` outside of the current operation.
     func later(after pause: Instant.Span? = nil, _ body: @escaping () -> Void) {
@@ -194,8 +217,26 @@ final class Exchange {
         _ payload: [UInt8],
         each: @escaping (JetStreamReply) -> Void
     ) throws(Problem) {
-        let reply = connection.inbox.nextSubject(context.shard)
-        (onReply, requestNumber) = (each, requestNumber + 1)
+        listen(forRequests: 1) { each($1) }
+        try send(subject, payload, as: 0)
+    }
+
+    /// Calls `each` with every reply to the next `count` requests, and ignores earlier requests.
+    func listen(forRequests count: Int, each: @escaping (_ index: Int, JetStreamReply) -> Void) {
+        connection.inbox.begin(requests: count, context.shard)
+        onReply = each
+        requestNumber += 1
+    }
+
+    /// Sends or repeats one of those requests; with `isNodes`, it needs no permission.
+    func send(
+        _ subject: [UInt8],
+        _ payload: [UInt8],
+        as index: Int,
+        isNodes: Bool = false
+    ) throws(Problem) {
+        guard !isOver else { return }
+        let reply = connection.inbox.subject(of: index)
         context.shard.work.charge(steps: 32)
         let outcome = (subject + reply + payload).withUnsafeBytes { parts in
             let message = NATSPublish(
@@ -203,7 +244,9 @@ final class Exchange {
                 reply: .init(rebasing: parts.dropFirst(subject.count).prefix(reply.count)),
                 payload: .init(rebasing: parts.suffix(payload.count))
             )
-            return Result { () throws(Refusal) in try client.request(message) }
+            return Result { () throws(Refusal) in
+                isNodes ? context.route(message, in: client.account) : try client.request(message)
+            }
         }
         guard try outcome.mapError(Problem.init).get() else {
             throw Problem(.forbidden, "This account has no JetStream. Enable it for the account.")
@@ -217,7 +260,7 @@ final class Exchange {
     }
 
     /// Takes a reply in the middle of routing.
-    func receive(_ reply: JetStreamReply) {
+    func receive(_ reply: JetStreamReply, for index: Int) {
         guard let handler = onReply else {
             releaser?.release(reply)
             return
@@ -226,7 +269,11 @@ final class Exchange {
         context.shard.work.charge(bytes: reply.byteCount)
         context.steps.add(for: client.account) { [self, number = requestNumber] in
             heldBytes -= reply.byteCount
-            if !isOver, number == requestNumber { handler(reply) } else { releaser?.release(reply) }
+            guard !isOver, number == requestNumber else {
+                releaser?.release(reply)
+                return
+            }
+            handler(index, reply)
         }
     }
 
@@ -246,6 +293,18 @@ final class Exchange {
         guard headers.count + payload.count <= client.payloadMax else {
             throw .tooLarge(client.payloadMax)
         }
+        return try store(subject, headers: headers, checked: payload, completion: completion)
+    }
+
+    /// Does the same for a message whose size the caller has checked.
+    ///
+    /// Several messages can be in flight.
+    func store(
+        _ subject: [UInt8],
+        headers: [UInt8],
+        checked payload: UnsafeRawBufferPointer,
+        completion: @escaping (StoreResult) -> Void
+    ) throws(Problem) -> Bool {
         let outcome = subject.withUnsafeBytes { subject in
             headers.withUnsafeBytes { headers in
                 let block = headers.isEmpty ? nil : headers
@@ -253,39 +312,55 @@ final class Exchange {
                 return Result { () throws(Refusal) in try client.store(message) }
             }
         }
-        guard let count = try outcome.mapError(Problem.init).get() else { return false }
-        guard count > 0 else {
+        guard let numbers = try outcome.mapError(Problem.init).get() else { return false }
+        guard !numbers.isEmpty else {
             let text = "The subject leads to a service of another account, and no topic stores it."
             throw Problem(502, "not_stored", text)
         }
         guard !isOver else { return true }
-        (storing, onStored) = ((count, nil), completion)
+        stores.append(
+            PendingStore(numbers: numbers, completion: completion, missingCount: numbers.count)
+        )
         setDeadline(in: Self.storeTime) { [self] in fail(Self.unknownOutcome) }
         return true
     }
 
-    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool, isJob: Bool) {
-        storing.count -= Int(outcome.count)
-        let start = Stored(topic: topic, isDelayed: isDelayed, isJob: isJob)
-        var result = Self.result(of: outcome, start)
-        switch (storing.result, result) {
-        case (nil, _), (.failure?, .failure): break
-        case (.success(let first)?, .success): result = .success(first)
-        // One topic has stored the message, so a failure no longer means that none has.
-        case (.success?, .failure(let problem)), (.failure(let problem)?, .success):
-            result = .failure(
-                Problem(.unknown, "Only one of two topics has the message. " + problem.detail)
-            )
+    func didStore(_ run: StoredRun) {
+        let start = Stored(topic: run.topic, isDelayed: run.isDelayed, isJob: run.isJob)
+        for number in run.numbers {
+            guard let index = stores.firstIndex(where: { $0.numbers.contains(number) }) else {
+                continue
+            }
+            let own = Self.result(of: run.outcome, at: number - run.numbers.lowerBound, start)
+            let result = Self.combined(stores[index].result, own)
+            stores[index].result = result
+            stores[index].missingCount -= 1
+            if stores[index].missingCount == 0 { stores.remove(at: index).completion(result) }
         }
-        storing.result = result
-        if storing.count <= 0 { onStored.take()?(result) }
     }
 
-    private static func result(of outcome: PublishReply, _ start: Stored) -> StoreResult {
+    /// Returns the outcome of a message from those in two topics.
+    private static func combined(_ earlier: StoreResult?, _ next: StoreResult) -> StoreResult {
+        switch (earlier, next) {
+        case (nil, _), (.failure?, .failure): next
+        case (.success(let first)?, .success): .success(first)
+        // One topic has stored the message, so a failure no longer means that none has.
+        case (.success?, .failure(let problem)), (.failure(let problem)?, .success):
+            .failure(Problem(.unknown, "Only one of two topics has the message. " + problem.detail))
+        }
+    }
+
+    private static func result(
+        of outcome: PublishReply,
+        at offset: UInt64,
+        _ start: Stored
+    ) -> StoreResult {
         var stored = start
         switch outcome {
-        case .stored(let first, _): stored.sequence = first
-        case .duplicate(let first, _): (stored.sequence, stored.isDuplicate) = (first, true)
+        case .stored(let first, _): stored.sequence = Sequence(first.rawValue &+ offset)
+        case .duplicate(let first, _):
+            stored.sequence = Sequence(first.rawValue &+ offset)
+            stored.isDuplicate = true
         case .stamped(let sequence, let isDuplicate, let stamp):
             (stored.sequence, stored.isDuplicate, stored.stamp) = (sequence, isDuplicate, stamp)
         case .valued(let sequence, let value, let stamp):
@@ -309,13 +384,17 @@ extension Problem {
     fileprivate init(_ refusal: Refusal) {
         switch refusal {
         case .subject(let subject), .reply(let subject), .traceDestination(let subject):
-            let text =
-                "This request needs the permission to publish to \(subject[...].shown). Ask an"
-                + " administrator to allow it."
-            self.init(.forbidden, text)
+            self = .needsPermission(toPublishTo: subject)
         case .discarded, .untraceable:
             self.init(409, "discarded", "A subject mapping has discarded the message.")
         }
+    }
+
+    static func needsPermission(toPublishTo subject: [UInt8]) -> Problem {
+        let text =
+            "This request needs the permission to publish to \(subject[...].shown). Ask an"
+            + " administrator to allow it."
+        return Problem(.forbidden, text)
     }
 
     /// A topic that the account does not have.

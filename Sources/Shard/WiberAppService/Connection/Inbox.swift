@@ -13,28 +13,39 @@ final class Inbox {
     private let nodePrefix: [UInt8]
     /// The start of the subjects of the subscription; empty while there is none.
     private var prefix: [UInt8] = []
-    private var current: [UInt8] = []
-    private var requestCount: UInt64 = 0
+    /// The numbers at the ends of the current requests' reply subjects.
+    private var current: Range<UInt64> = 1..<1
 
     init(_ client: RoutedClient, prefix: [UInt8]) { (self.client, nodePrefix) = (client, prefix) }
 
-    /// Returns the reply subject for a new request, after which earlier replies are ignored.
-    func nextSubject(_ shard: ShardContext) -> [UInt8] {
+    /// Makes reply subjects for `count` new requests, after which earlier replies are ignored.
+    func begin(requests count: Int, _ shard: ShardContext) {
         if prefix.isEmpty {
             prefix = nodePrefix + "\(shard.token()).".utf8
             client.subscribe(sid: Self.sid, to: prefix + "*".utf8, queue: nil)
         }
-        requestCount += 1
-        current = prefix
-        current.appendDecimal(requestCount)
-        return current
+        current = current.upperBound..<(current.upperBound + UInt64(count))
     }
 
-    func isCurrent(_ subject: UnsafeRawBufferPointer) -> Bool { subject.elementsEqual(current) }
+    /// Returns the reply subject for one of the current requests.
+    func subject(of index: Int) -> [UInt8] {
+        var subject = prefix
+        subject.appendDecimal(current.lowerBound + UInt64(index))
+        return subject
+    }
+
+    /// Returns the current request that has a reply subject, if there is one.
+    func index(of subject: UnsafeRawBufferPointer) -> Int? {
+        guard !prefix.isEmpty, subject.starts(with: prefix),
+            let number = Array(subject.dropFirst(prefix.count))[...].decimal,
+            current.contains(number)
+        else { return nil }
+        return Int(number - current.lowerBound)
+    }
 
     /// Withdraws a request that the leader may still hold.
     func abandon() {
         client.unsubscribe(sid: Self.sid)
-        (prefix, current) = ([], [])
+        prefix = []
     }
 }

@@ -1,9 +1,11 @@
 import WiberAppProtocol
 import WiberBase
+import WiberSQS
 import WiberShardContext
 
 /// Completes and counts all responses of the port, and applies the rules for web pages (CORS).
 final class ResponseWriter {
+    let sqs: SQSWriter
     private let settings: AppSettings
     private let shard: ShardContext
     private var date = (second: UInt64.max, text: [UInt8]())
@@ -11,7 +13,9 @@ final class ResponseWriter {
     private var counts = (all: UInt64(0), refused: UInt64(0), failed: UInt64(0))
 
     init(_ settings: AppSettings, _ shard: ShardContext) {
-        (self.settings, self.shard) = (settings, shard)
+        self.settings = settings
+        self.shard = shard
+        sqs = SQSWriter(shard)
     }
 
     /// Returns the response to a request that is the same for every user; `nil` for any other.
@@ -58,6 +62,10 @@ final class ResponseWriter {
         closes: Bool,
         into output: inout [UInt8]
     ) {
+        var response = response
+        if let problem = response.problem, let head, head.isSQS {
+            response = sqs.response(for: problem, to: head)
+        }
         writeStart(response, to: head, closes: closes, into: &output)
         if response.status != 204, response.status != 304 {
             output.appendLiteral("Content-Length: ")
@@ -129,6 +137,6 @@ final class ResponseWriter {
                 "Requests to the application port that got a status from 500 on.",
                 counts.failed
             ),
-        ]
+        ] + sqs.metrics
     }
 }

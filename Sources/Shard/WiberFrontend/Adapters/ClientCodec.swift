@@ -25,9 +25,7 @@ package protocol ClientCodec: AnyObject {
     ) -> Bool
 
     /// Takes the outcome of messages from ``RoutedClient/store(_:)``, and calls no other component.
-    ///
-    /// `topic` is the name of the topic that has captured them.
-    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool, isJob: Bool)
+    func didStore(_ run: StoredRun)
 
     /// Writes the last bytes of a connection that is ending, and is called once.
     ///
@@ -43,10 +41,16 @@ package protocol ClientCodec: AnyObject {
 
 extension ClientCodec {
     package var server: (any ServerCodec)? { nil }
-    package func didStore(
-        _ outcome: PublishReply,
-        in topic: ByteString,
-        isDelayed: Bool,
-        isJob: Bool
-    ) {}
+    package func didStore(_ run: StoredRun) {}
+}
+
+/// The shared outcome of consecutive publishes of a ``RoutedClient`` to one topic.
+package struct StoredRun {
+    /// The connection's numbers of the publishes.
+    package let numbers: Range<UInt64>
+    package let outcome: PublishReply
+    /// The name of the topic that has captured them.
+    package let topic: ByteString
+    package let isDelayed: Bool
+    package let isJob: Bool
 }

@@ -6,19 +6,18 @@ import WiberShardContext
 extension RoutedClient {
     /// Publishes a message, unless neither a topic nor an imported service would take it.
     ///
-    /// - Returns: The number of topics that report to
-    ///   ``ClientCodec/didStore(_:in:isDelayed:isJob:)``, or
-    ///   `nil` if the message was not published.
-    package func store(_ message: NATSPublish) throws(Refusal) -> Int? {
+    /// - Returns: A number for each topic that reports to ``ClientCodec/didStore(_:)``, or `nil`
+    ///   if the message was not published.
+    package func store(_ message: NATSPublish) throws(Refusal) -> Range<UInt64>? {
         shard.work.charge(bytes: 4 * (message.headers?.count ?? 0))
         return try router.gate.admit(message, from: .client(client)) { admitted in
             guard !APIDispatcher.mayTake(admitted.subject),
                 admitted.soleTopic != nil || router.isCaptured(admitted.subject, in: client.space)
             else { return nil }
             didReceive(bytes: message.payload.count + (message.headers?.count ?? 0))
-            let before = client.acknowledgements.count
+            let first = client.acknowledgements.nextNumber
             _ = router.dispatch(admitted)
-            return client.acknowledgements.count - before
+            return first..<client.acknowledgements.nextNumber
         }
     }
 
@@ -29,6 +28,11 @@ extension RoutedClient {
         didReceive(bytes: message.payload.count)
         return try router.gate.admit(message, from: .request(of: client), router.dispatch)
             .hasReceiver
+    }
+
+    /// Logs a publish that the adapter has refused, because the client's permissions forbid it.
+    package func logDenial(of subject: [UInt8]) {
+        subject.withUnsafeBytes { router.gate.logDenial(of: $0, client.session) }
     }
 }
 

@@ -62,8 +62,14 @@ extension NATSFrontend {
     ) {
         let (group, isDelayed) = client.acknowledgements.target(of: numbers.lowerBound)
         if let codec = client.codec, codec.server == nil {
-            let isJob = isJobQueue(group)
-            return codec.didStore(reply, in: name(of: group), isDelayed: isDelayed, isJob: isJob)
+            let run = StoredRun(
+                numbers: numbers,
+                outcome: reply,
+                topic: name(of: group),
+                isDelayed: isDelayed,
+                isJob: isJobQueue(group)
+            )
+            return codec.didStore(run)
         }
         guard case .stored(let first, _) = reply, !isDelayed else {
             return client.visitReplies(numbers) { number, inbox in

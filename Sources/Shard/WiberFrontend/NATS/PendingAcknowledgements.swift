@@ -29,6 +29,7 @@ struct PendingAcknowledgements {
     /// The number of publishes from the oldest unanswered one on.
     var count: Int { entries.count }
     var isEmpty: Bool { entries.isEmpty }
+    var nextNumber: UInt64 { firstNumber + UInt64(entries.count) }
     /// The total length of their reply subjects.
     var byteCount: Int { entries.first.map { base + subjects.count - $0.reply.lowerBound } ?? 0 }
     /// ``count`` and ``byteCount``, in one access.

@@ -11,6 +11,8 @@ public struct AppSettings: Equatable, Sendable {
     public var allowsAnyOrigin = false
     /// The host names with a dot that requests without credentials may use, in lower case.
     public var allowedHosts: [ByteString] = []
+    /// The start of the URLs of SQS queues, without a final slash; `nil` for a request's host.
+    public var publicURL: ByteString?
     /// The proxies that may state a client's address.
     public var trustedProxies = TrustedProxies()
 

@@ -1,0 +1,114 @@
+import WiberAppProtocol
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+import WiberSQS
+
+/// Performs `DeleteMessage`, `ChangeMessageVisibility` and their batches, as a worker's answers.
+final class AnswerCall {
+    private struct Entry {
+        let index: Int
+        let receipt: Receipt
+        let answer: JobAnswer
+    }
+
+    private let call: SQSCall
+    private let name: QueueName
+    private let batch: Batch
+    private var outcomes: [Batch.Outcome]
+    private var entries: [Entry] = []
+    private var missingCount = 0
+    private weak var requests: RepeatedRequests?
+
+    init(_ call: SQSCall) throws(Problem) {
+        self.call = call
+        name = try call.request.queue()
+        batch = try Batch(call.request)
+        outcomes = batch.entries.map { _ in .failure(Exchange.silence) }
+        for (index, parameters) in batch.entries.enumerated() {
+            do throws(Problem) {
+                let answer = try answer(in: parameters)
+                let receipt = try receipt(in: parameters)
+                try call.require(receipt.subject)
+                entries.append(Entry(index: index, receipt: receipt, answer: answer))
+            } catch {
+                outcomes[index] = .failure(error)
+            }
+        }
+    }
+
+    func start() throws(Problem) {
+        guard !entries.isEmpty || call.mayUse(name) else { return try respond() }
+        call.withQueue(name) { [self] _ throws(Problem) in
+            guard !entries.isEmpty else { return try respond() }
+            missingCount = entries.count
+            call.setDeadline(respond)
+            let list = entries.map {
+                RepeatedRequests.Request(subject: $0.receipt.subject, payload: $0.answer.payload)
+            }
+            let requests = RepeatedRequests(list, .afterSilence(name), call, receive: receive)
+            self.requests = requests
+            try requests.start()
+        }
+    }
+
+    private func answer(in parameters: Record) throws(Problem) -> JobAnswer {
+        guard ![.deleteMessage, .deleteMessageBatch].contains(call.request.operation) else {
+            return .done(result: nil)
+        }
+        guard
+            let seconds = try parameters.number(
+                "VisibilityTimeout",
+                in: QueueAttribute.visibilityRange
+            )
+        else { throw Problem(.missingParameter, "The entry must have a VisibilityTimeout.") }
+        return .extend(lease: Instant.Span.seconds(seconds).nanoseconds, progress: nil)
+    }
+
+    private func receipt(in parameters: Record) throws(Problem) -> Receipt {
+        let text = parameters.bytes("ReceiptHandle") ?? []
+        guard !text.isEmpty else {
+            throw Problem(.missingParameter, "The request must have a ReceiptHandle.")
+        }
+        let start = AckSubject.prefix(stream: name.topic, consumer: JobQueue.consumerName)
+        guard text.count <= 1_024, let receipt = Receipt(text: text),
+            receipt.subject.starts(with: start)
+        else {
+            let text = "The ReceiptHandle is not one of queue \(name). Use that of the message."
+            throw Problem(.receiptHandleIsInvalid, text)
+        }
+        return receipt
+    }
+
+    private func receive(_ position: Int, _ reply: JetStreamReply) throws(Problem) {
+        let entry = entries[position]
+        outcomes[entry.index] = Result { () throws(Problem) in
+            try check(try outcome(in: reply), of: entry.answer)
+            return [:]
+        }
+        if case .failure(let problem) = outcomes[entry.index], problem.isTransient { throw problem }
+        missingCount -= 1
+        if missingCount == 0 { call.exchange.attempt(respond) }
+    }
+
+    private func outcome(in reply: JetStreamReply) throws(Problem) -> AnswerOutcome {
+        switch reply.status?.kind {
+        case nil: break
+        case .staleDelivery: return .stale
+        case .forbidden: throw Problem(.accessDenied, "\(reply.status?.text ?? "").")
+        case _: throw Exchange.silence
+        }
+        do { return try AnswerOutcome(payload: reply.payload) } catch { throw Problem(error) }
+    }
+
+    /// Refuses a change of the visibility that has had no effect; any delete counts as a success.
+    private func check(_ outcome: AnswerOutcome, of answer: JobAnswer) throws(Problem) {
+        guard case .extend(let lease, _) = answer, outcome != .applied else { return }
+        // The first copy of the answer may have ended the lease, and thereby the receipt.
+        if outcome == .stale, lease == 0, requests?.hasRepeated == true { return }
+        let cause = outcome == .stale ? "is deleted, or was received again" : "is canceled"
+        throw .invalid("The ReceiptHandle has expired: its message \(cause). Stop working on it.")
+    }
+
+    private func respond() throws(Problem) { call.respond(try batch.result(outcomes)) }
+}

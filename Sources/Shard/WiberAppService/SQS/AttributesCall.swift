@@ -1,0 +1,141 @@
+import WiberAppProtocol
+import WiberBase
+import WiberJSON
+import WiberJetStream
+import WiberReplica
+import WiberSQS
+import WiberShardContext
+
+/// Reads and changes the attributes and the tags of a queue.
+struct AttributesCall {
+    private let call: SQSCall
+    private let name: QueueName
+
+    init(_ call: SQSCall) throws(Problem) {
+        self.call = call
+        name = try call.request.queue()
+    }
+
+    private var parameters: Record { call.request.parameters }
+
+    // MARK: Reading
+
+    func get() throws(Problem) {
+        let names = parameters.list("AttributeNames").compactMap(\.bytes)
+        let all = Array("All".utf8)
+        let named = try names.filter { $0 != all }.map { name throws(Problem) in
+            try QueueAttribute(name: name)
+        }
+        let countSubject = name.subject(.queueInfo)
+        if named.contains(where: \.isCount) || !call.mayUse(name) { try call.require(countSubject) }
+        let wanted = QueueAttribute.allCases.filter { names.contains(all) || named.contains($0) }
+        call.withQueue(name, isCurrent: true) { queue throws(Problem) in
+            var report = QueueReport(name, queue, call)
+            guard wanted.contains(where: QueueReport.needsConsumer) else {
+                return try addCounts(to: report, wanted)
+            }
+            try call.withConsumer(of: name) { consumer throws(Problem) in
+                guard consumer != nil else {
+                    return call.recover(from: .incomplete(name), with: get)
+                }
+                report.consumer = consumer
+                try addCounts(to: report, wanted)
+            }
+        }
+    }
+
+    private func addCounts(to report: QueueReport, _ wanted: [QueueAttribute]) throws(Problem) {
+        let request = RepeatedRequests.Request(subject: name.subject(.queueInfo), payload: [])
+        guard wanted.contains(where: \.isCount), call.exchange.mayPublish(request.subject) else {
+            return respond(report, wanted)
+        }
+        try call.ask(request, repeating: .afterSilence(name)) { outcome throws(Problem) in
+            var report = report
+            do throws(APIError) {
+                report.counts = try QueueInfo.table.decode(try outcome.get()).jobs
+            } catch {
+                throw Problem(error)
+            }
+            respond(report, wanted)
+        }
+    }
+
+    private func respond(_ report: QueueReport, _ wanted: [QueueAttribute]) {
+        var values: Record = [:]
+        for attribute in wanted {
+            values.add(ByteString(attribute.rawValue), report.text(of: attribute).map(Datum.text))
+        }
+        call.respond(["Attributes": values.isEmpty ? nil : .record(values)])
+    }
+
+    func listTags() throws(Problem) {
+        try call.require(name.subject(.streamInfo))
+        call.withQueue(name, isCurrent: true) { queue in
+            let tags = QueueNotes(queue.configuration.stream.metadata).tags
+            call.respond(["Tags": tags.isEmpty ? nil : .record(tags)])
+        }
+    }
+
+    // MARK: Changing
+
+    func set() throws(Problem) {
+        let given = parameters.record("Attributes")
+        guard !given.isEmpty else {
+            throw Problem(.missingParameter, "The request must have at least one attribute.")
+        }
+        let settings = try QueueChanges(given).settings
+        let now = call.shard.time.wall.rawValue / 1_000_000_000
+        try edit(settings) { $0.modified = now }
+    }
+
+    func changeTags() throws(Problem) {
+        let added = parameters.record("Tags")
+        let removed = parameters.list("TagKeys").compactMap(\.bytes)
+        guard !added.isEmpty || !removed.isEmpty else {
+            throw Problem(.missingParameter, "The request must have at least one tag.")
+        }
+        try edit([:]) { notes throws(Problem) in
+            for key in removed { notes.remove(tag: key) }
+            try notes.add(tags: added)
+        }
+    }
+
+    private func edit(
+        _ settings: QueueChanges.Settings,
+        _ annotate: @escaping (inout QueueNotes) throws(Problem) -> Void
+    ) throws(Problem) {
+        try call.require(name.subject(.streamUpdate))
+        let again = { () throws(Problem) in try edit(settings, annotate) }
+        call.withQueue(name, isCurrent: true) { queue throws(Problem) in
+            let topic = queue.configuration
+            try call.withConsumer(of: name) { consumer throws(Problem) in
+                guard let consumer else {
+                    return call.recover(from: .incomplete(name), with: again)
+                }
+                let old = QueuePlan(topic: topic, consumer: consumer)
+                var new = old
+                var notes = QueueNotes(topic.stream.metadata)
+                try annotate(&notes)
+                new.setMetadata(notes.metadata)
+                do throws(QueuePlan.Invalid) { try new.change(settings) } catch {
+                    throw Problem(.invalidAttributeValue, error.text)
+                }
+                let hasNewConsumer = new.consumer.bytes != old.consumer.bytes
+                let steps = new.updates.filter { hasNewConsumer || !$0.endpoint.isConsumerRequest }
+                for step in steps { try call.require(step.fullSubject) }
+                try send(steps[...], again: again)
+            }
+        }
+    }
+
+    private func send(
+        _ steps: ArraySlice<QueuePlan.Request>,
+        again: @escaping SQSCall.Step
+    ) throws(Problem) {
+        guard let step = steps.first else { return call.respond() }
+        try call.ask(step, for: name) { outcome throws(Problem) in
+            if case .failure(let error) = outcome { throw Problem(error) }
+            try send(steps.dropFirst(), again: again)
+        }
+    }
+}

@@ -1,0 +1,89 @@
+import WiberAppProtocol
+import WiberBase
+import WiberCluster
+import WiberJSON
+import WiberJetStream
+import WiberMeta
+import WiberReplica
+import WiberSQS
+
+/// The facts from which the attributes of a queue follow.
+struct QueueReport {
+    private static let second: UInt64 = 1_000_000_000
+
+    private let arn: String
+    private let created: UInt64
+    private let topic: TopicConfiguration
+    /// JetStream's `config` of the queue's consumer, if it was read.
+    var consumer: JSONObject?
+    var counts: JobCounts?
+
+    init(_ name: QueueName, _ queue: Group, _ call: SQSCall) {
+        arn = call.site.arn(of: name)
+        topic = queue.configuration
+        let time = call.exchange.context.meta.state.topic(queue.id)?.created ?? .zero
+        created = time.rawValue / Self.second
+    }
+
+    /// Whether an attribute needs ``consumer``.
+    static func needsConsumer(_ attribute: QueueAttribute) -> Bool {
+        attribute == .visibilityTimeout
+    }
+
+    /// Returns the value of an attribute; `nil` if the queue does not have it.
+    ///
+    /// A setting that SQS cannot state appears as the nearest value that it can.
+    func text(of attribute: QueueAttribute) -> String? {
+        switch attribute {
+        case .arn: arn
+        case .isEncrypted: "false"
+        case _: number(of: attribute).map { "\($0)" }
+        }
+    }
+
+    private func number(of attribute: QueueAttribute) -> UInt64? {
+        let queue = topic.stream.queue ?? JobQueue()
+        switch attribute {
+        case .visibleCount: return counts?.waiting
+        case .invisibleCount: return counts.map { $0.running &+ $0.retrying }
+        case .delayedCount: return counts?.delayed
+        case .created: return created
+        case .modified: return QueueNotes(topic.stream.metadata).modified ?? created
+        case .visibilityTimeout: return consumer.map { ($0.number("ack_wait") ?? 0) / Self.second }
+        case .messageSizeMax: return UInt64(topic.sqsMessageSizeMax)
+        case .retention:
+            let longest = QueueAttribute.retentionRange.upperBound
+            return queue.expireAfter == 0 ? longest : queue.expireAfter / Self.second
+        case .delay: return queue.delay / Self.second
+        case .pollWait: return queue.sqsWait
+        case .arn, .isEncrypted, .isFIFO, .deduplicatesContent, .deduplicationScope,
+            .throughputLimit, .redrivePolicy, .redriveAllowPolicy, .policy, .keyID, .keyReuse:
+            return nil
+        }
+    }
+}
+
+extension SQSCall {
+    /// Calls `body` with JetStream's `config` of a queue's consumer; `nil` if it has none yet.
+    ///
+    /// Any user of a queue may know its attributes, so this needs no permission.
+    func withConsumer(
+        of name: QueueName,
+        _ body: @escaping (JSONObject?) throws(Problem) -> Void
+    ) throws(Problem) {
+        let request =
+            RepeatedRequests.Request(
+                subject: name.subject(.consumerInfo),
+                payload: [],
+                isNodes: true
+            )
+        try ask(request, repeating: .afterSilence(name)) { outcome throws(Problem) in
+            switch outcome {
+            case .success(let info): try body(JSONObject(info)?.object("config"))
+            case .failure(let error):
+                guard error.code == APIError.consumerNotFound.code else { throw Problem(error) }
+                try body(nil)
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+import WiberAppProtocol
+import WiberBase
+import WiberConsumer
+import WiberFrontend
+import WiberJetStream
+import WiberReplica
+import WiberSQS
+import WiberShardContext
+
+/// Performs `ReceiveMessage`, as a pull with an ID, so that a repetition gets the same jobs.
+final class ReceiveCall {
+    /// The time for an election that begins just before the end of the wait.
+    private static let extraTime = Instant.Span.seconds(4)
+    /// The silence after which the pull is repeated, which leaves time for that.
+    private static let replyTime = Instant.Span.seconds(3)
+
+    private let call: SQSCall
+    private let name: QueueName
+    private let reader: MessageReader
+    private var request = PullRequest()
+    private var endOfWait: Instant?
+
+    init(_ call: SQSCall) throws(Problem) {
+        self.call = call
+        name = try call.request.queue()
+        reader = try MessageReader(call.request.parameters)
+        try call.require(name.subject(.pull))
+        request.batch = reader.count
+        request.lease = reader.visibility.map { Instant.Span.seconds($0).nanoseconds }
+        request.wantsTimes = reader.wantsTimes
+        let given = reader.attemptID ?? call.invocationID.map { Array($0) }
+        let digest =
+            given?.withUnsafeBytes(call.shard.digester)
+            ?? Digest128(high: call.shard.random.next(), low: call.shard.random.next())
+        request.id = ByteString(bytes: MessageID.uuid(digest))
+        call.exchange.client.nameWorker("")
+    }
+
+    func start() {
+        call.setDeadline()
+        call.withQueue(name, pull)
+    }
+
+    private func pull(from queue: Group) throws(Problem) {
+        let settings = queue.configuration.stream.queue
+        let wait = Instant.Span.seconds(reader.wait ?? settings?.sqsWait ?? 0)
+        let end = endOfWait ?? call.shard.now + wait
+        endOfWait = end
+        call.end = max(call.end, end + Self.extraTime)
+        let keyToken = Int(settings?.keyToken ?? 0)
+        let poll = LongPoll(
+            request,
+            from: (name.topic.utf8, JobQueue.consumerName.utf8),
+            call.exchange,
+            convert: { [self] in message(of: $0, $1, keyToken: keyToken) },
+            completion: finish
+        )
+        poll.replyTime = Self.replyTime
+        try poll.start(until: end, isQueue: true)
+    }
+
+    private func message(of reply: JetStreamReply, _ receipt: Receipt, keyToken: Int) -> Datum {
+        let tokens = reply.subject.split(separator: UInt8(ascii: "."))
+        let job = DeliveredJob(
+            key: tokens.indices.contains(keyToken - 1) ? Array(tokens[keyToken - 1]) : nil,
+            headers: reply.headers,
+            payload: reply.payload,
+            receipt: receipt.text,
+            count: receipt.delivery.count
+        )
+        call.exchange.heldBytes += reply.byteCount
+        call.shard.work.charge(bytes: 12 * reply.payload.count + 4_096)
+        return .record(reader.message(of: job, call.shard.hashes, call.shard.digester))
+    }
+
+    private func finish(_ result: Result<[Datum], Problem>) {
+        switch result {
+        case .success(let messages):
+            call.respond(["Messages": messages.isEmpty ? nil : .list(messages)])
+        case .failure(let problem):
+            call.exchange.abandonRequest()
+            call.exchange.permissionsChanged = nil
+            call.setDeadline()
+            // The next attempt finds out whether the queue is gone.
+            let cause = problem.code == "no_consumer" ? .incomplete(name) : problem
+            call.recover(from: cause, with: start)
+        }
+    }
+}
+
+extension JobQueue {
+    /// The attribute `ReceiveMessageWaitTimeSeconds`.
+    var sqsWait: UInt64 {
+        min((pollWait ?? 0) / 1_000_000_000, QueueAttribute.waitRange.upperBound)
+    }
+}

@@ -1,0 +1,46 @@
+import WiberAppProtocol
+import WiberBase
+import WiberSQS
+import WiberShardContext
+
+/// Writes the responses of SQS, and counts its operations and errors.
+final class SQSWriter {
+    private let shard: ShardContext
+    private var operationCounts: [Operation: UInt64] = [:]
+    private var faultCounts: [Fault: UInt64] = [:]
+
+    init(_ shard: ShardContext) { self.shard = shard }
+
+    func count(_ operation: Operation) { operationCounts[operation, default: 0] += 1 }
+
+    func response(_ result: Record, of operation: Operation, to head: RequestHead) -> Response {
+        let response = Encoding(head).response(result, of: operation, id: requestID())
+        shard.work.charge(bytes: 4 * response.body.count)
+        return response
+    }
+
+    func response(for problem: Problem, to head: RequestHead) -> Response {
+        faultCounts[Fault(problem), default: 0] += 1
+        return Encoding(head).response(for: problem, id: requestID())
+    }
+
+    private func requestID() -> [UInt8] {
+        MessageID.uuid(Digest128(high: shard.random.next(), low: shard.random.next()))
+    }
+
+    var metrics: [Metric] {
+        let requests = Operation.allCases.compactMap { operation in
+            operationCounts[operation].map {
+                Metric.counter("wiber_sqs_requests_total", "Requests of SQS, by operation.", $0)
+                    .labelled([("operation", operation.rawValue)])
+            }
+        }
+        let errors = Fault.allCases.compactMap { fault in
+            faultCounts[fault].map {
+                Metric.counter("wiber_sqs_errors_total", "Failed requests of SQS, by error.", $0)
+                    .labelled([("error", fault.rawValue)])
+            }
+        }
+        return requests + errors
+    }
+}

@@ -1,0 +1,152 @@
+import WiberAppProtocol
+import WiberAuth
+import WiberBase
+import WiberCluster
+import WiberFrontend
+import WiberMeta
+import WiberReplica
+import WiberSQS
+import WiberShardContext
+
+/// Performs `SendMessage` and its batch, as publishes that share a commit.
+final class SendCall {
+    private struct Entry {
+        let index: Int
+        let message: NewMessage
+        let subject: [UInt8]
+        /// The deduplication ID, which is the same in each repetition.
+        let id: [UInt8]
+    }
+
+    private let call: SQSCall
+    private let name: QueueName
+    private let batch: Batch
+    private var outcomes: [Batch.Outcome]
+    /// The messages that are not stored yet, but may be with another attempt.
+    private var unsent: [Entry] = []
+    private var inFlightCount = 0
+
+    init(_ call: SQSCall) throws(Problem) {
+        self.call = call
+        name = try call.request.queue()
+        batch = try Batch(call.request)
+        outcomes = batch.entries.map { _ in .failure(Exchange.silence) }
+        let size = NewMessage.size(of: batch.entries)
+        guard batch.isSingle || size <= NewMessage.bytesMax else {
+            let text = "The messages of a batch exceed \(NewMessage.bytesMax) bytes. Send fewer."
+            throw Problem(.batchRequestTooLong, text)
+        }
+        call.shard.work.charge(bytes: 16 * size + 2_048 * batch.entries.count)
+        for (index, parameters) in batch.entries.enumerated() {
+            do throws(Problem) {
+                let message = try NewMessage(parameters, call.shard.hashes)
+                let subject = name.topic.utf8 + ".".utf8 + message.key
+                try call.require(subject)
+                let id = MessageID.uuid(digest(of: message, at: index))
+                unsent.append(Entry(index: index, message: message, subject: subject, id: id))
+            } catch {
+                outcomes[index] = .failure(error)
+            }
+        }
+    }
+
+    func start() throws(Problem) {
+        guard !unsent.isEmpty || !batch.isSingle && call.mayUse(name) else { return try respond() }
+        call.withQueue(name, store)
+    }
+
+    private var sender: ByteString? { call.exchange.client.session.identity?.user?.name }
+
+    /// Returns a value that only a repetition of the same request has too.
+    private func digest(of message: NewMessage, at index: Int) -> Digest128 {
+        guard let invocation = call.invocationID else {
+            return Digest128(high: call.shard.random.next(), low: call.shard.random.next())
+        }
+        var bytes = (sender?.utf8 ?? []) + [0, UInt8(index)]
+        bytes += invocation
+        bytes += [0] + message.fingerprint
+        return bytes.withUnsafeBytes(call.shard.digester)
+    }
+
+    private func store(in queue: Group) throws(Problem) {
+        let keyToken = queue.configuration.stream.queue?.keyToken ?? 0
+        let state = call.exchange.context.meta.state
+        guard keyToken == 0 || keyToken == 2,
+            unsent.allSatisfy({
+                state.group(capturing: ByteString(bytes: $0.subject), in: queue.account) == queue.id
+            })
+        else {
+            let text =
+                "SQS can send only to a queue with the subjects \(name.topic).> and with the key"
+                + " subject:2 or none. Publish to queue \(name) with NATS or with /v1/publish."
+            throw Problem(.unsupportedOperation, text)
+        }
+        let entries = unsent
+        let sizeMax = min(queue.configuration.sqsMessageSizeMax, call.exchange.client.payloadMax)
+        unsent = []
+        // The last step must not begin before all publishes are under way.
+        inFlightCount = entries.count + 1
+        for entry in entries {
+            do throws(Problem) {
+                guard entry.message.size <= sizeMax else { throw .messageTooLarge(limit: sizeMax) }
+                try store(entry, hasKey: keyToken > 0)
+            } catch {
+                didStore(entry, .failure(error))
+            }
+        }
+        call.setDeadline(respond)
+        didFinishPublish()
+    }
+
+    private func store(_ entry: Entry, hasKey: Bool) throws(Problem) {
+        let headers = entry.message.headers(id: entry.id, sender: sender, hasKey: hasKey)
+        let outcome = entry.message.body.withUnsafeBytes { payload in
+            Result { () throws(Problem) in
+                try call.exchange.store(entry.subject, headers: headers, checked: payload) {
+                    [self] in didStore(entry, $0)
+                }
+            }
+        }
+        guard try outcome.get() else {
+            throw .unavailable("This node does not route the subject of queue \(name) yet.")
+        }
+    }
+
+    private func didStore(_ entry: Entry, _ result: Exchange.StoreResult) {
+        switch result {
+        case .success(let stored):
+            var record = entry.message.checksums
+            record.add("MessageId", .bytes(stored.jobID ?? entry.id))
+            outcomes[entry.index] = .success(record)
+        case .failure(var problem):
+            // The next attempt finds out whether the queue is gone, or has only been replaced.
+            if Fault(problem) == .queueDoesNotExist { problem = .unavailable(problem.detail) }
+            if problem.status == 504 {
+                problem = .unavailable("The message may or may not be stored. Repeat the request.")
+            }
+            outcomes[entry.index] = .failure(problem)
+            if call.mayRepeat(after: problem) { unsent.append(entry) }
+        }
+        didFinishPublish()
+    }
+
+    private func didFinishPublish() {
+        inFlightCount -= 1
+        guard inFlightCount == 0 else { return }
+        unsent.sort { $0.index < $1.index }
+        guard let first = unsent.first, case .failure(let problem) = outcomes[first.index],
+            call.mayRepeat(after: problem)
+        else { return call.exchange.attempt(respond) }
+        call.recover(from: problem, with: start)
+    }
+
+    private func respond() throws(Problem) { call.respond(try batch.result(outcomes)) }
+}
+
+extension TopicConfiguration {
+    /// The attribute `MaximumMessageSize`.
+    var sqsMessageSizeMax: Int {
+        let limit = Int(clamping: stream.messageSizeMax)
+        return limit == 0 ? NewMessage.bytesMax : min(limit, NewMessage.bytesMax)
+    }
+}

@@ -402,7 +402,8 @@ targets += folder(
                 "WiberDelivery", "WiberFrontend", "WiberJSON", "WiberJetStream",
                 "WiberJetStreamService", "WiberLog", "WiberMQTT", "WiberMQTTService", "WiberMeta",
                 "WiberMonitoring", "WiberNode", "WiberPeerProtocol", "WiberRaft", "WiberRepair",
-                "WiberReplica", "WiberSettings", "WiberShardContext", "WiberSim", "WiberStorage",
+                "WiberReplica", "WiberSQS", "WiberSettings", "WiberShardContext", "WiberSim",
+                "WiberStorage",
                 "WiberSubject", "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
@@ -462,7 +463,7 @@ targets += folder(
             [
                 "WiberAuth", "WiberBase", "WiberConsumer", "WiberJSON", "WiberJetStream",
                 "WiberNATSProtocol", "WiberPeerProtocol", "WiberSettings", "WiberShardContext",
-                "WiberSubject", "WiberTime", "Yams",
+                "WiberSubject", "WiberTime", "Crypto", "Yams",
             ]
         ),
         library(
@@ -575,7 +576,7 @@ targets += folder(
                 "WiberIndexFiles",
                 "WiberLog", "WiberNIO",
                 "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "NIOCore",
-                "NIOPosix",
+                "NIOPosix", "WiberAppProtocol", "WiberSQS",
             ]
         ),
         tests(

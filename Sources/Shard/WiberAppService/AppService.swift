@@ -3,6 +3,7 @@ package import WiberAuth
 package import WiberBase
 package import WiberCopies
 package import WiberFrontend
+import WiberSQS
 package import WiberShardContext
 
 /// The adapter for applications that use plain HTTP, which exists only on a node with such a port.
@@ -31,7 +32,9 @@ package final class AppService: RoutedAdapter {
         do {
             guard let head = try RequestHead(bytes) else { return nil }
             guard context.writer.publicResponse(to: head) == nil else { return .open }
-            var greeting = Greeting(login: Login(head, policy))
+            let login = Login(head, policy)
+            var greeting = Greeting(login: login)
+            if login == nil, head.isSQS { greeting.signed = SignedLogin(head, context) }
             greeting.forwardedFor = head.list("x-forwarded-for")
             return greeting
         } catch {

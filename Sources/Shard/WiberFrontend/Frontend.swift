@@ -326,6 +326,7 @@ package final class Frontend {
             shed(session)
         }
         review.sweep()
+        sessions.unverified.sweep()
         for adapter in sessions.adapters.all { adapter.sweep() }
         bridge.sweep()
         router.system?.sweep()

@@ -57,7 +57,7 @@ enum HTTPProbe {
         let restricted = Permissions(
             subscribe: SubjectRules(deny: ["t.b"].compactMap { SubjectRule($0) })
         )
-        let users = [
+        var users = [
             User(name: "guest", proof: .none, account: own),
             User(
                 name: "user",
@@ -67,6 +67,7 @@ enum HTTPProbe {
             ),
             User(name: "other", proof: .password(Secret("Qx7vK2mZ9rT4")), account: other),
         ]
+        users[1].accessKey = .configured(id: "KEY", secret: Secret("pw"))
         var policy = AccessPolicy(users: users, anonymousUser: "guest")
         policy.accounts = AccountTable([own, other].map { Account($0, hasJetStream: true) })
         return policy

@@ -52,6 +52,7 @@ extension AccessPolicy {
                     + " only the console and the management API."
             )
         }
+        if let text = missingRootKey(of: user) { found.append(text) }
         let kinds: [(ClientPort, String)] = [
             (.webSocket, "WebSocket"), (.mqtt, "MQTT"), (.leaf, "leaf node"),
         ]

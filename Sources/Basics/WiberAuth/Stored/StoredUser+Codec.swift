@@ -20,7 +20,10 @@ extension StoredUser {
     ///     8     first revision
     ///     8     ID
     ///     1     role: 0 none, 1 reader, 2 operator, 3 admin
-    ///     1     0 and a list of hashes, or 1 and the text of an NKey
+    ///     1     flags: 1 NKey, 2 access keys
+    ///     …     the text of the NKey, or else a list of hashes
+    ///     …     with access keys: their count (1), and for each the ID (text), the salt (text) and
+    ///           the ID of the root key (8)
     ///     1     0, or 1 and the rules:
     ///           1     publish: 0, or 1 and the allow list
     ///           list  publish: deny
@@ -34,14 +37,13 @@ extension StoredUser {
         bytes.appendInteger(firstRevision)
         bytes.appendInteger(id)
         bytes.append(UInt8(Self.roles.firstIndex(of: role) ?? 0))
+        bytes.append((nkey == nil ? 0 : 1) | (accessKeys.isEmpty ? 0 : 2))
         switch credentials {
-        case .passwords(let hashes):
-            bytes.append(0)
-            Self.append(hashes.map { $0.revealed.text }, to: &bytes)
-        case .nkey(let key):
-            bytes.append(1)
-            bytes.appendString(key)
+        case .passwords(let hashes): Self.append(hashes.map { $0.revealed.text }, to: &bytes)
+        case .nkey(let key): bytes.appendString(key)
         }
+        if !accessKeys.isEmpty { bytes.append(UInt8(clamping: accessKeys.count)) }
+        for key in accessKeys { key.encode(into: &bytes) }
         bytes.append(rules == nil ? 0 : 1)
         guard let rules else { return }
         for lists in [rules.publish, rules.subscribe] {
@@ -68,12 +70,15 @@ extension StoredUser {
         let role = Int(try reader.integer(UInt8.self))
         guard role < roles.count else { throw .invalid(field: "role", value: UInt64(role)) }
         user.role = roles[role]
-        if try flag(&reader) {
+        let flags = try reader.integer(UInt8.self)
+        guard flags <= 3 else { throw .invalid(field: "user flags", value: UInt64(flags)) }
+        if flags & 1 != 0 {
             user.credentials = .nkey(try text(&reader))
         } else {
             let hashes = try list(&reader)
             user.credentials = .passwords(hashes.map { Secret($0) })
         }
+        if flags & 2 != 0 { user.accessKeys = try accessKeys(&reader) }
         guard try flag(&reader) else { return user }
         var rules = UserRules()
         rules.publish = try lists(&reader)
@@ -91,6 +96,16 @@ extension StoredUser {
     private static func append(_ texts: [String], to bytes: inout [UInt8]) {
         bytes.appendInteger(UInt32(clamping: texts.count))
         for text in texts { bytes.appendString(text) }
+    }
+
+    private static func accessKeys(
+        _ reader: inout ByteReader
+    ) throws(CodecError) -> [StoredAccessKey] {
+        let count = try reader.integer(UInt8.self)
+        guard count > 0 else { throw .invalid(field: "access keys", value: 0) }
+        var keys: [StoredAccessKey] = []
+        for _ in 0..<count { keys.append(try StoredAccessKey.decode(&reader)) }
+        return keys
     }
 
     private static func flag(_ reader: inout ByteReader) throws(CodecError) -> Bool {

@@ -7,6 +7,8 @@ public struct StoredUser: Equatable, Sendable {
     /// How a client proves that it is this user.
     public enum Credentials: Equatable, Sendable {
         /// The hashes of one password, or of two during a rotation, with the older one first.
+        ///
+        /// The list is empty for a user who has only access keys.
         case passwords([Secret])
         /// A public NKey, which is unique in the cluster.
         case nkey(String)
@@ -16,6 +18,8 @@ public struct StoredUser: Equatable, Sendable {
     public static let nameLengthMax = 128
     /// The most passwords that are valid at the same time.
     public static let passwordsMax = 2
+    /// The most access keys that are valid at the same time.
+    public static let accessKeysMax = 2
     /// The longest encoding of a user, in bytes.
     public static let bytesMax = 8 << 10
     /// The longest hash, in bytes.
@@ -30,6 +34,8 @@ public struct StoredUser: Equatable, Sendable {
     public var account: AccountName
     /// How a client logs in.
     public var credentials: Credentials
+    /// The keys for the SQS API, with the older one first.
+    public var accessKeys: [StoredAccessKey] = []
     /// The access to the HTTP API and the console; `nil` for none.
     public var role: Role?
     /// The permissions; `nil` for those of the role.
@@ -72,7 +78,7 @@ public struct StoredUser: Equatable, Sendable {
     public var user: User {
         var made = User(
             name: name,
-            proof: proofs.last ?? User.Proof.none,
+            proof: loginProofs.last ?? User.Proof.none,
             role: role,
             permissions: rules?.permissions,
             account: account
@@ -81,8 +87,11 @@ public struct StoredUser: Equatable, Sendable {
         return made
     }
 
-    /// Each way to log in, with the oldest first.
-    public var proofs: [User.Proof] {
+    /// Each way to log in.
+    public var proofs: [User.Proof] { loginProofs + accessKeys.map { .accessKey(.stored($0)) } }
+
+    /// The proofs of ``credentials``, with the oldest first.
+    private var loginProofs: [User.Proof] {
         switch credentials {
         case .passwords(let hashes): hashes.map { User.Proof.password($0) }
         case .nkey(let key): [User.Proof.nkey(key)]
@@ -99,6 +108,7 @@ public struct StoredUser: Equatable, Sendable {
     /// The reason why no cluster can store the user, as sentences that contain no hash.
     public var problem: String? {
         if let text = Self.problem(withName: name) ?? credentialsProblem { return text }
+        if let accessKeysProblem { return accessKeysProblem }
         guard byteCount <= Self.bytesMax else {
             return "The user is larger than \(Self.bytesMax) bytes. Combine rules with wildcards."
         }
@@ -117,6 +127,19 @@ public struct StoredUser: Equatable, Sendable {
             + " and start with a letter or a digit."
     }
 
+    private var accessKeysProblem: String? {
+        guard accessKeys.count <= Self.accessKeysMax else {
+            return "A user can have at most two access keys. Drop one first."
+        }
+        for key in accessKeys {
+            if let text = AccessKey.problem(withID: key.id) { return text + "." }
+            guard key.salt.count == StoredAccessKey.saltLength,
+                accessKeys.count(where: { $0.id == key.id }) == 1
+            else { return "The access key \(key.id) is malformed. Create a new key." }
+        }
+        return nil
+    }
+
     private var credentialsProblem: String? {
         switch credentials {
         case .nkey(let key):
@@ -125,7 +148,9 @@ public struct StoredUser: Equatable, Sendable {
                 && key.utf8.allSatisfy { Secret.isAlphanumeric($0, or: "") }
             return isKey ? nil : "Invalid NKey: give the user's public key, which starts with U."
         case .passwords(let hashes):
-            guard !hashes.isEmpty else { return "A user needs a password or an NKey." }
+            guard !hashes.isEmpty || !accessKeys.isEmpty else {
+                return "A user needs a password, an NKey or an access key."
+            }
             guard hashes.count <= Self.passwordsMax else {
                 return "A user can have at most two passwords. Retire the old one first."
             }

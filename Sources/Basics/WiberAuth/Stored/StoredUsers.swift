@@ -23,6 +23,7 @@ public struct StoredUsers: Equatable, Sendable {
 
     private var users = NameTree<StoredUser>()
     private var namesByNKey = NameTree<ByteString>()
+    private var namesByAccessKey = NameTree<ByteString>()
     private var namesByAccount = NameTree<ByteString>()
     private var usages = NameTree<Usage>()
 
@@ -54,6 +55,19 @@ public struct StoredUsers: Equatable, Sendable {
     /// The user with this public NKey.
     public func user(withNKey key: String) -> StoredUser? {
         namesByNKey[ByteString(key)].flatMap { users[$0] }
+    }
+
+    /// The user who has an access key with this ID.
+    public func user(withAccessKey id: ByteString) -> StoredUser? {
+        namesByAccessKey[id].flatMap { users[$0] }
+    }
+
+    /// The users with another name who have the NKey or an access key of `user`.
+    public func rivals(of user: StoredUser) -> [StoredUser] {
+        let holders =
+            [user.nkey.flatMap(self.user(withNKey:))]
+            + user.accessKeys.map { self.user(withAccessKey: $0.id) }
+        return holders.compactMap { $0?.name == user.name ? nil : $0 }
     }
 
     /// The number and the size of an account's users.
@@ -116,7 +130,7 @@ public struct StoredUsers: Equatable, Sendable {
 
     /// Adds or edits a user, with a revision that is higher than any that its name has had.
     ///
-    /// The caller has checked that no other user has its NKey.
+    /// The caller has checked that the user has no ``rivals(of:)``.
     public mutating func put(_ user: StoredUser, revision: UInt64) {
         var user = user
         user.revision = revision
@@ -152,6 +166,7 @@ public struct StoredUsers: Equatable, Sendable {
         invariant(usages == rebuilt.usages, "the usage of an account differs from its users")
         invariant(namesByAccount == rebuilt.namesByAccount, "the users by account are wrong")
         invariant(namesByNKey == rebuilt.namesByNKey, "the users by NKey are wrong")
+        invariant(namesByAccessKey == rebuilt.namesByAccessKey, "the users by access key are wrong")
     }
 
     private mutating func index(_ user: StoredUser, isPresent: Bool) {
@@ -159,6 +174,7 @@ public struct StoredUsers: Equatable, Sendable {
         users.set(isPresent ? user : nil, for: user.name)
         namesByAccount.set(name, for: Self.key(user.account, user.name))
         if let key = user.nkey { namesByNKey.set(name, for: ByteString(key)) }
+        for key in user.accessKeys { namesByAccessKey.set(name, for: key.id) }
         let sign = isPresent ? 1 : -1
         let bytes = sign * user.byteCount
         var own = usage(of: user.account)

@@ -19,6 +19,10 @@ public struct AccessPolicy: Equatable, Sendable {
     public var tokens = TokenAuthority() {
         didSet { for index in ports.indices { ports[index].policy.tokens = tokens } }
     }
+    /// The root keys of the stored users' access keys, which are the same on all ports.
+    public var rootKeys = RootKeys() {
+        didSet { for index in ports.indices { ports[index].policy.rootKeys = rootKeys } }
+    }
     /// The users, in the order of the file.
     public let users: [User]
     /// The user of the client connections that present no credentials (`no_auth_user`).
@@ -148,6 +152,11 @@ public struct AccessPolicy: Equatable, Sendable {
         return stored.user(withNKey: key).flatMap { storedUser(named: $0.name)?.user }
     }
 
+    /// The user of the configuration file whose access key has this ID.
+    func configuredUser(withAccessKey id: ByteString) -> User? {
+        lookup.accessKeys[id].map { users[$0] }
+    }
+
     /// The user whom this name in a certificate selects.
     ///
     /// An exact match comes first. A subject in another order selects a user only if just one fits.
@@ -173,10 +182,14 @@ public struct AccessPolicy: Equatable, Sendable {
     public func current(_ user: User) -> User? {
         if let token = user.token { return try? self.user(for: token) }
         guard let since = user.storedSince else {
-            return self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
+            guard case .accessKey(let key) = user.proof else {
+                return self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
+            }
+            let found = self.user(withAccessKey: key.id)
+            return found?.name == user.name && found?.proof == user.proof ? found : nil
         }
         guard !isCatchingUp, let found = storedUser(named: user.name), found.firstRevision == since,
-            found.proofs.contains(user.proof)
+            found.proofs.contains(user.proof), rootKeys.verifies(user.proof)
         else { return nil }
         // A connection ends with the password that it used, and not with the other one.
         var current = found.user

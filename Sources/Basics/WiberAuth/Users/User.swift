@@ -12,6 +12,8 @@ public struct User: Equatable, Sendable {
         case nkey(String)
         /// A verified client certificate that has this name.
         case certificate(CertificateName)
+        /// A signature of each request to the SQS API, made with the secret of this key.
+        case accessKey(AccessKey)
         /// No client can log in as this user. It can still be the `no_auth_user`.
         case none
     }
@@ -32,6 +34,8 @@ public struct User: Equatable, Sendable {
     public var account: AccountName
     /// How a client logs in.
     public var proof: Proof
+    /// The access key that the configuration file gives the user in addition to ``proof``.
+    public var accessKey: AccessKey?
     /// The access to the HTTP API and the console; `nil` for none.
     public var role: Role?
     /// The subjects that the user may use on every port, with its name but no client ID filled in.

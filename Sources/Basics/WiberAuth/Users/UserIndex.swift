@@ -2,10 +2,11 @@ import WiberBase
 
 /// The positions of users in their list, by each credential that can select one.
 ///
-/// If two users have the same name, NKey or certificate name, the first one counts.
+/// If two users have the same name, NKey, access key or certificate name, the first one counts.
 struct UserIndex: Equatable, Sendable {
     private(set) var names: [ByteString: Int] = [:]
     private(set) var nkeys: [ByteString: Int] = [:]
+    private(set) var accessKeys: [ByteString: Int] = [:]
     private(set) var certificates: [CertificateName: Int] = [:]
     /// The users who accept a subject in any order, by its parts.
     private(set) var unorderedSubjects: [[Set<CertificateName.Attribute>: Int]: [Int]] = [:]
@@ -23,6 +24,9 @@ struct UserIndex: Equatable, Sendable {
         for position in users.indices {
             let name = users[position].name
             if names[name] == nil { names[name] = position }
+            if let id = users[position].accessKey?.id, accessKeys[id] == nil {
+                accessKeys[id] = position
+            }
             switch users[position].proof {
             case .password(let secret):
                 if secret.isHash { hashes.append(secret) }
@@ -40,7 +44,7 @@ struct UserIndex: Equatable, Sendable {
                 if users[position].acceptsReorderedSubject, let parts = subject.unorderedParts {
                     unorderedSubjects[parts, default: []].append(position)
                 }
-            case .none: break
+            case .accessKey, .none: break
             }
         }
         if !hashes.isEmpty { typicalHash = hashes[hashes.count / 2] }

@@ -42,7 +42,7 @@ struct ConnectionHint {
             case .token: variables.append("WIBER_TOKEN=...")
             case .nkey: variables.append("WIBER_NKEY=...")
             case .certificate: needsCertificate = true
-            case .none: break
+            case .accessKey, .none: break
             }
         }
         if needsCertificate { variables.append("WIBER_CERT=... WIBER_KEY=...") }

@@ -102,7 +102,7 @@ struct LoginCheck: Sendable {
     private static func expectedSecret(of user: User) -> Secret? {
         switch user.proof {
         case .password(let secret), .token(let secret): secret
-        case .nkey, .certificate, .none: nil
+        case .nkey, .certificate, .accessKey, .none: nil
         }
     }
 }

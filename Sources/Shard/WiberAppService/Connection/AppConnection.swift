@@ -28,6 +28,8 @@ final class AppConnection: ClientCodec {
     /// The request whose body is incomplete.
     private var head: RequestHead?
     private var chunks: ChunkedBody?
+    /// Exists if the session has logged in with an access key.
+    private let signed: SignedRequests?
     private var exchange: Exchange?
     private var inputDeadline: Instant
     /// Whether a part of a request has arrived.
@@ -38,6 +40,7 @@ final class AppConnection: ClientCodec {
 
     init(_ client: RoutedClient, _ context: AppContext) {
         (self.client, self.context) = (client, context)
+        signed = SignedRequests(client, context)
         inputDeadline = context.shard.now + Self.idleTime
         client.didConnect(name: "", version: "")
     }
@@ -57,7 +60,7 @@ final class AppConnection: ClientCodec {
                 guard let used = try read(.init(rebasing: bytes[offset...])) else { return offset }
                 offset += used
             } catch {
-                finish(error.response, to: head.take(), closes: true)
+                refuse(error)
             }
         }
         return bytes.count
@@ -83,15 +86,20 @@ final class AppConnection: ClientCodec {
         if !hasPartialInput || head != nil { inputDeadline = context.shard.now + Self.inputTime }
         hasPartialInput = true
         guard let head else { return try readHead(bytes) }
+        if let signed, signed.isReading {
+            return try signed.read(bytes, of: head) { begin(head, body: $0) }
+        }
         if case .length(let length) = head.framing {
             guard bytes.count >= length else { return nil }
-            begin(head, body: .init(rebasing: bytes[..<length]))
+            try begin(unsigned: head, body: .init(rebasing: bytes[..<length]))
             return length
         }
         let used = try chunks?.read(bytes) ?? 0
         context.shard.work.charge(bytes: 4 * used)
         guard let body = chunks, body.isComplete else { return used > 0 ? used : nil }
-        body.bytes.withUnsafeBytes { begin(head, body: $0) }
+        try body.bytes.withRawBytes { (bytes) throws(Problem) in
+            try begin(unsigned: head, body: bytes)
+        }
         return used
     }
 
@@ -101,8 +109,11 @@ final class AppConnection: ClientCodec {
         context.shard.work.charge(bytes: 16 * next.length)
         let forwardedIP = context.settings.trustedProxies
             .client(behind: client.session.peerAddress, forwardedFor: next.list("x-forwarded-for"))
-        if hasLogin(of: next, from: forwardedIP) {
+        var lengthMax = client.payloadMax
+        let isSigned = signed?.expect(next) == true
+        if isSigned || hasLogin(of: next, from: forwardedIP) {
             client.session.forwardedIP = forwardedIP
+            if next.isSQS { lengthMax = RequestBody.lengthMax }
         } else if context.writer.publicResponse(to: next) == nil {
             isLoggingInAgain = true
             client.hold()
@@ -114,19 +125,42 @@ final class AppConnection: ClientCodec {
         head = next
         switch next.framing {
         case .length(0):
-            begin(next, body: .init(start: nil, count: 0))
+            _ = try read(.init(start: nil, count: 0))
             return next.length
         case .length(let length):
-            guard length <= client.payloadMax else { throw .tooLarge(client.payloadMax) }
-        case .chunked: chunks = ChunkedBody(lengthMax: client.payloadMax)
+            guard length <= lengthMax else {
+                throw next.isSQS ? RequestBody.tooLarge : .tooLarge(lengthMax)
+            }
+        case .chunked: if !isSigned { chunks = ChunkedBody(lengthMax: lengthMax) }
         }
-        if next.expectsContinue {
+        // The first signed request of a connection has had this response before its login.
+        if next.expectsContinue, !isSigned || bytes.count == next.length {
             client.write { $0.appendLiteral("HTTP/1.1 100 Continue\r\n\r\n") }
         }
         return next.length
     }
 
+    /// Passes on a request that has no signature for the session's access key.
+    private func begin(unsigned head: RequestHead, body: UnsafeRawBufferPointer) throws(Problem) {
+        // Signature Version 2 puts its credentials into the form, and must not pass as a guest.
+        if client.session.identity?.user != nil, head.isSQS, head["authorization"] == nil {
+            context.shard.work.charge(bytes: 2 * body.count)
+            let isForm = head["x-amz-target"] == nil
+            if isForm, RequestSignature.hasParameters(in: body) { throw .signatureInParameters }
+        }
+        begin(head, body: body)
+    }
+
+    /// Answers a request that cannot be read to its end or verified, and closes the connection.
+    private func refuse(_ problem: Problem) {
+        let head = head.take()
+        let response = head.map { context.writer.response(for: problem, to: $0) }
+        finish(response ?? problem.response, to: head, closes: true)
+    }
+
     /// Whether a request has the credentials with which the session has logged in.
+    ///
+    /// That is never true of a signature, which is valid for only one request.
     private func hasLogin(of head: RequestHead, from forwardedIP: String?) -> Bool {
         guard let identity = client.session.identity, let user = identity.user else { return true }
         if Mutant.requestKeepsLogin.isOn { return true }
@@ -142,7 +176,8 @@ final class AppConnection: ClientCodec {
     }
 
     func announcedSize(of bytes: UnsafeRawBufferPointer) -> Int? {
-        if case .length(let length) = head?.framing { length } else { nil }
+        guard case .length(let length) = head?.framing else { return nil }
+        return signed?.isReading == true ? nil : length
     }
 
     // MARK: Requests
@@ -196,6 +231,8 @@ final class AppConnection: ClientCodec {
     /// After such a DNS rebinding, the site's pages send no `Origin`. TLS would prevent it.
     private func checkHost(of head: RequestHead) throws(Problem) {
         guard client.session.identity?.tlsVersion == nil, let field = head["host"] else { return }
+        // A signature is a credential too, and covers the host.
+        if signed != nil, client.session.identity?.user != nil { return }
         let host = field.prefix { $0 != UInt8(ascii: ":") }
         let isAddress = host.allSatisfy { $0 == 0x2e || (0x30...0x39).contains($0) }
         guard !isAddress, host.contains(0x2e),
@@ -224,6 +261,7 @@ final class AppConnection: ClientCodec {
     /// Ends the connection after its output.
     func close() {
         (isEnding, exchange, chunks) = (true, nil, nil)
+        signed?.cancel()
         context.steps.add(for: client.account) { [client] in client.close(.clientClosed) }
     }
 
@@ -238,8 +276,7 @@ final class AppConnection: ClientCodec {
         // The input of a client that the node has paused is not late.
         guard !client.isHeld else { return }
         guard hasPartialInput else { return close() }
-        let problem = Problem(408, "timeout", "The request has not arrived within 30 seconds.")
-        finish(problem.response, to: head.take(), closes: true)
+        refuse(Problem(408, "timeout", "The request has not arrived within 30 seconds."))
     }
 
     // MARK: Output
@@ -263,9 +300,10 @@ final class AppConnection: ClientCodec {
 
     func end(_ notice: CloseNotice, into output: inout [UInt8]) {
         if let exchange = exchange.take() {
-            exchange.abort(Problem(notice), into: &output)
+            exchange.abort(Problem(notice, during: exchange.head), into: &output)
         } else if let head = head.take() {
-            context.writer.write(Problem(notice).response, to: head, closes: true, into: &output)
+            let response = context.writer.response(for: Problem(notice, during: head), to: head)
+            context.writer.write(response, to: head, closes: true, into: &output)
         }
         isEnding = true
     }

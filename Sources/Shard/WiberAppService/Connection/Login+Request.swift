@@ -2,12 +2,16 @@ import WiberAppProtocol
 import WiberAuth
 import WiberBase
 import WiberFrontend
+import WiberSQS
 
 extension Login {
-    /// Reads the credentials of a request, and returns `nil` if they are malformed.
+    /// Reads the credentials of a request, and returns `nil` if they are malformed or a signature.
     init?(_ head: RequestHead, _ policy: AccessPolicy) {
         self.init()
         var bearer: ArraySlice<UInt8>?
+        if !head.query.isEmpty, head.isSQS, RequestSignature.hasParameters(in: head.query) {
+            return nil
+        }
         if let field = head["authorization"] {
             let value = field.drop { $0 != 0x20 }.trimmed
             if field.starts(withSpellingOf: "bearer ") {
@@ -18,6 +22,11 @@ extension Login {
             {
                 user = ByteString(bytes: pair[..<colon])
                 password = Secret(ByteString(bytes: pair[(colon + 1)...]))
+            } else if let token = head["x-amz-security-token"], !token.isEmpty, head.isSQS,
+                (try? RequestSignature(head))?.keyID.elementsEqual(AccessKey.tokenID.utf8) == true
+            {
+                // The node knows no secret for this signature, so the token alone decides.
+                bearer = token
             } else {
                 return nil
             }
@@ -44,12 +53,26 @@ extension Problem {
         }
     }
 
+    /// Explains why the node closes a connection in the middle of a request.
+    init(_ notice: CloseNotice, during head: RequestHead) {
+        self.init(notice)
+        guard head.isSQS else { return }
+        if status == 401 { self = .unknownKey(detail) }
+        if isTransient { self = .unavailable(detail) }
+    }
+
     /// Explains why a request's credentials are not admitted, in the terms of HTTP.
     init(refusing head: RequestHead, _ notice: CloseNotice) {
         guard notice.error?.code == .unauthorized else {
             // A login that cannot be checked now is no fault of the client.
-            let problem = Problem(notice)
+            let problem = Problem(notice, during: head)
             self = notice.error?.code == .overloaded ? .unavailable(problem.detail) : problem
+            return
+        }
+        guard !head.isSQS else {
+            let wrong = "The credentials are wrong or have expired. The node's log has the reason."
+            let isEmpty = Login(head, AccessPolicy())?.isEmpty == true
+            self = isEmpty ? .missingSignature : .unknownKey(wrong)
             return
         }
         let text =

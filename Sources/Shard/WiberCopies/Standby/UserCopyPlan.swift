@@ -21,7 +21,7 @@ struct UserCopyPlan {
     private(set) var batches: [[UserChange]] = []
     /// The last name in the range; `nil` if the range has no end.
     private(set) var end: ByteString?
-    /// The reason why a user is not copied.
+    /// The reason why a user is not copied, or cannot use an access key here.
     private(set) var problem: String?
 
     init(for account: AccountName, upTo role: Role?, in table: StoredUsers, _ policy: AccessPolicy)
@@ -52,7 +52,9 @@ struct UserCopyPlan {
                 continue
             }
             // The key's former user has changed too, and comes back with its own page.
-            if let other = holder(ofKeyOf: user), other.name != user.name { remove(other.name) }
+            for other in table.rivals(of: user) { remove(other.name) }
+            // The copy works as soon as the nodes have the root key.
+            problem = problem ?? policy.missingRootKey(of: user)
             accepted.append(user)
         }
         var edits: [UserChange] = []
@@ -74,10 +76,6 @@ struct UserCopyPlan {
         removals.append(.remove(name, revision: old.revision))
     }
 
-    private func holder(ofKeyOf user: StoredUser) -> StoredUser? {
-        user.nkey.flatMap { table.user(withNKey: $0) }
-    }
-
     private func refusal(of user: StoredUser, from origin: AccountName) -> String? {
         if let role = user.role, highestRole.map({ role <= $0 }) != true {
             return "To copy users with its role, give the remote `stored_users: \(role.name)`."
@@ -86,8 +84,8 @@ struct UserCopyPlan {
         if user.role != nil, origin != account, policy.overseesCluster(user.user) {
             return "Its role in account \(origin) would apply to this whole cluster."
         }
-        let holders: [StoredUser?] = [table[user.name], holder(ofKeyOf: user)]
+        let holders: [StoredUser?] = [table[user.name]] + table.rivals(of: user)
         guard holders.contains(where: { $0 != nil && $0?.account != account }) else { return nil }
-        return "Its name or its NKey is taken in this cluster. Change that on the primary."
+        return "Its name or a key of it is taken in this cluster. Change that on the primary."
     }
 }

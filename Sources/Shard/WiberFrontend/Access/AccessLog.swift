@@ -1,5 +1,5 @@
 import WiberAuth
-import WiberBase
+package import WiberBase
 import WiberShardContext
 
 /// Counts and logs refusals, at a rate that cannot flood the logs, and audits JetStream changes.
@@ -18,7 +18,7 @@ package final class AccessLog {
     init(_ shard: ShardContext) { self.shard = shard }
 
     /// `user` must be a configured name, because an unknown one may be a mistyped password.
-    func authenticationFailed(_ session: Session, user: ByteString?, reason: String) {
+    package func authenticationFailed(_ session: Session, user: ByteString?, reason: String) {
         failureCount += 1
         record(user ?? "", session, "login", outcome: "unauthorized")
         guard admitLine() else { return }

@@ -41,7 +41,7 @@ final class AccessReview {
             let user: User? =
                 switch identity.origin {
                 case .anonymous: policy.guest
-                case .login: identity.user.flatMap(policy.current)
+                case .login, .signature: identity.user.flatMap(policy.current)
                 case .inProcess:
                     identity.user.flatMap { old[$0.name] == policy[$0.name] ? $0 : nil }
                 }
@@ -71,7 +71,8 @@ final class AccessReview {
                 revoke(session)
                 continue
             }
-            guard stored.revision != old.stored[name]?.revision else { continue }
+            let isEdited = stored.revision != old.stored[name]?.revision
+            guard isEdited || !policy.rootKeys.verifies(user.proof) else { continue }
             guard session.identity?.origin != .inProcess else {
                 // The HTTP API may have widened the permissions, so it must start again.
                 if policy.current(user) != old.current(user) { revoke(session) }

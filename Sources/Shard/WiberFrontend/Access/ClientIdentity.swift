@@ -8,6 +8,8 @@ package struct ClientIdentity {
         case anonymous
         /// The client presented these credentials.
         case login(Login)
+        /// The client has signed a request with the user's access key, and must sign each one.
+        case signature
         /// The HTTP API acts for the user, possibly with wider permissions.
         case inProcess
     }

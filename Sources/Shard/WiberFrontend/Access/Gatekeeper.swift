@@ -55,7 +55,10 @@ final class Gatekeeper {
             return login
         }
 
-        var pipelinedBytes: Int { max(0, input.count - AccessPolicy.unauthenticatedBytesMax) }
+        /// The input of a signed request counts among the ``UnverifiedBodies`` instead.
+        var pipelinedBytes: Int {
+            greeting?.signed == nil ? max(0, input.count - AccessPolicy.unauthenticatedBytesMax) : 0
+        }
 
         init(_ session: Session, nonce: String?, deadline: Instant) {
             self.session = session
@@ -181,7 +184,11 @@ final class Gatekeeper {
         pipelinedBytes -= candidate.pipelinedBytes
         candidate.input.append(contentsOf: bytes)
         pipelinedBytes += candidate.pipelinedBytes
-        guard pipelinedBytes <= Self.pipelinedBytesMax else { return reject(candidate, .tooLong) }
+        if candidate.greeting?.signed != nil { return checkSignature(candidate) }
+        let isOverLimit = pipelinedBytes > Self.pipelinedBytesMax
+        // The head of an HTTP request may show that its body has another budget.
+        let mayBeSigned = candidate.greeting == nil && candidate.session.port == .application
+        guard !isOverLimit || mayBeSigned else { return reject(candidate, .tooLong) }
         guard candidate.greeting == nil else { return }
         let policy = sessions.policy(of: candidate.session)
         let isMQTT = candidate.session.port.isMQTT
@@ -190,19 +197,23 @@ final class Gatekeeper {
         let limit = hasOwnLimit ? Self.mqttGreetingBytesMax : policy.greetingBytesMax
         // A long line is searched only once it is complete.
         guard
-            isMQTT || candidate.pipelinedBytes == 0 || candidate.input.count >= limit
+            isMQTT || isOverLimit || candidate.pipelinedBytes == 0 || candidate.input.count >= limit
                 || bytes.contains(UInt8(ascii: "\n"))
         else { return }
         let adapter = sessions.adapters.detect(candidate.session, in: candidate.input)
         let start = candidate.input.prefix(limit)
         guard let greeting = start.withUnsafeBytes({ adapter?.greeting(in: $0, policy) }) else {
-            if candidate.input.count >= limit { reject(candidate, .tooLong) }
+            if isOverLimit || candidate.input.count >= limit { reject(candidate, .tooLong) }
             return
         }
         guard !greeting.isPublic else { return close(candidate, CloseNotice(.clientClosed)) }
+        pipelinedBytes -= candidate.pipelinedBytes
         candidate.greeting = greeting
+        pipelinedBytes += candidate.pipelinedBytes
         candidate.session.forwardedIP = shard.configuration.app?.trustedProxies
             .client(behind: candidate.session.peerAddress, forwardedFor: greeting.forwardedFor)
+        guard greeting.signed == nil else { return checkSignature(candidate) }
+        guard !isOverLimit else { return reject(candidate, .tooLong) }
         // Reads that are under way still arrive, and count as pipelined.
         shard.emit(.setReading(connection, false))
         guard let login = candidate.login else { return reject(candidate, .wrong) }
@@ -213,9 +224,37 @@ final class Gatekeeper {
         check(candidate)
     }
 
+    /// Checks as much of a signed request as has arrived, which needs no help from the host.
+    private func checkSignature(_ candidate: Candidate) {
+        guard let signed = candidate.greeting?.signed else { return }
+        let session = candidate.session
+        let wasWaiting = candidate.awaitsUsers
+        candidate.freshness = sessions.policy.tokens.freshness
+        switch signed.check(candidate.input, sessions.policy(of: session)) {
+        case .verified(let user): return accept(candidate, as: user, .signature)
+        case .refused(let user, let reason):
+            sessions.accessLog.authenticationFailed(session, user: user, reason: reason)
+            return close(candidate, CloseNotice(.authentication))
+        case .awaitsUsers: candidate.awaitsUsers = true
+        case .incomplete(let reply):
+            guard !candidate.hasInputEnded else {
+                return close(candidate, CloseNotice(.clientClosed))
+            }
+            candidate.awaitsUsers = false
+            if !reply.isEmpty { shard.emit(.write(session.connection, reply)) }
+        }
+        if candidate.awaitsUsers != wasWaiting {
+            shard.emit(.setReading(session.connection, wasWaiting))
+        }
+        let bytes = candidate.input.count + signed.heldBytes
+        sessions.unverified.hold(bytes, for: session.connection) { [unowned self] in
+            close(candidate, $0)
+        }
+    }
+
     /// Asks the host about a connection's credentials.
     private func check(_ candidate: Candidate, calloutReply: Callout? = nil) {
-        guard var login = candidate.login else { return }
+        guard var login = candidate.login else { return checkSignature(candidate) }
         let connection = candidate.session.connection
         candidate.freshness = sessions.policy.tokens.freshness
         candidate.wasCatchingUp = sessions.policy.isCatchingUp
@@ -295,11 +334,13 @@ final class Gatekeeper {
         guard let candidate = candidates[connection] else { return }
         candidate.hasInputEnded = true
         // A port probe connects and closes, which is no failure.
-        if candidate.greeting == nil { close(candidate, CloseNotice(.clientClosed)) }
+        guard candidate.greeting == nil else { return checkSignature(candidate) }
+        close(candidate, CloseNotice(.clientClosed))
     }
 
     func closed(_ connection: ConnectionID) {
         callouts.cancel(connection)
+        sessions.unverified.release(connection)
         pipelinedBytes -= candidates.removeValue(forKey: connection)?.pipelinedBytes ?? 0
     }
 
@@ -334,7 +375,8 @@ final class Gatekeeper {
     /// Repeats the logins that came before the node knew its accounts or users, or ends their wait.
     private func retryEarlyLogins() {
         let waiting = candidates.filter { $0.value.awaitsAccounts || $0.value.awaitsUsers }
-        for (_, candidate) in waiting.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
+        for (connection, candidate) in waiting.sorted(by: { $0.key.rawValue < $1.key.rawValue })
+        where holds(connection) {
             let hasUsers = candidate.awaitsUsers && !sessions.policy.isCatchingUp
             if hasUsers || candidate.freshness != sessions.policy.tokens.freshness {
                 check(candidate)
@@ -389,7 +431,12 @@ final class Gatekeeper {
     private func close(_ candidate: Candidate, _ notice: CloseNotice) {
         let (session, reason) = (candidate.session, notice.reason)
         let adapter = sessions.adapters.detect(session, in: candidate.input)
-        session.out += adapter?.refusal(notice, after: candidate.input) ?? []
+        let signed = candidate.greeting?.signed
+        session.out +=
+            signed?.refusal(notice) ?? adapter?.refusal(notice, after: candidate.input) ?? []
+        if signed != nil, candidate.awaitsUsers {
+            shard.emit(.setReading(session.connection, true))
+        }
         if !session.out.isEmpty { shard.emit(.write(session.connection, session.out)) }
         shard.emit(.close(session.connection, reason: reason.rawValue))
         expel(session.connection, reason)

@@ -11,6 +11,8 @@ package struct Greeting {
     private(set) var clientID: [UInt8]?
     /// The unverified entries of an HTTP request's `X-Forwarded-For`.
     package var forwardedFor: [ArraySlice<UInt8>] = []
+    /// The check of a request that has a signature in place of a ``login``.
+    package var signed: (any SignedGreeting)?
 
     /// The length of the `AUTH` or `AUTHKEY` line, or 0 if the client began with something else.
     private(set) var commandLength = 0

@@ -15,6 +15,7 @@ package final class SessionTable {
     private(set) var tokenUsers = UserConnections()
     package let clientMemory: ClientMemory
     package let large: LargeMessages
+    package let unverified: UnverifiedBodies
     package let counters = ClientCounters()
     package let accessLog: AccessLog
     package let input: InputScheduler
@@ -32,6 +33,7 @@ package final class SessionTable {
         policy = shard.configuration.access
         clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes, shard)
         large = LargeMessages(shard, lower.transport.peers, clientMemory)
+        unverified = UnverifiedBodies(shard)
     }
 
     package subscript(connection: ConnectionID) -> Session? { sessions[connection] }
@@ -110,6 +112,7 @@ package final class SessionTable {
     func remove(_ connection: ConnectionID) {
         if let session = sessions.removeValue(forKey: connection) {
             large.remove(session)
+            unverified.release(connection)
             unlist(session)
         }
         clients.close(connection)
@@ -189,6 +192,6 @@ package final class SessionTable {
                 counters.readingPauses
             ),
             .gauge("wiber_client_connections", "Open client connections.", sessions.count),
-        ] + clientMemory.metrics + large.metrics + accessLog.metrics
+        ] + clientMemory.metrics + large.metrics + unverified.metrics + accessLog.metrics
     }
 }

@@ -27,7 +27,7 @@ struct WillAuthor {
         switch proof {
         case .password(let hash): StableHash.of(hash.revealed.utf8)
         case .nkey(let key): StableHash.of(key.utf8)
-        case .token, .certificate, .none: 0
+        case .token, .certificate, .accessKey, .none: 0
         }
     }
 

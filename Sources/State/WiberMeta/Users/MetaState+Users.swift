@@ -94,10 +94,11 @@ extension StoredUsers {
                 remove(name)
             }
             guard var new = change.user else { continue }
-            if let key = new.nkey, let other = user(withNKey: key), other.name != new.name {
+            if let other = rivals(of: new).first {
+                let kind = new.nkey != nil && new.nkey == other.nkey ? "the NKey" : "an access key"
                 return CommandRefusal(
                     .exists,
-                    "Another user has the NKey of user \(new.name). Create a new key."
+                    "Another user has \(kind) of user \(new.name). Create a new key."
                 )
             }
             new.account = command.account

@@ -16,6 +16,13 @@ extension NodeHarness {
             user.proof = .password(Self.hash(of: login.password?.revealed.text ?? ""))
         }
         let policy = machines[nodeIndex].core?.frontend.sessions.policy ?? AccessPolicy()
+        if let token = login.token,
+            let owner = policy.candidates(forToken: token).first(where: {
+                $0.proof == .token(token)
+            })
+        {
+            user = owner
+        }
         let isUnknown = user.storedSince == nil && policy.mayBeStored(login) && policy.isCatchingUp
         let verdict: Verdict = isUnknown ? .rejected : .accepted(user)
         after(.milliseconds(5)) { $0.handle(nodeIndex, .authenticated(connection, verdict)) }

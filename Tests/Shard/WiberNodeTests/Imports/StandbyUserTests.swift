@@ -124,6 +124,22 @@ struct StandbyUserTests {
         #expect(client.isClosed)
     }
 
+    @Test func `an access key is copied, and the status names its missing root key`() throws {
+        let link = connect(.copied(upTo: .reader))
+        let rootKeys = RootKeys([[1]], hmac: Hashes(imitatedBy: NodeHarness.digester).hmac)
+        var random = SystemRandomNumberGenerator()
+        var ann = user("ann")
+        ann.accessKeys = rootKeys.ids.map { StoredAccessKey(rootKey: $0, using: &random) }
+        change(link.primary, [.add(ann)])
+        #expect(try settle(link).contains("of user ann needs the root key \(rootKeys.ids[0])"))
+        #expect(table(link.standby)["ann"]?.accessKeys == ann.accessKeys)
+        var policy = try #require(link.standby.machines[0].core?.shard.filePolicy)
+        policy.rootKeys = rootKeys
+        link.standby.handle(0, .accessReloaded(policy))
+        link.run(seconds: 10)
+        #expect(try settle(link) == "")
+    }
+
     @Test func `the status names a missing setting or permission`() throws {
         let link = connect(.undecided, isPermitted: false)
         #expect(try settle(link) == "")

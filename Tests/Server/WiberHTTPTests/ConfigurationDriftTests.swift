@@ -29,7 +29,8 @@ struct ConfigurationDriftTests {
     /// A new setting appears here, unless `SettingsDigest.local` lists it.
     @Test func `the sections are those of the reference`() throws {
         let expected = [
-            "accounts", "archive", "auto_create_topics", "clock", "jetstream", "limits", "mappings",
+            "access_key_file", "accounts", "archive", "auto_create_topics", "clock", "jetstream",
+            "limits", "mappings",
             "mqtt", "mqtt users", "remotes", "tls.verify", "users",
         ]
         #expect(try digests("").keys.sorted() == expected)
@@ -39,6 +40,7 @@ struct ConfigurationDriftTests {
         "{ user: ann, password: x }", "{ user: eve, password: a }",
         "{ user: ann, password: a, role: admin }",
         "{ user: ann, password: a, permissions: { publish: [a] } }",
+        "{ user: ann, password: a, access_key: { id: A, secret: b } }",
     ])
     func `every part of a user counts`(other: String) throws {
         #expect(try differences(users(Self.ann), users(other)) == ["users"])
@@ -50,6 +52,15 @@ struct ConfigurationDriftTests {
     ])
     func `a difference is named by its section`(text: String, section: String) throws {
         #expect(try differences("", text) == [section])
+    }
+
+    @Test func `other root keys differ in their own section`() {
+        var file = ClusterConfiguration.single()
+        file.access.rootKeys = RootKeys([[1]]) { key, _ in key }
+        let first = SettingsDigest.sections(of: file, ports: [.mqtt])
+        file.access.rootKeys = RootKeys([[2]]) { key, _ in key }
+        let second = SettingsDigest.sections(of: file, ports: [.mqtt])
+        #expect(first.keys.filter { first[$0] != second[$0] } == ["access_key_file"])
     }
 
     @Test func `a port that requires no certificate differs from one that does`() {

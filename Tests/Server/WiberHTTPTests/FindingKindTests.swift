@@ -149,6 +149,18 @@ struct FindingKindTests {
             usage["n2"] = try make.usage("ttl_memory", percent: 0)
         }
 
+        private mutating func causeRootKeyProblem(_ kind: Finding.Kind) {
+            var policy = AccessPolicy(users: [])
+            policy.rootKeys = RootKeys(kind == .rootKeyUnused ? [[1], [2]] : [[2]]) { key, _ in key
+            }
+            var user = StoredUser(name: "till", credentials: .passwords([]))
+            user.accessKeys = [
+                StoredAccessKey(id: "A", salt: [], rootKey: RootKeys.ID(rawValue: 1))
+            ]
+            policy.stored.insert(user)
+            users = UserCensus(policy)
+        }
+
         private mutating func ageCertificate(_ kind: Finding.Kind) {
             let expiry = CertificateExpiry(seconds: 86_400, kind: .own, ports: [])
             state.cluster.nodes[0].certificate =
@@ -224,6 +236,7 @@ struct FindingKindTests {
             case .providerUnreachable: try reportUnreachableProvider()
             case .usersBehind, .usersDisabled, .usersOrphaned, .usersShadowed, .usersNearLimit:
                 try causeUserProblem(kind)
+            case .rootKeyMissing, .rootKeyUnused: causeRootKeyProblem(kind)
             case .timeZonesDiffer: try reportOtherTimeZones()
             case .topicsAhead: try report(topicsAhead: 1)
             case .clockWrong: state.cluster.nodes[1].clock = .outlier

@@ -23,6 +23,7 @@ const credentials: Record<UserEntry["credential"], string> = {
   token: "Token",
   nkey: "NKey",
   certificate: "Certificate",
+  access_key: "Access key",
   jwt: "JWT",
   oidc: "Identity provider",
   callout: "Auth callout",

@@ -100,6 +100,9 @@ auth:
   adminTokenKey: admin-token
   # The key of the token for the user wiber-metrics, which exists if podMonitor is enabled.
   metricsTokenKey: metrics-token
+  # The key with the root keys of access keys for the SQS API (authorization.access_key_file), such as
+  # root-keys. Create its value with `openssl rand -base64 32`, and keep a copy: no backup has it.
+  rootKeysKey: ""
   # Users as in the configuration file, but with passwordKey or tokenKey, which name a key of the
   # Secret. The key of a password should contain the hash from `wiber passwd`.
   users: []

@@ -217,6 +217,11 @@ struct RestoreCommand: AsyncParsableCommand {
         if users, tally.restored + tally.existing + tally.refused == 0 {
             notes.append("Only a backup by an admin with --all or --all-accounts has stored users.")
         }
+        notes += tally.warnings.map { "Warning: " + Terminal.safe($0) }
+        if tally.withoutRootKey > tally.warnings.count {
+            let users = Units.count(tally.withoutRootKey, "user")
+            notes.append("Warning: A root key is missing for \(users). Run `wiber doctor`.")
+        }
         for node in tally.unconfirmed {
             notes.append("Node \(node) has not confirmed the users. Check `wiber cluster status`.")
         }

@@ -5,7 +5,7 @@ import WiberTerminal
 extension UserChangeResult {
     /// Prints the result of a change, and then calls ``conclude(output:)``.
     ///
-    /// As text, standard output gets only a generated password, so that a script can capture it.
+    /// As text, standard output gets only the generated secrets, so that a script can capture them.
     func report(_ summary: String, output: OutputFormat) throws {
         if output == .json {
             Terminal.printJSON(self)
@@ -14,6 +14,12 @@ extension UserChangeResult {
             for password in users.compactMap(\.password) {
                 Terminal.printError("Save the password now. It cannot be shown again.")
                 Terminal.say(password)
+            }
+            for user in users {
+                guard let id = user.accessKeyId, let secret = user.secretAccessKey else { continue }
+                Terminal.printError("Save the access key now. Its secret cannot be shown again.")
+                Terminal.say("AWS_ACCESS_KEY_ID=\(id)")
+                Terminal.say("AWS_SECRET_ACCESS_KEY=\(secret)")
             }
         }
         try conclude(output: output)

@@ -14,8 +14,9 @@ extension UserCommand {
             commandName: "add",
             abstract: "Store a new user in the cluster.",
             discussion: """
-                Without --password-file or --public-key, the command prints a generated password \
-                once. The options --password and --nkey are your own login, as in every command.
+                Without --password-file, --public-key or --access-key, the command prints a \
+                generated password once. The options --password and --nkey are your own login, as \
+                in every command.
 
                 With --preset, --allow-pub or --allow-sub, the user may do only what they permit.
 
@@ -26,6 +27,7 @@ extension UserCommand {
                 Examples:
                   wiber user add shop --preset publisher:orders
                   wiber user add app --preset worker:mail --public-key "$(wiber nkey show app.nk)"
+                  wiber user add celery --access-key > celery.env
                   wiber user add ada --role operator --password-file -
                   wiber user add --from names.txt --preset device --save-to passwords.tsv
                   wiber user add --from /etc/mosquitto/passwd --preset device
@@ -52,6 +54,8 @@ extension UserCommand {
         var saveTo: String?
         @Flag(help: "With --save-to, skip the existing users, and use the saved passwords.")
         var resume = false
+        @Flag(help: "Generate an access key for the SQS API, and print it once.")
+        var accessKey = false
         @OptionGroup var settings: UserOptions
         @OptionGroup var client: ClientOptions
 
@@ -64,6 +68,9 @@ extension UserCommand {
                     "Each user needs its own credential, so --from cannot be used with"
                         + " --password-file or --public-key."
                 )
+            }
+            guard from == nil || !accessKey else {
+                throw ValidationError("--access-key adds one user. Pass a name instead of --from.")
             }
             guard from != nil || !skipExisting && !withPasswords && saveTo == nil else {
                 throw ValidationError(
@@ -86,11 +93,13 @@ extension UserCommand {
 
         private func add(_ name: String) async throws {
             var user = settings.creation(of: name)
+            if accessKey { user.accessKey = true }
             user.password = try settings.readPassword()
             do {
                 let api = try ManagementClient(servers: client.serverWithAccount)
                 let result = try await api.call(API.access.addUser, body: user).value
-                let summary = "Added user \(name)." + settings.inboxNote(for: name)
+                let summary =
+                    "Added user \(name)." + (usesOnlySQS ? "" : settings.inboxNote(for: name))
                 try result.report(summary + reminder, output: client.output)
             } catch let error as ClientError where client.hasUnnamedLogin && !settings.hasCredential
             {
@@ -105,6 +114,8 @@ extension UserCommand {
                 )
             }
         }
+
+        private var usesOnlySQS: Bool { accessKey && !settings.hasCredential }
 
         private var reminder: String {
             guard settings.permissions == nil, settings.role == nil else { return "" }

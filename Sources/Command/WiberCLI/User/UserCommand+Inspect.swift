@@ -158,12 +158,18 @@ extension UserEntry {
         return UserPreset.filled(rule, for: name) ?? rule
     }
 
-    private var credentialText: String { rotating == true ? "two passwords" : credential }
+    private var credentialText: String {
+        let first = rotating == true ? "two passwords" : credential
+        guard let accessKeys else { return credential == "access_key" ? "access key" : first }
+        let keys = accessKeys.count > 1 ? "two access keys" : "access key"
+        return credential == "access_key" ? keys : "\(first), \(keys)"
+    }
 
     fileprivate var details: [DetailSection.Row] {
         let hasInbox = permissions?.subscribe.allow?.contains(UserPreset.inboxRule) == true
         var rows: [DetailSection.Row] = [("Account", account), ("Source", source?.wrappedValue)]
         rows.append(("Credential", credentialText))
+        if let accessKeys { rows.append(("Access keys", accessKeys.joined(separator: ", "))) }
         rows.append(("Role", role?.wrappedValue ?? "none"))
         rows.append(("Publish", text(of: permissions?.publish)))
         rows.append(("Subscribe", text(of: permissions?.subscribe)))

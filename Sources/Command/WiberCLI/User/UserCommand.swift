@@ -26,7 +26,7 @@ struct UserCommand: ParsableCommand {
     struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "edit",
-            abstract: "Change a stored user's password, NKey, role or permissions.",
+            abstract: "Change a stored user's password, NKey, access keys, role or permissions.",
             discussion: """
                 The options for permissions replace all of the user's permissions. A new \
                 credential closes the user's connections, unless you keep the old password.
@@ -35,6 +35,8 @@ struct UserCommand: ParsableCommand {
                   wiber user edit shop --generate-password --keep-old-password
                   wiber user edit shop --drop-old-password
                   wiber user edit shop --preset publisher:orders --preset worker:mail
+                  wiber user edit celery --add-access-key
+                  wiber user edit celery --drop-access-key WKQ3J7RZ2M5XW4T6B2NA
                   wiber user edit ada --role reader
                 """
         )
@@ -45,6 +47,12 @@ struct UserCommand: ParsableCommand {
         var keepOldPassword = false
         @Flag(help: "End a rotation: accept only the new password.") var dropOldPassword = false
         @Flag(help: "Cancel a rotation: accept only the old password.") var dropNewPassword = false
+        @Flag(help: "Generate another access key for the SQS API, and print it once.")
+        var addAccessKey = false
+        @Option(
+            help: ArgumentHelp("Drop an access key, and close its connections.", valueName: "id")
+        )
+        var dropAccessKey: String?
         @OptionGroup var settings: UserOptions
         @OptionGroup var client: ClientOptions
 
@@ -65,10 +73,10 @@ struct UserCommand: ParsableCommand {
                 throw ValidationError("Either drop one password or set a credential, not both.")
             }
             let setsRights = settings.role != nil || settings.permissions != nil
-            guard changes == 1 || setsRights else {
+            guard changes == 1 || setsRights || addAccessKey || dropAccessKey != nil else {
                 throw ValidationError(
                     "Nothing to change. To set the user's credential, use --generate-password,"
-                        + " --password-file or --public-key."
+                        + " --password-file, --public-key or --add-access-key."
                 )
             }
         }
@@ -82,6 +90,8 @@ struct UserCommand: ParsableCommand {
                 if keepOldPassword { edit.keepOldPassword = true }
                 if dropOldPassword { edit.dropOldPassword = true }
                 if dropNewPassword { edit.dropNewPassword = true }
+                if addAccessKey { edit.addAccessKey = true }
+                edit.dropAccessKey = dropAccessKey
                 edit.role = settings.role.flatMap { UserEdit.Role(rawValue: $0.rawValue) }
                 edit.presets = settings.presets
                 edit.permissions = settings.permissions

@@ -17,12 +17,16 @@ extension RestoreOperation {
         package var refused = 0
         /// The nodes that have not confirmed the last added users.
         package var unconfirmed: [String] = []
+        /// The number of added users whose access keys lack a root key, and the first warnings.
+        package var withoutRootKey = 0
+        package var warnings: [String] = []
 
         var isEmpty: Bool { restored + existing + omitted + refused == 0 }
     }
 
     /// The number of refused users whose reasons are kept.
     private static let reasonsMax = 100
+    private static let warningsMax = 10
 
     mutating func restoreUsers(_ block: UserBlock) async throws {
         guard changes.restoresUsers else {
@@ -42,6 +46,8 @@ extension RestoreOperation {
             }
             users.restored += result.restored
             users.existing += result.existing
+            users.withoutRootKey += result.warnings.count
+            users.warnings += result.warnings.prefix(Self.warningsMax - users.warnings.count)
             if result.restored > 0 { users.unconfirmed = result.unconfirmed }
             for text in result.refused.prefix(max(0, Self.reasonsMax - users.refused)) {
                 refused.append(APIFailure(.badState, text))

@@ -4,10 +4,9 @@ import WiberBackup
 import WiberBase
 import WiberConfig
 
-/// The keys of a key file.
+/// The keys of the archive's `KeyFile`.
 ///
-/// The file has one 256-bit key per line, in base64 or hexadecimal, and `#` starts a comment. Each
-/// use of a key derives its own value with HKDF-SHA256 (RFC 5869), so an ID reveals nothing.
+/// Each use of a key derives its own value with HKDF-SHA256 (RFC 5869), so an ID reveals nothing.
 struct ArchiveKeys: Sendable, CustomReflectable {
     /// The first key of the file, which encrypts new objects.
     private(set) var current = ArchiveKeyID.plain
@@ -26,16 +25,16 @@ struct ArchiveKeys: Sendable, CustomReflectable {
             )
         }
         let advice = "Create a key with `openssl rand -base64 32`."
-        let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-        for (index, line) in lines.enumerated() {
-            let word = line.prefix { $0 != "#" }.trimmingCharacters(in: .whitespaces)
-            guard !word.isEmpty else { continue }
-            guard let key = Self.key(word) else {
-                throw ArchiveSetupError(
-                    "\(file):\(index + 1): Invalid archive key: expected 32 bytes in base64 or"
-                        + " hexadecimal. \(advice)"
-                )
-            }
+        let listed: [[UInt8]]
+        do {
+            listed = try KeyFile.keys(in: text)
+        } catch {
+            throw ArchiveSetupError(
+                "\(file):\(error.number): Invalid archive key: expected 32 bytes in base64 or"
+                    + " hexadecimal. \(advice)"
+            )
+        }
+        for key in listed.map({ SymmetricKey(data: $0) }) {
             let fingerprint = Self.derive(key, "wiber archive key id").withUnsafeBytes {
                 $0.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
             }
@@ -62,15 +61,5 @@ struct ArchiveKeys: Sendable, CustomReflectable {
 
     private static func derive(_ key: SymmetricKey, _ use: String) -> SymmetricKey {
         HKDF<SHA256>.deriveKey(inputKeyMaterial: key, info: Data(use.utf8), outputByteCount: 32)
-    }
-
-    private static func key(_ word: String) -> SymmetricKey? {
-        let digits = word.compactMap { $0.isASCII ? $0.hexDigitValue : nil }
-        if word.count == 64, digits.count == 64 {
-            return SymmetricKey(
-                data: (0..<32).map { UInt8(digits[2 * $0] * 16 + digits[2 * $0 + 1]) }
-            )
-        }
-        return Data(base64Encoded: word).flatMap { $0.count == 32 ? SymmetricKey(data: $0) : nil }
     }
 }

@@ -33,6 +33,7 @@ extension ConfigurationParser {
     ) -> AccessPolicy {
         let known = [
             "users", "users_file", "default_permissions", "no_auth_user", "auth_callout", "oidc",
+            "access_key_file",
         ]
         let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
         let anonymous = reader.text(fields["no_auth_user"], "no_auth_user")
@@ -77,7 +78,20 @@ extension ConfigurationParser {
         }
         var policy = AccessPolicy(users: users, anonymousUser: anonymous)
         policy.hasDefaultPermissions = standard != nil
+        policy.rootKeys = parseRootKeys(fields["access_key_file"])
         return policy
+    }
+
+    private mutating func parseRootKeys(_ node: Node?) -> RootKeys {
+        guard let path = reader.text(node, "access_key_file", limit: 1_024) else {
+            return RootKeys()
+        }
+        do {
+            return try RootKeys.read(path)
+        } catch {
+            reader.error(node, error.description)
+            return RootKeys()
+        }
     }
 
     /// Admits clients without credentials to some ports, as the `no_auth_user` of a section.
@@ -110,10 +124,10 @@ extension ConfigurationParser {
                 "The certificate of '\(name())' cannot be verified. Enable `tls` with a `ca_file`."
             )
             return nil
-        case .none where !isAnonymous:
+        case .none where !isAnonymous && user.accessKey == nil:
             return
                 "No client can log in as '\(name())'. Add a password, token, nkey or certificate."
-        case .password, .token, .nkey, .certificate, .none: return nil
+        case .password, .token, .nkey, .certificate, .accessKey, .none: return nil
         }
     }
 
@@ -150,12 +164,14 @@ extension ConfigurationParser {
             reader.error(fields["user"], "Invalid user name: remove its spaces and colons.")
             return nil
         }
-        return User(
+        var user = User(
             name: name,
             proof: listed?.proof ?? entry.statedProof,
             role: role,
             permissions: permissions,
             account: account
         )
+        user.accessKey = entry.accessKey
+        return user
     }
 }

@@ -9,6 +9,7 @@ package struct UserClaims {
     private enum Claim: Hashable {
         case token(ByteString)
         case nkey(String)
+        case accessKey(ByteString)
         case certificate(CertificateName)
     }
 
@@ -28,6 +29,7 @@ package struct UserClaims {
         }
         // The name may be an NKey, so it is shown only once it is known not to be a seed.
         if let problem = problem(with: user.proof) { return problem }
+        if let key = user.accessKey, let problem = problem(with: .accessKey(key)) { return problem }
         return names.insert(user.name).inserted
             ? nil : "Duplicate user '\(ConfigurationReader.shown(user.name.text))'. Keep only one"
     }
@@ -38,6 +40,8 @@ package struct UserClaims {
         case .password(let secret): HashFormat.problem(with: secret)
         case .token(let secret):
             HashFormat.problem(with: secret) ?? claim(.token(secret.revealed), "token")
+        case .accessKey(let key):
+            AccessKey.problem(withID: key.id) ?? claim(.accessKey(key.id), "access key ID")
         case .certificate(let name): claim(.certificate(name), "certificate name")
         case .nkey(let text) where NKeyText.seed.decode(text) != nil:
             "The nkey is a seed, which only the client may know. Use the public key, which"

@@ -40,7 +40,12 @@ extension Section {
     static let proofKeys = "password password_file token token_file nkey certificate"
     /// The role comes before the permissions, because their default depends on it.
     static let accessKeys = "account role permissions"
-    static let user = Section("a user", "user \(proofKeys) \(accessKeys)", hasSecrets: true)
+    static let user = Section(
+        "a user",
+        "user \(proofKeys) access_key \(accessKeys)",
+        hasSecrets: true
+    )
+    static let accessKey = Section("an access key", "id secret secret_file", hasSecrets: true)
     static let permissions = Section("permissions", "publish subscribe allow_responses")
     static let rules = Section("a permission", "allow deny")
     static let responses = Section("allow_responses", "max expires")

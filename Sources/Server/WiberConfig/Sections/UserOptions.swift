@@ -8,6 +8,7 @@ struct UserOptions: Equatable, Sendable {
     var token: Secret?
     var nkey: String?
     var certificate: CertificateName?
+    var accessKey: AccessKey?
     var role: Role?
     var permissions: Permissions?
     var ports = ClientPort.allCases
@@ -57,6 +58,7 @@ struct UserOptions: Equatable, Sendable {
                         + " name"
                 )
             }
+        case "access_key": accessKey = try value.accessKey()
         case "account": account = try value.localAccount()
         case "role":
             let name = try value.string()

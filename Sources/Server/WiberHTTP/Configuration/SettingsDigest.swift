@@ -33,9 +33,9 @@ struct SettingsDigest {
         ObjectIdentifier(ArchiveLocation.Place.self): ["directory"],
         ObjectIdentifier(RemoteSettings.Login.self): ["nkey", "credentials"],
         ObjectIdentifier(RemoteSettings.TLS.self): ["authorityFile", "certificateFile", "keyFile"],
-        // The accounts and the ports have sections of their own.
+        // The accounts, the root keys and the ports have sections of their own.
         ObjectIdentifier(AccessPolicy.self): [
-            "accounts", "ports", "lookup", "otherLookups", "stored", "timeout",
+            "accounts", "ports", "lookup", "otherLookups", "stored", "timeout", "rootKeys",
         ],
         ObjectIdentifier(AccountTable.self): ["problems", "linksOfImporter"],
         ObjectIdentifier(OperatorSettings.FullResolver.self): ["directory"],
@@ -62,6 +62,7 @@ struct SettingsDigest {
     ) -> [String: [UInt8]] {
         let hasher = SettingsDigest(skipped: local)
         var sections = ["accounts": hasher.digest(settings.access.accounts)]
+        sections["access_key_file"] = hasher.digest(settings.access.rootKeys.ids.map(\.rawValue))
         for (label, value) in Mirror(reflecting: settings).children {
             guard let label, !hasher.skips(label, of: ClusterConfiguration.self) else { continue }
             sections[names[label] ?? label] = hasher.digest(value, named: label)

@@ -64,7 +64,7 @@ struct Diagnosis {
         found += ConsumerFindings.all(in: snapshot, consumers)
         found += QueueFindings.all(in: snapshot, consumers)
         found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)
-        found += UserFindings.all(in: snapshot, users, usage)
+        found += UserFindings.all(in: snapshot, users, usage) + RootKeyFindings.all(users)
         found += FailoverFindings.all(in: snapshot)
         all = Self.sorted(found)
         let silences = snapshot.notes.silences.filter { $0.until > snapshot.clusterTime }

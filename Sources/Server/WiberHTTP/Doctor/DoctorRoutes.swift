@@ -74,7 +74,7 @@ struct DoctorRoutes: Sendable {
         var compared: ConfigurationReport = comparison.flatMap(\.value) ?? ConfigurationReport()
         // Each node exports its own state, so an alert ends with that node's reload.
         compared.nodes.removeAll { $0.node != state.node }
-        let census = await userCensus(of: nil) ?? UserCensus()
+        let census = await userCensus(of: nil, showsNames: false) ?? UserCensus()
         let scan = await ownConsumers.result()?.value
         let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: true) }
         let usage = try await host.scan { $0.usageJSON() }
@@ -105,7 +105,8 @@ struct DoctorRoutes: Sendable {
         let reports = isOverseer ? await usage.result() : nil
         let scan = await scanning
         var compared = await comparing
-        let census = await userCensus(of: account)
+        // A reader may not list users.
+        let census = await userCensus(of: account, showsNames: caller.user?.role != .reader)
         // The snapshot comes last, so that no wait makes it old.
         let snapshot = try await host.scan {
             $0.healthSnapshot(of: account, withNodeDetails: isOverseer)
@@ -157,11 +158,13 @@ struct DoctorRoutes: Sendable {
     }
 
     /// The stored users of one account, or of all; `nil` while their survey runs.
-    private func userCensus(of account: AccountName?) async -> UserCensus? {
-        guard !host.authenticator.policy.stored.isEmpty else { return UserCensus() }
-        guard var census = await users.result()?.value else { return nil }
-        census.entries.removeAll { account != nil && $0.account != account }
-        return census
+    private func userCensus(of account: AccountName?, showsNames: Bool) async -> UserCensus? {
+        let policy = host.authenticator.policy
+        // A node that is catching up must not call a root key unused.
+        if policy.stored.isEmpty, policy.isCatchingUp { return UserCensus() }
+        var census = policy.stored.isEmpty ? UserCensus(policy) : await users.result()?.value
+        if policy.isCatchingUp { census?.unusedRootKeys = [] }
+        return census?.narrowed(to: account, showsNames: showsNames)
     }
 
     private static func scanConsumers(_ host: ShardHost) async throws -> ConsumerScan {

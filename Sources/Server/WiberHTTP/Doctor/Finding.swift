@@ -68,6 +68,8 @@ struct Finding: Sendable {
         case usersOrphaned = "users_orphaned"
         case usersShadowed = "users_shadowed"
         case usersNearLimit = "users_near_limit"
+        case rootKeyMissing = "root_key_missing"
+        case rootKeyUnused = "root_key_unused"
         case clockWrong = "clock_wrong"
         case timeZonesDiffer = "time_zones_differ"
         case topicsAhead = "topics_ahead"
@@ -253,6 +255,8 @@ extension Finding.Kind {
         case .usersOrphaned: of("removed account", "with users")
         case .usersShadowed: of("account", "with shadowed users")
         case .usersNearLimit: of("account", "near the limit on users")
+        case .rootKeyMissing: of("account", "with unusable access keys")
+        case .rootKeyUnused: of("key file", "with unused root keys")
         case .clockWrong: of("node", "with a wrong clock")
         case .timeZonesDiffer: "different time zone rules"
         case .diskLow: of("nearly full disk")

@@ -20,6 +20,8 @@ struct NewCredential: Sendable {
     }
 
     /// Returns the credential of a new user, which is a generated password by default.
+    ///
+    /// A user with an access key gets no password that the request does not ask for.
     static func of(_ user: UserCreation) async throws -> NewCredential {
         let given = try await read(
             password: user.password,
@@ -27,6 +29,7 @@ struct NewCredential: Sendable {
             nkey: user.nkey,
             generates: false
         )
+        if given == nil, user.accessKey == true { return NewCredential(stored: .passwords([])) }
         return given ?? generate()
     }
 

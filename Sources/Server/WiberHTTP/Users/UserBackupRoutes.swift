@@ -100,6 +100,7 @@ struct UserBackupRoutes: Sendable {
         guard !added.isEmpty else { return result }
         result.unconfirmed = try await store(added)
         result.restored = added.count
+        result.warnings = added.compactMap(policy.missingRootKey)
         return result
     }
 
@@ -137,9 +138,9 @@ struct UserBackupRoutes: Sendable {
     ) -> String? {
         if let text = user.problem ?? grant.refusal(of: user) { return text }
         if let text = policy.conflict(with: user) { return text }
-        let holder =
-            policy.stored[user.name] ?? user.nkey.flatMap { policy.stored.user(withNKey: $0) }
-        guard holder == nil else { return "Another user has its name or its NKey." }
+        guard policy.stored[user.name] == nil, policy.stored.rivals(of: user).isEmpty else {
+            return "Another user has its name, its NKey or one of its access keys."
+        }
         // The author of a file may have fewer rights than the admin who restores it.
         guard user.role == .admin || user.account == policy.accounts.system, request.admins != true
         else { return nil }

@@ -105,7 +105,7 @@ struct UserEditRoutes: Sendable {
         }
         var result = try await submit(
             users.map { UserChange.add($0) },
-            zip(requests, credentials).map { Self.entry($0.0.name, $0.1) },
+            zip(users, credentials).map { editor.entry(for: $0, since: nil, $1) },
             action: "add user",
             targets: users.map { $0.auditText(since: nil) }
         )
@@ -121,7 +121,7 @@ struct UserEditRoutes: Sendable {
         let user = try editor.editing(old, request, credential)
         return try await submit(
             user == old ? [] : [UserChange.replace(user)],
-            [Self.entry(name.text, credential)],
+            [editor.entry(for: user, since: old, credential)],
             action: "edit user",
             targets: user == old ? [] : [user.auditText(since: old)]
         )
@@ -139,7 +139,7 @@ struct UserEditRoutes: Sendable {
             let old = try editor.existing(name)
             let revision: UInt64? = old.map { isRestricted ? $0.revision : UserChange.anyRevision }
             changes.append(.remove(name, revision: revision ?? 0))
-            var entry = Self.entry(name.text, nil)
+            var entry = UserChangeResult.Entry(name: name.text)
             entry.removed = old != nil
             entries.append(entry)
             if editor.isInFile(name) || editor.isInFile(ByteString(old?.nkey ?? name.text)) {
@@ -206,8 +206,14 @@ struct UserEditRoutes: Sendable {
         }
         if case .failed(.unknown, let text) = outcome {
             record("unknown")
-            let isLost = entries.contains { $0.password != nil }
-            let advice = isLost ? " If the change has taken effect, generate a new password." : ""
+            var advice = ""
+            if entries.contains(where: { $0.password != nil }) {
+                advice += " If the change has taken effect, generate a new password."
+            }
+            if entries.contains(where: { $0.accessKeyId != nil }) {
+                advice +=
+                    " If the user has a new access key, replace it, because its secret is lost."
+            }
             throw APIFailure(.unknown, text + advice)
         }
         // A closed account refuses a removal, but still blocks the user's access.
@@ -215,10 +221,6 @@ struct UserEditRoutes: Sendable {
         try outcome.reply()
         record(AuditRecord.ok)
         return result
-    }
-
-    private static func entry(_ name: String, _ given: NewCredential?) -> UserChangeResult.Entry {
-        UserChangeResult.Entry(name: name, password: given?.generated?.revealed.text)
     }
 
     /// Says which user of a batch is refused.
@@ -237,8 +239,12 @@ extension StoredUser {
     /// The user's name and what has changed, without any secret.
     func auditText(since old: StoredUser?) -> String {
         var parts: [String] = []
-        if credentials != old?.credentials {
+        if credentials != old?.credentials, credentials != .passwords([]) {
             parts.append(nkey == nil ? Wording.count(passwords.count, "password") : "NKey")
+        }
+        if accessKeys != old?.accessKeys ?? [] {
+            parts +=
+                accessKeys.isEmpty ? ["no access keys"] : accessKeys.map { "access key \($0.id)" }
         }
         if role != old?.role { parts.append("role \(role?.name ?? "none")") }
         if rules != old?.rules { parts.append(rules == nil ? "no permissions" : "permissions") }

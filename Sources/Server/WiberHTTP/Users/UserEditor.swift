@@ -1,6 +1,7 @@
 import WiberAuth
 import WiberBase
 import WiberManagementAPI
+import WiberNIO
 
 /// Decides what one caller's requests do to the stored users of one account.
 struct UserEditor: Sendable {
@@ -28,6 +29,7 @@ struct UserEditor: Sendable {
         if let text = policy.storedUsersRefusal { throw APIFailure(.badState, text) }
         var user = StoredUser(name: request.name, account: account, credentials: credential.stored)
         user.id = UInt64.random(in: .min ... .max)
+        if request.accessKey == true { user.accessKeys = [try newAccessKey()] }
         user.role = Role.allCases.first { $0.name == request.role?.rawValue }
         user.rules = try rules(request.presets, request.permissions, of: user.name)
         try check(user)
@@ -46,6 +48,17 @@ struct UserEditor: Sendable {
         }
         var user = old
         user.credentials = try Self.credentials(of: old, edit, credential?.stored)
+        if let id = edit.dropAccessKey {
+            guard let position = user.accessKeys.firstIndex(where: { $0.id == id }) else {
+                // The text may be a secret, so the error does not repeat it.
+                throw APIFailure(
+                    .notFound,
+                    "User \(old.name) has no access key with this ID. `wiber user info` lists them."
+                )
+            }
+            user.accessKeys.remove(at: position)
+        }
+        if edit.addAccessKey == true { user.accessKeys.append(try newAccessKey()) }
         if let role = edit.role { user.role = Role.allCases.first { $0.name == role.rawValue } }
         if edit.presets != nil || edit.permissions != nil {
             user.rules = try rules(edit.presets, edit.permissions, of: user.name)
@@ -59,6 +72,22 @@ struct UserEditor: Sendable {
         try check(user)
         if old.role != nil || old.rules != nil { try checkDefaults(of: user) }
         return user
+    }
+
+    /// Returns the part of the reply for a user, with the secrets that this change has generated.
+    func entry(
+        for user: StoredUser,
+        since old: StoredUser?,
+        _ credential: NewCredential?
+    ) -> UserChangeResult.Entry {
+        let password = credential?.generated?.revealed.text
+        var entry = UserChangeResult.Entry(name: user.name.text, password: password)
+        if let key = user.accessKeys.last, old?.accessKeys.contains(key) != true {
+            let secret = policy.rootKeys.secret(of: .stored(key), hmac: Hashes.standard.hmac)
+            entry.accessKeyId = key.id.text
+            entry.secretAccessKey = secret?.revealed.text
+        }
+        return entry
     }
 
     /// Returns the user to edit or remove; `nil` if there is none, as far as the caller may know.
@@ -91,6 +120,19 @@ struct UserEditor: Sendable {
         return policy.usersOfAllPorts.contains {
             ($0.name == name || $0.proof == proof) && grant?.manages($0.account) != false
         }
+    }
+
+    private func newAccessKey() throws -> StoredAccessKey {
+        guard let rootKey = policy.rootKeys.current else {
+            throw APIFailure(
+                .badState,
+                "Access keys need a root key. Run `openssl rand -base64 32 > access.keys`, name"
+                    + " that file in `authorization.access_key_file` on every node, and run"
+                    + " `wiber config reload`."
+            )
+        }
+        var random = SystemRandomNumberGenerator()
+        return StoredAccessKey(rootKey: rootKey, using: &random)
     }
 
     /// The shard checks the rest: that the name and the NKey are free, and the account's limits.

@@ -6,6 +6,7 @@ package struct UserEntry: Document {
     /// The way in which a user proves its identity.
     package enum Credential: String, NamedCases {
         case password, token, nkey, certificate, jwt, callout, oidc, none
+        case accessKey = "access_key"
     }
 
     /// The place that defines a user.
@@ -54,6 +55,8 @@ package struct UserEntry: Document {
     package var revision: UInt64?
     /// Whether a stored user has two valid passwords.
     package var rotating: Bool?
+    /// The IDs of the user's access keys, with the older one first; `nil` if there are none.
+    package var accessKeys: [String]?
 
     package init(_ user: User?, in account: AccountName, connections: Int = 0) {
         name = user?.name.text ?? ""
@@ -78,6 +81,7 @@ package struct UserEntry: Document {
     package init(configured user: User) {
         self.init(user, in: user.account)
         source = OneOf(wrappedValue: Source.file.rawValue)
+        note(accessKeys: user.accessKey.map { [$0.id] } ?? [])
     }
 
     /// Describes a stored user, whose rules keep their placeholders.
@@ -90,6 +94,7 @@ package struct UserEntry: Document {
         }
         revision = user.revision
         rotating = user.passwords.count > 1
+        note(accessKeys: user.accessKeys.map(\.id))
         guard var rules = user.rules else { return }
         if rules.responses != nil, rules.publish.allow == nil { rules.publish.allow = [] }
         let grants = Grants(
@@ -98,6 +103,12 @@ package struct UserEntry: Document {
             responses: rules.responses != nil
         )
         permissions = rules == UserRules() ? nil : grants
+    }
+
+    private mutating func note(accessKeys ids: [ByteString]) {
+        guard !ids.isEmpty else { return }
+        accessKeys = ids.map(\.text)
+        if credential == "none" { _credential = OneOf(wrappedValue: Credential.accessKey.rawValue) }
     }
 
     private static func credential(of user: User) -> String {
@@ -109,6 +120,7 @@ package struct UserEntry: Document {
         case .token: "token"
         case .nkey: "nkey"
         case .certificate: "certificate"
+        case .accessKey: "access_key"
         case .none: "none"
         }
     }

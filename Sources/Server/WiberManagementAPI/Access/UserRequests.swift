@@ -34,6 +34,8 @@ package struct UserCreation: RequestDocument {
     package var passwordHash: String?
     /// A public NKey.
     package var nkey: String?
+    /// Whether the node generates an access key for the SQS API, and then no password.
+    package var accessKey: Bool?
     package var role: RoleName?
     /// Each has the form `KIND:TARGET`.
     ///
@@ -91,6 +93,10 @@ package struct UserEdit: RequestDocument {
     package var dropOldPassword: Bool?
     /// Cancels a rotation, for example because the new password is lost.
     package var dropNewPassword: Bool?
+    /// Generates an access key for the SQS API, of which a user can have two.
+    package var addAccessKey: Bool?
+    /// The ID of an access key to drop, before any is added.
+    package var dropAccessKey: String?
     package var role: Role?
     /// If this or ``permissions`` is given, the two replace all of the user's rules.
     package var presets: [String]?
@@ -106,6 +112,10 @@ package struct UserChangeResult: Document {
         package let name: String
         /// The password that the node has generated, which no other reply repeats.
         package let password: String?
+        /// The ID of the access key that the node has generated.
+        package var accessKeyId: String?
+        /// The secret of that key, which no other reply repeats.
+        package var secretAccessKey: String?
         /// In the reply to a removal, whether the account stored this user.
         package var removed: Bool?
 

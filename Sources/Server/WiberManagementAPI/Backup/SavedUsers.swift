@@ -59,6 +59,8 @@ package struct RestoredUsers: Document {
     package var refused: [String] = []
     /// The nodes that have not confirmed the restored users.
     package var unconfirmed: [String] = []
+    /// Sentences about each restored user whose access key lacks its root key.
+    package var warnings: [String] = []
 
     package init() {}
 }

@@ -14,7 +14,7 @@
     {{- fail "tls.certManager.renewBefore must be less than tls.certManager.duration." -}}
   {{- end -}}
 {{- end -}}
-{{- if and (or $values.auth.users $values.config.authorization) (not $values.auth.existingSecret) -}}
+{{- if and (or $values.auth.users $values.auth.rootKeysKey $values.config.authorization) (not $values.auth.existingSecret) -}}
   {{- fail "Users need auth.existingSecret, which has the admin token." -}}
 {{- end -}}
 {{- if dig "authorization" "users" nil $values.config -}}
@@ -102,6 +102,7 @@
     {{- $users = append $users $user -}}
   {{- end -}}
   {{- $_ := set $config "authorization" (set ($config.authorization | default dict) "users" $users) -}}
+  {{- with $values.auth.rootKeysKey }}{{ $_ := set $config.authorization "access_key_file" (print "/etc/wiber/users/" .) }}{{ end -}}
 {{- end -}}
 {{- toYaml $config -}}
 {{- end -}}

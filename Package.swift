@@ -200,6 +200,7 @@ targets += folder(
         pure("WiberAppProtocol", ["WiberBase", "WiberJSON"]),
         tests("WiberAppProtocolTests", ["WiberAppProtocol", "WiberBase", "WiberJSON"]),
         pure("WiberSQS", ["WiberAppProtocol", "WiberBase", "WiberJSON"]),
+        tests("WiberSQSTests", ["WiberAppProtocol", "WiberBase", "WiberSQS"]),
         pure("WiberMQTT", ["WiberBase"]),
         tests("WiberMQTTTests", ["WiberMQTT"]),
         library("WiberNATSProtocol", settings: librarySettings),

@@ -113,6 +113,17 @@ struct ProviderConfigurationTests {
         #expect("\(error.map { "\($0)" } ?? "")".contains(text))
     }
 
+    @Test func `a public URL has no path, and its host is allowed`() throws {
+        let app = try parse(Self.node + "app: { public_url: 'https://Q.example:8/' }").node("n1")
+            .app
+        #expect(app?.publicURL == "https://Q.example:8" && app?.allowedHosts.last == "q.example")
+        for url in ["q.example", "https://q.example/sqs"] {
+            #expect(throws: ConfigurationError.self) {
+                try parse(Self.node + "app: { public_url: '\(url)' }")
+            }
+        }
+    }
+
     @Test func `the application port is off unless a node has one`() throws {
         let tls = "tls: { cert_file: c, key_file: k, ca_file: a }\n"
         let plain = try parse("nodes: [{ id: n1, host: localhost, port: 1 }]\n" + tls).node("n1")

@@ -42,16 +42,6 @@ struct CanonicalRequest {
             .reduce("AWS4".utf8 + secret) { hashes.hmac($0, Array($1)) }
     }
 
-    /// Writes bytes as hexadecimal digits in lower case.
-    static func hexadecimal(_ bytes: [UInt8]) -> [UInt8] {
-        var digits = [UInt8](repeating: 0, count: 2 * bytes.count)
-        for index in digits.indices {
-            let value = index & 1 == 0 ? bytes[index / 2] >> 4 : bytes[index / 2] & 15
-            digits[index] = value + (value < 10 ? 0x30 : 0x57)
-        }
-        return digits
-    }
-
     /// Returns the signature, in hexadecimal.
     func signature(time: Text, scope: Text, key: [UInt8], _ hashes: Hashes) -> [UInt8] {
         var message: [UInt8] = []
@@ -61,8 +51,8 @@ struct CanonicalRequest {
         message.append(10)
         message += scope
         message.append(10)
-        message += Self.hexadecimal(text.withUnsafeBytes(hashes.sha256))
-        return Self.hexadecimal(hashes.hmac(key, message))
+        message += Hexadecimal.encode(text.withUnsafeBytes(hashes.sha256))
+        return Hexadecimal.encode(hashes.hmac(key, message))
     }
 
     private mutating func appendLine(_ line: Text) {

@@ -46,7 +46,7 @@ public struct RequestSigner: Sendable {
             query: ArraySlice(target.utf8.dropFirst(path.count + 1)),
             fields: all.map { (ArraySlice($0.name.utf8), ArraySlice($0.value.utf8)) },
             signedHeaders: ArraySlice(names.utf8),
-            bodyHash: CanonicalRequest.hexadecimal(body.withUnsafeBytes(hashes.sha256))
+            bodyHash: Hexadecimal.encode(body.withUnsafeBytes(hashes.sha256))
         )
         .signature(time: date, scope: scopeBytes, key: key, hashes)
         let value =

@@ -28,7 +28,7 @@ public struct SignatureVerifier: Sendable, CustomReflectable {
         of head: RequestHead,
         body: UnsafeRawBufferPointer
     ) throws(Problem) {
-        let bodyHash = CanonicalRequest.hexadecimal(hashes.sha256(body))
+        let bodyHash = Hexadecimal.encode(hashes.sha256(body))
         guard head["x-amz-content-sha256"]?.elementsEqual(bodyHash) != false else {
             throw .wrongSignature("X-Amz-Content-Sha256 is not the SHA-256 of the body.")
         }

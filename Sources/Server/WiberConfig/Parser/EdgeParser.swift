@@ -93,7 +93,8 @@ struct EdgeParser {
         into configuration: inout ClusterConfiguration
     ) {
         var settings = AppSettings()
-        let fields = node.flatMap { reader.fields($0, "app", known: ["allowed_origins"]) } ?? [:]
+        let known = ["allowed_origins", "public_url"]
+        let fields = node.flatMap { reader.fields($0, "app", known: known) } ?? [:]
         for entry in reader.list(fields["allowed_origins"], "app.allowed_origins") ?? [] {
             let text = entry.scalar?.string ?? ""
             if let origin = WebSocketSettings.Origin(text) {
@@ -106,6 +107,13 @@ struct EdgeParser {
         }
         let hosts = configuration.http.allowedHosts + configuration.nodes.flatMap(\.hosts)
         settings.allowedHosts = hosts.map { ByteString($0.lowercased()) }
+        if let entry = fields["public_url"], !settings.setPublicURL(entry.scalar?.string ?? "") {
+            reader.error(
+                entry,
+                "Invalid app.public_url: use an http or https URL without a path, such as"
+                    + " https://queues.example.com."
+            )
+        }
         settings.trustedProxies = configuration.http.trustedProxies
         configuration.edge.app = settings
         guard configuration.edge.hasAppPort else {

@@ -12,10 +12,20 @@ public struct AppSettings: Equatable, Sendable {
     /// The host names with a dot that requests without credentials may use, in lower case.
     public var allowedHosts: [ByteString] = []
     /// The start of the URLs of SQS queues, without a final slash; `nil` for a request's host.
-    public var publicURL: ByteString?
+    public private(set) var publicURL: ByteString?
     /// The proxies that may state a client's address.
     public var trustedProxies = TrustedProxies()
 
     /// Creates the default settings, which admit no web page.
     public init() {}
+
+    /// Sets ``publicURL`` and allows its host; `false` unless it has only a scheme and a host.
+    public mutating func setPublicURL(_ text: String) -> Bool {
+        let url = text.hasSuffix("/") ? String(text.dropLast()) : text
+        let parts = url.split(separator: "/", omittingEmptySubsequences: false)
+        guard parts.count == 3, WebSocketSettings.Origin(url) != nil else { return false }
+        publicURL = ByteString(url)
+        allowedHosts.append(ByteString(parts[2].prefix { $0 != ":" }.lowercased()))
+        return true
+    }
 }

@@ -30,10 +30,10 @@ struct HTTPWorker {
     let client: TestClient
     private let harness: NodeHarness
 
-    /// Connects to the last node.
-    init(_ harness: NodeHarness) {
+    /// Connects to a node, by default the last one.
+    init(_ harness: NodeHarness, on node: Int? = nil) {
         self.harness = harness
-        client = harness.connect(to: harness.machines.count - 1, port: .application)
+        client = harness.connect(to: node ?? harness.machines.count - 1, port: .application)
     }
 
     /// Sends a `POST` request to a path after `/v1/`.

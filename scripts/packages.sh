@@ -39,6 +39,14 @@ needed_by_kubernetes='/usr/sbin/iptables|iptables
 /usr/share/doc/libseccomp2|libseccomp2'
 needed_by_mosquitto='/usr/share/doc/libdlt2|libdlt2
 /usr/share/doc/libwrap0|libwrap0'
+needed_by_sqs_clients='/usr/bin/php|php-cli
+/usr/share/doc/php-curl|php-curl
+/usr/share/doc/php-xml|php-xml
+/usr/share/php/Symfony/Component/HttpClient|php-symfony-http-client
+/usr/share/php/Symfony/Component/Messenger/Bridge/AmazonSqs|php-symfony-amazon-sqs-messenger
+/usr/share/gocode/src/github.com/aws/aws-sdk-go|golang-github-aws-aws-sdk-go-dev
+/usr/bin/ruby|ruby
+/usr/lib/ruby/vendor_ruby/aws/sqs.rb|ruby-aws-sdk'
 needed_by_tests=$needed_to_package'
 /usr/bin/gcc|gcc
 /usr/bin/chromium|chromium
@@ -147,7 +155,7 @@ as_root() {
     if is_root; then "$@"; else sudo "$@"; fi
 }
 
-# Installs what the end-to-end tests run: NATS and MQTT clients, Playwright, promtool, moto, Helm,
+# Installs what the end-to-end tests run: NATS, MQTT and SQS clients, Playwright, promtool, moto, Helm,
 # Compose, actionlint, nginx, HAProxy, the identity provider Glewlwyd, and the nats-server that Wiber is compared with.
 clients() {
     local sources=Tests/Clients built=.build/clients program
@@ -165,6 +173,13 @@ clients() {
         cat $wanted >.venv/requirements.txt
     fi
     mkdir -p "$built"
+    # The last botocore that speaks the query encoding of SQS cannot share a folder with the current one.
+    if ! cmp -s Tests/Python/botocore-query.txt "$built/botocore-query/requirements.txt"; then
+        rm -rf "$built/botocore-query"
+        .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-deps \
+            --target "$built/botocore-query" -r Tests/Python/botocore-query.txt
+        cp Tests/Python/botocore-query.txt "$built/botocore-query/requirements.txt"
+    fi
     for program in nats jetstream; do
         if [ ! "$built/${program}_c" -nt "$sources/${program}_c.c" ]; then
             gcc -std=c11 -D_GNU_SOURCE -O1 -Wall -Wextra -Werror -o "$built/${program}_c" \

@@ -86,6 +86,26 @@ extension EndToEnd {
         }
     }
 
+    @Suite("Standard queues of the SQS API")
+    struct SQSConformanceTests {
+        @Test(arguments: ["json", "query"])
+        func `boto3 finds the documented behavior`(encoding: String) throws {
+            try runApplicationCheck("wibertests.sqs.conformance", encoding)
+        }
+    }
+
+    @Suite("Job frameworks on the SQS API")
+    struct SQSFrameworkTests {
+        @Test(arguments: ["celery", "dramatiq"])
+        func `each task runs once although the leader is killed`(framework: String) throws {
+            try runApplicationCheck("wibertests.sqs.frameworks", framework)
+        }
+
+        @Test func `the guide to Celery works as printed`() throws {
+            try runApplicationCheck("wibertests.sqs.guide", "celery")
+        }
+    }
+
     @Suite("The guides to the application port")
     struct AppGuideTests {
         @Test(arguments: ["queue", "browser"])

@@ -1,0 +1,1 @@
+"""The SQS API, with the SDKs of AWS and with job frameworks."""

@@ -1,6 +1,6 @@
 # The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
 
-soak_parts=(costs systemd kubernetes recipes fixtures failures models seeds mutants)
+soak_parts=(costs systemd kubernetes recipes sqs fixtures failures models seeds mutants)
 soak_parts_for_root='systemd|kubernetes|failures'
 
 soak_costs() {
@@ -27,6 +27,14 @@ soak_recipes() {
     recipe_programs
     choose_binary
     run_script apps.recipes
+}
+
+soak_sqs() {
+    local client
+    prepare_scripts
+    install_missing "$needed_by_sqs_clients"
+    choose_binary
+    for client in symfony go ruby; do run_script sqs.sdks "$client"; done
 }
 
 # A release needs the generator of fixtures, which would otherwise run only then.

@@ -25,15 +25,22 @@ from wibertests.rig.paths import ROOT
 from wibertests.rig.ports import free_ports
 from wibertests.rig.tokens import Key
 from wibertests.rig.web import HTTPClient
+from wibertests.sqs.signing import AccessKey, json_request, post, query_request, signed
+from wibertests.sqs.support import MEBIBYTE
 
 PROGRAMS = Path(os.environ.get("WIBER_PROXIES", ROOT / ".build/clients"))
 TOKEN = "secret-of-ops"
 TRUST = "http: { trusted_proxies: [127.0.0.1], allowed_hosts: [127.0.0.1] }\n"
+KEYS = {name: AccessKey(f"AKIA{name.upper():0<16}", f"{name:0<40}") for name in ("ada", "bob")}
 SETTINGS = f"""{TRUST}
 topics: [{{ name: orders }}, {{ name: jobs }}]
 authorization:
   no_auth_user: guest
-  users: [{{ user: ops, token: {TOKEN}, role: admin }}, {{ user: guest, password: guest }}]
+  users:
+    - {{ user: ops, token: {TOKEN}, role: admin }}
+    - {{ user: guest, password: guest }}
+    - {{ user: ada, access_key: {json.dumps(KEYS["ada"]._asdict())} }}
+    - {{ user: bob, access_key: {json.dumps(KEYS["bob"]._asdict())} }}
 """
 # One process, which ends with the script. Compression is on, as in Debian's main file.
 NGINX_MAIN = """daemon off; master_process off; pid nginx.pid; events {}
@@ -195,6 +202,40 @@ def ends_abandoned_pulls(cluster, proxy):
     until(lambda: state("num_waiting") == 0, "the end of the pull")
 
 
+def keeps_signatures(proxy):
+    """The requests of two users share the proxy's connections, and their signatures cover a host with a port."""
+    client, path = HTTPClient(proxy.app, tls=proxy.tls), "/123456789012/signed"
+    url = f"https://127.0.0.1:{proxy.app}{path}"
+
+    def call(user, operation, **fields):
+        reply = post(client, signed(client, KEYS[user], json_request(operation, {"QueueUrl": "signed"} | fields)))
+        assert reply.status == 200, (operation, reply.status, reply.body)
+        return reply.json
+
+    expect(call("ada", "CreateQueue", QueueName="signed")["QueueUrl"], url)
+    senders = ["ada", "bob"] * 4
+    for user in senders:
+        call(user, "SendMessage", MessageBody=user)
+        forged = KEYS[user]._replace(secret="x" * 40)
+        request = signed(client, forged, query_request("SendMessage", {"MessageBody": "forged"}), path)
+        expect(post(client, request, path).code, "SignatureDoesNotMatch")
+    # curl signs by itself, and speaks HTTP/2.
+    command = (
+        f"curl -fsS --noproxy * --cacert wiber.pem --http2 -o /dev/null -w %{{http_version}}"
+        f" --aws-sigv4 aws:amz:us-east-1:sqs --user {':'.join(KEYS['bob'])}"
+        f" -d Action=SendMessage&MessageBody=bob {url}"
+    )
+    expect(subprocess.check_output(command.split(), text=True), "2")
+    messages = call("bob", "ReceiveMessage", MaxNumberOfMessages=10, AttributeNames=["SenderId"])["Messages"]
+    found = [(message["Body"], message["Attributes"]["SenderId"]) for message in messages]
+    expect(found, [(user, user) for user in [*senders, "bob"]])
+    call("ada", "PurgeQueue")
+    # Each of these characters takes six bytes in the request.
+    call("ada", "SendMessage", MessageBody="\x7f" * MEBIBYTE)
+    [largest] = call("bob", "ReceiveMessage", WaitTimeSeconds=20)["Messages"]
+    assert largest["Body"] == "\x7f" * MEBIBYTE
+
+
 def keeps_console_sessions(proxy):
     client = HTTPClient(proxy.console, tls=proxy.tls)
     reply = client.ok("POST /api/login", {"token": TOKEN}, Origin=f"https://127.0.0.1:{proxy.console}")
@@ -245,6 +286,7 @@ def run_all(name):
     ends_abandoned_pulls(cluster, proxy)
     keeps_console_sessions(proxy)
     reveals_clients(proxy)
+    keeps_signatures(proxy)
     survives_rolling_restart(cluster, proxy)
     logs = "".join(path.read_text() for path in Path().glob("*.log"))
     assert "/v1/topics/orders/events" in logs

@@ -34,6 +34,7 @@ OTHERS = """other benchmarks, each with its own --help:
   ./dev bench memory        a node with 512 MiB under a mixed load
   ./dev bench mqtt          MQTT with QoS 1, also against mosquitto
   ./dev bench neighbors     one account while another floods the cluster
+  ./dev bench sqs           jobs through the SQS API, beside the application port's own requests
   ./dev bench threads       the effect of I/O threads
 
 ./dev bench all runs this comparison, sizing, and the Swift suites that measure."""

@@ -59,6 +59,7 @@ extension EndToEnd {
             ("jobs --rounds 1", "until a new job runs"),
             ("threads --rounds 1", "Longest turn"),
             ("applications --rounds 1", "Event streams"),
+            ("sqs --rounds 1 --nodes 1", "Batches of 10"),
             ("costs --part idle", "Empty"),
             ("growth --part small", "First conditional publish"),
             ("recovery --column full --part topics --part sessions", "gets its own message"),

@@ -73,6 +73,7 @@ class Guide:
         os.symlink(BINARY, "bin/wiber")
         os.environ["PATH"] = f"{os.path.abspath('bin')}:{os.environ['PATH']}"
         os.environ["WIBER_SERVER"] = f"nats://127.0.0.1:{PORTS[9101]}"
+        self.servers = []
         self.shell = spawn("bash", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def start_servers(self):
@@ -80,8 +81,13 @@ class Guide:
         for number, line in enumerate(self.steps.pop(0)[0].splitlines()):
             option = f" --restart --console-port {free_ports(1)[0]}" if "cluster up" in line else ""
             with open(f"server-{number}.log", "w") as log:
-                spawn("bash", "-c", f"exec {line}{option}", stdout=log, stderr=log, start_new_session=True)
+                server = spawn("bash", "-c", f"exec {line}{option}", stdout=log, stderr=log, start_new_session=True)
+            self.servers.append(server)
         until(lambda: all(map(is_ready, (13101, 13102, 13103))), "the cluster")
+
+    def stop_servers(self):
+        while self.servers:
+            kill_descendants(session=self.servers.pop().pid)
 
     def start_next(self, name):
         """Starts a block that runs until Ctrl-C, and waits for its output."""

@@ -514,7 +514,7 @@ targets += folder(
                 "WiberManagementAPI", "WiberMeta", "WiberMonitoring", "WiberNIO", "WiberNode",
                 "WiberNodeClient", "WiberOperations", "WiberPeerProtocol", "WiberRemote",
                 "WiberSeries", "WiberSettings", "WiberShardContext", "WiberSubject", "WiberTime",
-                "WiberNATSProtocol",
+                "WiberNATSProtocol", "WiberSQS",
                 "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging", "NIOCore",
                 "NIOPosix", "NIOSSL", "NIOTLS",
             ]

@@ -129,6 +129,18 @@ function JsonPanel({ title, json }: { title: string; json?: string }) {
   return <Panel><div className="flush-section"><PayloadView title={title} payload={payload} /></div></Panel>;
 }
 
+const attributeStart = "Wiber-Attribute-";
+
+/** Decodes a header such as `Wiber-Attribute-color: String dark%25`. A binary value stays in base64. */
+function attributeOf([name, header]: [string, string]): Fact {
+  const [type, ...words] = header.split(" ").map(unescaped);
+  return [`${visible(name.slice(attributeStart.length))} (${visible(type)})`, visible(words.join(" "))];
+}
+
+function unescaped(text: string): string {
+  return text.replace(/%[0-7][0-9A-F]/g, (escape) => String.fromCharCode(parseInt(escape.slice(1), 16)));
+}
+
 function Message({ queue, job }: Props) {
   async function load(signal: AbortSignal) {
     const message = await get<StoredMessage>(jobUrl(queue, job, "message"), signal);
@@ -143,13 +155,21 @@ function Message({ queue, job }: Props) {
       {(message) => {
         // The page already has the error, with its line breaks.
         const headers = message.headers.filter(([name]) => name !== "Wiber-Dead-Detail" || job.state !== "dead")
+          .filter(([name]) => !name.startsWith(attributeStart))
           .map(([name, value]): Fact => [visible(name), visible(value)]);
+        const attributes = message.headers.filter(([name]) => name.startsWith(attributeStart)).map(attributeOf);
         return (
           <div className="message-detail">
             <PayloadView title="Payload" payload={message} downloadUrl={downloadUrl} />
             <div>
               <div className="action-row"><h3>Headers</h3></div>
               {headers.length ? <Facts layout="rows" facts={headers} /> : <small>None</small>}
+              {attributes.length > 0 && (
+                <>
+                  <div className="action-row"><h3>SQS attributes</h3></div>
+                  <Facts layout="rows" facts={attributes} />
+                </>
+              )}
             </div>
           </div>
         );

@@ -34,9 +34,12 @@ export function QueueSettings({ queue }: { queue: string }) {
   return (
     <Panel title="Settings">
       <Loaded polled={useQueueSettings(queue)} noun="the settings">
-        {({ settings }) => (
+        {({ settings, sqs_url }) => (
           <div className="flush-section settings-columns">
-            <Facts layout="rows" facts={applicable(settings).filter(({ name }) => common[name]).map(describe)} />
+            <Facts layout="rows" facts={[
+              ...applicable(settings).filter(({ name }) => common[name]).map(describe),
+              ...(sqs_url ? [["SQS URL", sqs_url] as Fact] : []),
+            ]} />
             <Facts layout="rows" facts={settings.filter(({ name }) => !common[name]).map(describe)} />
           </div>
         )}

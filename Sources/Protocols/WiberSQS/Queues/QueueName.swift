@@ -50,6 +50,9 @@ package struct QueueName: Equatable, Sendable, CustomStringConvertible {
 
     package var description: String { name.text }
 
+    /// Returns the queue's URL for a scheme and a host.
+    package func url(under root: String) -> String { "\(root)/\(Site.accountID)/\(name)" }
+
     /// The error for a queue that does not exist, or that the user may not know of.
     package var missing: Problem { Self.missing(name.utf8[...]) }
 
@@ -79,8 +82,7 @@ package struct Site: Sendable {
     package func url(of queue: QueueName) -> String {
         let isSecure = isEncrypted || head["x-forwarded-proto"]?.isSpelling(of: "https") == true
         let host = String(decoding: head["host"]?.prefix(300) ?? [], as: UTF8.self)
-        let root = publicURL?.text ?? "\(isSecure ? "https" : "http")://\(host)"
-        return "\(root)/\(Self.accountID)/\(queue)"
+        return queue.url(under: publicURL?.text ?? "\(isSecure ? "https" : "http")://\(host)")
     }
 
     package func arn(of queue: QueueName) -> String {

@@ -112,7 +112,7 @@ package struct NodeRoutes: Sendable {
         let clients = ClientCalls(host: host)
         ConsumerEditRoutes(calls: clients).add(to: router)
         QueueRoutes(host: host, api: api, clients: clients).add(to: router)
-        QueueEditRoutes(calls: clients).add(to: router)
+        QueueEditRoutes(host: host, calls: clients).add(to: router)
         BucketEditRoutes(calls: clients).add(to: router)
         OriginRoutes(host: host, calls: clients, remotes: remotes).add(to: router)
         PlanRoutes(host: host, api: api).add(to: router)

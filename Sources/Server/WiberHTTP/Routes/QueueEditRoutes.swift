@@ -1,18 +1,25 @@
+import WiberAuth
 import WiberBase
 import WiberJSON
 import WiberJetStream
 import WiberManagementAPI
+import WiberNIO
+import WiberNode
 import WiberOperations
+import WiberSQS
+import WiberShardContext
 
 /// The routes that show and change a queue's settings, as `wiber queue edit` does.
 struct QueueEditRoutes: Sendable {
+    let host: ShardHost
     let calls: ClientCalls
 
     func add(to router: APIRouter) {
         router.respond(to: API.queues.settings) { call in
             let name = try ConsumerRoutes.checked(call.name, "queue")
+            let url = try await sqsURL(of: name)
             return try await calls.answer { client in
-                QueueSettingList(try await QueueSetup(client).settings(of: name))
+                QueueSettingList(try await QueueSetup(client).settings(of: name), sqsURL: url)
             }
         }
         router.respond(to: API.queues.edit) { call in
@@ -31,5 +38,16 @@ struct QueueEditRoutes: Sendable {
                 return Done()
             }
         }
+    }
+
+    /// Returns a queue's URL on this node; `nil` without an application port or a name for SQS.
+    private func sqsURL(of topic: String) async throws -> String? {
+        let node = try await host.inspect { $0.configuration }
+        guard let app = node.app, let name = QueueName(topic: ByteString(topic)),
+            let own = node.nodes.first(where: { $0.name == node.nodeName })
+        else { return nil }
+        let address = HostPort(host: own.forClients.host, port: app.port)
+        let scheme = node.tls.app == nil ? "http" : "https"
+        return name.url(under: app.publicURL?.text ?? "\(scheme)://\(address)")
     }
 }

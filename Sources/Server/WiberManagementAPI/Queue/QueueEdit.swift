@@ -25,8 +25,11 @@ struct QueueSettingRow: Document {
 /// All settings of a queue.
 package struct QueueSettingList: Document {
     let settings: [QueueSettingRow]
+    /// The URL for clients of SQS, if this node has an application port and SQS allows the name.
+    let sqsUrl: String?
 
-    package init(_ plan: QueuePlan) {
+    package init(_ plan: QueuePlan, sqsURL: String?) {
+        sqsUrl = sqsURL
         settings = QueueSetting.all.map {
             .init(name: $0.name, help: $0.help, value: plan.text(of: $0), flag: $0.noun == nil)
         }

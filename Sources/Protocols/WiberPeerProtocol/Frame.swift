@@ -268,6 +268,8 @@ public struct ForwardRun: Sendable, Equatable {
     public var stamp: LogicalTime?
     /// The value that an error quotes, or for one stored publish, that of its counter or batch.
     public var detail = ""
+    /// The UUID of a single job, or of the job that a duplicate repeats, if its queue gives those.
+    public var job: JobUUID?
     /// The maximum length of ``detail``, in bytes.
     public static let detailLengthMax = 1_024
     /// Creates a run.

@@ -261,6 +261,9 @@ public struct FrameReader: Sendable {
             if flags & 2 != 0 {
                 run.detail = try reader.string(limit: ForwardRun.detailLengthMax)
             }
+            if flags & 4 != 0 {
+                run.job = JobUUID(high: try reader.integer(), low: try reader.integer())
+            }
             runs.append(run)
         }
         return ForwardReply(request: request, status: status, text: text, runs: runs)

@@ -236,9 +236,13 @@ public enum FrameWriter {
             bytes.appendInteger(run.first.rawValue)
             bytes.appendInteger(run.count)
             bytes.append(run.outcome.rawValue)
-            bytes.append((run.stamp == nil ? 0 : 1) | (run.detail.isEmpty ? 0 : 2))
+            let flags: UInt8 = (run.stamp == nil ? 0 : 1) | (run.detail.isEmpty ? 0 : 2)
+            bytes.append(run.job == nil ? flags : flags | 4)
             if let stamp = run.stamp { write(stamp, &bytes) }
             if !run.detail.isEmpty { bytes.appendString(run.detail) }
+            guard let job = run.job else { continue }
+            bytes.appendInteger(job.high)
+            bytes.appendInteger(job.low)
         }
     }
 }

@@ -18,7 +18,8 @@ extension PublishReply {
                 LineWriter.ok(Sequence(first.rawValue &+ offset), isDuplicate: false, into: &out)
             case .duplicate(let first, _):
                 LineWriter.ok(Sequence(first.rawValue &+ offset), isDuplicate: true, into: &out)
-            case .stamped(let sequence, let isDuplicate, _):
+            case .stamped(let sequence, let isDuplicate, _),
+                .named(let sequence, let isDuplicate, _, _):
                 LineWriter.ok(sequence, isDuplicate: isDuplicate, into: &out)
             case .valued(let sequence, _, _):
                 LineWriter.ok(sequence, isDuplicate: false, into: &out)

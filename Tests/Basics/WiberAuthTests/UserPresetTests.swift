@@ -35,6 +35,21 @@ struct UserPresetTests {
         #expect(try !rules("publisher:t", key: 2).publish.contains("$JS.API.JOB.GET.t.*"))
     }
 
+    @Test(arguments: ["worker:t", "publisher:t"])
+    func `a worker and a publisher may count the jobs`(preset: String) throws {
+        #expect(try rules(preset, key: 2).publish.contains("$JS.API.QUEUE.INFO.t"))
+    }
+
+    @Test func `a queue whose keys share their IDs has no tenants`() {
+        var topic = TopicConfiguration(name: "t", replicas: 1)
+        topic.subjects = ["t.>"]
+        topic.stream.queue = JobQueue(keyToken: 2)
+        topic.stream.queue?.dedupScope = .queue
+        #expect(throws: UserPreset.Refusal.self) {
+            try UserPreset(.tenant, topic: "t").rules(for: topic)
+        }
+    }
+
     @Test(arguments: [UInt8(0), 1])
     func `a queue without a wildcard for its key has no tenants`(key: UInt8) {
         #expect(throws: UserPreset.Refusal.self) { try rules("tenant:t", key: key) }

@@ -20,7 +20,8 @@ const common: Record<string, string | undefined> = {
   expire_after: "Expire after", dead_max_age: "Keep dead jobs for", quota_messages: "Maximum jobs",
 };
 
-const labelOf = ({ name }: QueueSettingRow) => common[name] ?? capitalize(name.replace(/_/g, " "));
+const labelOf = ({ name }: QueueSettingRow) =>
+  common[name] ?? (name === "ids" ? "IDs" : capitalize(name.replace(/_/g, " ")));
 
 /** Leaves out the settings for keys, if the queue has none. */
 function applicable(rows: QueueSettingRow[]): QueueSettingRow[] {
@@ -77,7 +78,7 @@ const consequences: Record<string, string | undefined> = {
 };
 
 function EditForm({ queue, rows, onClose }: Props & { rows: QueueSettingRow[] }) {
-  const editable = applicable(rows).filter(({ name }) => name !== "key");
+  const editable = applicable(rows).filter(({ name }) => !["key", "ids", "dedup_scope"].includes(name));
   const settings = editable.map((row): FormSetting => ({
     key: row.name, label: labelOf(row), hint: `${row.help} ${consequences[row.name] ?? ""}`,
     choices: row.flag ? offOn : undefined,

@@ -7,7 +7,7 @@ public import WiberBase
 public struct UserPreset: Equatable, Sendable {
     /// The task.
     public enum Kind: String, CaseIterable, Sendable {
-        /// Publishes to all subjects of a topic, and can look up the jobs of a queue.
+        /// Publishes to all subjects of a topic, and can look up and count the jobs of a queue.
         case publisher
         /// Pulls and acknowledges the messages of one consumer, or the jobs of a queue.
         case worker
@@ -132,7 +132,9 @@ public struct UserPreset: Equatable, Sendable {
         }
         let keyToken = topic.isJobQueue ? Int(topic.stream.queue?.keyToken ?? 0) : 0
         let scope = "\(topic.name)" + (keyToken == 0 ? "" : ".*")
-        let lookups: [String] = topic.isJobQueue ? ["$JS.API.JOB.INFO.\(scope)"] : []
+        let lookups: [String] =
+            topic.isJobQueue
+            ? ["$JS.API.JOB.INFO.\(scope)", "$JS.API.QUEUE.INFO.\(topic.name)"] : []
         switch kind {
         case .publisher:
             guard !topic.subjects.isEmpty else {
@@ -143,6 +145,12 @@ public struct UserPreset: Equatable, Sendable {
             let payloads = topic.isJobQueue ? ["$JS.API.JOB.GET.\(scope)"] : []
             return try workerSubjects(in: topic) + lookups + payloads
         case .tenant:
+            guard topic.stream.queue?.dedupScope != .queue else {
+                throw Refusal(
+                    "In queue \(topic.name), one tenant could suppress the job of another. Use a"
+                        + " queue with dedup_scope key, or the preset publisher."
+                )
+            }
             let own = topic.subjects.flatMap { Self.narrow($0, at: keyToken - 1) }
             guard !own.isEmpty else {
                 throw Refusal(

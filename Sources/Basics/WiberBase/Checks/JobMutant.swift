@@ -52,6 +52,16 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case expiredJobStarts
     /// A job that waits for a retry outlives its deadline.
     case expirySkipsRetries
+    /// A job's UUID has the time of its arrival, which other jobs can share.
+    case uuidFromClock
+    /// The reply to a duplicate names a new UUID.
+    case duplicateGetsOwnUUID
+    /// A job that waits for a retry loses the time of its first delivery.
+    case firstDeliveryForgotten
+    /// A purge that must remove the running jobs only cancels them.
+    case purgeLeavesRunning
+    /// A purge that must free the IDs keeps them.
+    case purgeKeepsIDs
 }
 
 extension JobMutant {

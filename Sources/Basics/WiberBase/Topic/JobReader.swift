@@ -60,7 +60,7 @@ public struct JobReader: Sendable {
         withKey(of: body) { key in
             JobIdentity.withName(key: key, id: id, nil, isDead: body.jobForm == .dead, use)
             if body.jobForm == .dead { DeadReceipt.withAlias(of: body, use) }
-            ScheduledRun.withListName(of: body, id: id, use)
+            ScheduledRun.withListName(of: body, id: id, isUUID: queue.usesUUIDs, use)
             guard !key.isEmpty, body.jobForm == nil else { return }
             withUnsafeTemporaryAllocation(byteCount: key.count + 1, alignment: 1) { name in
                 name[0] = Self.dot

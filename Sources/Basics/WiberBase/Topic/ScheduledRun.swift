@@ -12,16 +12,24 @@ public enum ScheduledRun {
 
     /// Lends the ``listName(of:)`` of a stored job to `use`, if the job is an unfinished run.
     ///
-    /// Only the server gives IDs that start with `@`, and only those of runs have a hyphen.
+    /// Only the server gives IDs that start with `@`, and only those of runs have a hyphen. A run
+    /// with a UUID has the schedule's name only in a header.
     static func withListName(
         of body: MessageBody,
         id: UnsafeRawBufferPointer,
+        isUUID: Bool,
         _ use: (UnsafeRawBufferPointer) -> Void
     ) {
-        guard id.first == UInt8(ascii: "@"), let end = id.lastIndex(of: UInt8(ascii: "-")),
-            body.jobForm != .dead
-        else { return }
+        var schedule: UnsafeRawBufferPointer?
+        if isUUID {
+            schedule = body.headers.flatMap { NATSHeaders.value(of: .jobSchedule, in: $0) }
+        } else if id.first == UInt8(ascii: "@"), let end = id.lastIndex(of: UInt8(ascii: "-")) {
+            schedule = UnsafeRawBufferPointer(rebasing: id[1..<end])
+        }
+        guard let schedule, schedule.count <= JobIdentity.idLengthMax, body.jobForm != .dead else {
+            return
+        }
         if JobMutant.movedRunOverlooked.isOn, body.jobOrigin != nil { return }
-        listName(of: id[1..<end]).withUnsafeBytes(use)
+        listName(of: schedule).withUnsafeBytes(use)
     }
 }

@@ -19,12 +19,16 @@ extension QueueCommand {
 
                 Examples:
                   wiber queue purge mail --key acme
-                  wiber queue purge mail --key acme --yes
+                  wiber queue purge mail --running --ids --yes
                 """
         )
 
         @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
         @Option(help: "Delete only the jobs of this key.") var key: String?
+        @Flag(help: "Also delete the running jobs at once, whose answers then have no effect.")
+        var running = false
+        @Flag(help: "Also free all IDs, so that no earlier job makes a new one a duplicate.")
+        var ids = false
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
@@ -34,7 +38,8 @@ extension QueueCommand {
                 to: "permanently delete all jobs \(owner)",
                 output: client.output
             )
-            try await client.show(.purge(key: key, in: queue)) { result in
+            let options = QueuePurgeRequest(removesRunning: running, freesIDs: ids)
+            try await client.show(.purge(key: key, in: queue, options)) { result in
                 Terminal.say("Deleted \(Units.count(result.removed, "job")) \(owner).")
                 if result.canceling > 0 {
                     Terminal.say(

@@ -175,7 +175,9 @@ struct Pub: AsyncParsableCommand {
             report.isQueue = found?.kind == TopicKind.queue.rawValue
             report.messageID = headers[Header.id.description].flatMap { $0.isEmpty ? nil : $0 }
             report.uniqueID = headers[Header.uniqueID.description]
-            if !fitsTextProtocol(body) {
+            // The replies of the text protocol lack a job's UUID.
+            report.usesUUIDs = found?.queue?.ids == "uuid"
+            if report.usesUUIDs || !fitsTextProtocol(body) {
                 try await prepareSubject(found, on: node)
                 try await storeOverNATS(body, at: node.management.servers, report)
                 ScheduleWarning.didPublish(pattern: message.headers[Header.schedule.description])
@@ -283,6 +285,7 @@ struct Pub: AsyncParsableCommand {
                     headers: headers,
                     in: report.topic
                 )
+                if report.usesUUIDs { report.uuid = stored.jobID }
                 if headers[Delay.header] == nil {
                     report.topic = stored.topic
                     report.stored(stored.sequence, isDuplicate: stored.isDuplicate)

@@ -23,6 +23,10 @@ struct PublishReport {
     var messageID: String?
     /// The value of `Wiber-Unique-Id`, which takes precedence as a job's ID.
     var uniqueID: String?
+    /// Whether the queue gives each job a UUID.
+    var usesUUIDs = false
+    /// The UUID in the last acknowledgement.
+    var uuid: String?
 
     init(topic: String, isNew: Bool, format: OutputFormat) {
         self.topic = topic
@@ -32,7 +36,7 @@ struct PublishReport {
 
     mutating func stored(_ sequence: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already stored" : "Stored"
-        let job = isQueue ? uniqueID ?? messageID ?? "@\(sequence)" : nil
+        let job = isQueue ? uuid ?? uniqueID ?? messageID ?? "@\(sequence)" : nil
         print(
             job.map { isDuplicate ? duplicate($0) : "Stored job \($0) in queue \(topic)." }
                 ?? "\(outcome) in topic \(topic) with sequence \(sequence).",
@@ -42,7 +46,7 @@ struct PublishReport {
 
     mutating func delayed(id: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already delayed" : "Delayed"
-        let job = isQueue ? uniqueID ?? messageID ?? "@\(id)" : nil
+        let job = isQueue ? uuid ?? uniqueID ?? messageID ?? "@\(id)" : nil
         print(
             job.map { isDuplicate ? duplicate($0) : "Delayed job \($0) in queue \(topic)." }
                 ?? "\(outcome) for topic \(topic) with ID \(id).",
@@ -53,6 +57,9 @@ struct PublishReport {
     /// The first job may be canceled or dead, so the text must not suggest that it will run.
     private func duplicate(_ job: String) -> String {
         let start = "Duplicate: no job was added, because queue \(topic)"
+        if usesUUIDs {
+            return "\(start) remembers that ID from job \(job). For a new job, use a new ID."
+        }
         guard uniqueID != nil else {
             return "\(start) remembers the ID \(job). For a new job, use a new ID."
         }

@@ -80,7 +80,7 @@ struct Publication {
             topic: topic,
             sequence: sequence,
             isDuplicate: ack.duplicate ?? false,
-            jobID: id ?? "@\(sequence)",
+            jobID: reply.headers["Wiber-Job-Id"] ?? id ?? "@\(sequence)",
             counterValue: ack.val
         )
     }

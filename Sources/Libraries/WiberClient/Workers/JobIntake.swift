@@ -22,7 +22,10 @@ struct JobIntake: Sendable {
     init(for session: WorkerSession) async throws {
         self.session = session
         consumer = try await Self.findConsumer(of: session)
-        let ackWait = consumer.configuration.ackWait ?? .seconds(60)
+        // No worker could renew the lease of a queue with `ack_wait: 0s`.
+        let ackWait =
+            consumer.configuration.ackWait.flatMap { $0 < .milliseconds(1) ? nil : $0 }
+            ?? .seconds(60)
         lease = session.worker.options.lease ?? min(ackWait, JobWorker.leaseMax)
     }
 

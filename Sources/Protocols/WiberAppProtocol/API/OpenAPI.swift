@@ -144,7 +144,8 @@ public enum OpenAPI {
     private static func describe(_ parameter: QueryParameter, of route: Route) -> Parameter {
         let (meaning, schema) =
             switch parameter {
-            case .wait: ("The longest wait, up to 2m. A pull's default is 10s.", duration)
+            case .wait:
+                ("The longest wait, up to 2m. A pull's default is poll_wait, or 10s.", duration)
             case .max:
                 (
                     "The most messages.",

@@ -23,6 +23,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         var isPedantic = false
         var start: UInt64 = 0
         var identity: ByteString = ""
+        var condition: ByteString = ""
 
         static let table = FieldTable(
             Envelope(),
@@ -38,6 +39,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
                 Field(deliberateField, \.isDeliberate, .flag),
                 Field("wiber_start_seq", \.start, .unsigned),
                 Field(Sourcing.identityField, \.identity, .text),
+                Field(EditCondition.field, \.condition, .text),
             ]
         )
     }
@@ -122,6 +124,11 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         }
         if !envelope.isPedantic { fields.applyFlowControl() }
         configuration = try ConsumerRules.check(fields, topic: topic, existing: old)
+        if !envelope.condition.isEmpty, let old, configuration != old,
+            envelope.condition != EditCondition(old).digest
+        {
+            throw .settingsChanged
+        }
         action = envelope.action
         guard envelope.start <= ConsumerRules.sequenceMax else { throw .badRequest }
         start = envelope.start > 0 ? Sequence(envelope.start) : nil

@@ -37,6 +37,8 @@ public struct QueueInfo: Equatable, Sendable {
     public var keyToken: UInt64 = 0
     /// The number of jobs in each state.
     public var jobs = JobCounts()
+    /// The number of retrying jobs whose delay has passed; 0 in the response for one key.
+    public var dueRetries: UInt64 = 0
     /// The time of the oldest job that is waiting, running or retrying.
     public var oldest: Timestamp?
     /// The number of schedules.
@@ -61,6 +63,7 @@ public struct QueueInfo: Equatable, Sendable {
             Field("name", \.name, .text, .always),
             Field("key_token", \.keyToken, .unsigned, .always),
             Field("jobs", \.jobs, .object(JobCounts.table), .always),
+            Field("due_retries", \.dueRetries, .unsigned),
             Field("oldest", \.oldest, .optional(.time)),
             Field("schedules", \.schedules, .unsigned, .always),
             Field("workers", \.workers, .unsigned, .always),
@@ -74,6 +77,26 @@ public struct QueueInfo: Equatable, Sendable {
 
     /// Creates a value with the defaults.
     public init() {}
+}
+
+/// The optional payload of `QUEUE.PURGE`, whose subject has the key.
+public struct QueuePurgeRequest: Equatable, Sendable {
+    /// Whether the running jobs are removed at once, instead of ending their attempts.
+    public var removesRunning = false
+    /// Whether earlier publishes no longer make later ones duplicates, which needs all keys.
+    public var freesIDs = false
+
+    /// The fields in JSON.
+    public static let table = FieldTable(
+        QueuePurgeRequest(),
+        [Field("running", \.removesRunning, .flag), Field("ids", \.freesIDs, .flag)]
+    )
+
+    /// Creates a request.
+    public init(removesRunning: Bool = false, freesIDs: Bool = false) {
+        self.removesRunning = removesRunning
+        self.freesIDs = freesIDs
+    }
 }
 
 /// The response to `QUEUE.PURGE`, whose subject has the key.

@@ -23,11 +23,11 @@ package enum QueueMetadata {
         guard let mark = metadata.removeValue(forKey: markKey) else { return }
         guard mark == "jobs" else { throw .invalidStream("Invalid metadata \(markKey): use jobs.") }
         var new = queue ?? JobQueue()
-        var texts: [String: String] = [:]
-        for name in JobQueue.settingNames {
-            texts[name] = metadata.removeValue(forKey: key(of: name))?.text
+        do {
+            try new.set { metadata.removeValue(forKey: key(of: $0))?.text }
+        } catch {
+            throw .invalidStream(error.text)
         }
-        do { try new.set(texts) } catch { throw .invalidStream(error.text) }
         queue = new
     }
 }
@@ -41,11 +41,12 @@ extension JobQueue {
         [("key", keyText)] + Setting.allCases.map { ($0.rawValue, text(of: $0)) }
     }
 
-    /// Changes the settings whose texts are given, and ignores other names.
-    package mutating func set(_ texts: [String: String]) throws(QueuePlan.Invalid) {
-        if texts["key"] == "none" {
+    /// Changes the settings for whose names `given` returns a text.
+    package mutating func set(given: (_ name: String) -> String?) throws(QueuePlan.Invalid) {
+        let key = given("key")
+        if key == "none" {
             keyToken = 0
-        } else if let key = texts["key"] {
+        } else if let key {
             guard case .token(let number) = KeySource(key), let token = UInt8(exactly: number)
             else {
                 throw QueuePlan.Invalid(
@@ -55,7 +56,7 @@ extension JobQueue {
             keyToken = token
         }
         for setting in Setting.allCases {
-            guard let text = texts[setting.rawValue], !set(setting, to: text) else { continue }
+            guard let text = given(setting.rawValue), !set(setting, to: text) else { continue }
             throw QueuePlan.Invalid(text: "Invalid \(setting.rawValue): use \(setting.syntax).")
         }
     }

@@ -21,6 +21,11 @@ package struct QueuePlan: Sendable {
         package let payload: [UInt8]
     }
 
+    /// The consumer's ack wait for `ack_wait: 0s`, in nanoseconds.
+    ///
+    /// JetStream takes 0 for its default of 30 seconds. This value is less than any timer measures.
+    package static let zeroAckWait: UInt64 = 100_000
+
     /// The topic with the queue's name; 0 replicas stand for the cluster's default.
     package private(set) var topic: TopicConfiguration
     /// JetStream's `config` of the consumer.
@@ -44,7 +49,7 @@ package struct QueuePlan: Sendable {
             throw Invalid(text: "Invalid queue name: \(TopicConfiguration.nameRule).")
         }
         var queue = JobQueue()
-        try queue.set(settings)
+        try queue.set { settings[$0] }
         topic = TopicConfiguration(name: name, replicas: 0)
         topic.stream.queue = queue
         topic.stream.retentionPolicy = .workQueue
@@ -89,8 +94,31 @@ package struct QueuePlan: Sendable {
     /// The requests that give an existing queue these settings.
     package var updates: [Request] { [streamRequest(.streamUpdate), consumerRequest("update")] }
 
-    private func streamRequest(_ endpoint: Endpoint) -> Request {
+    /// Returns the requests that change a queue from the settings that were read as `old`.
+    ///
+    /// Each one fails with ``APIError/settingsChanged`` if another edit has come between. The caller
+    /// then reads the settings again, and repeats its changes.
+    package func updates(from old: QueuePlan) -> [Request] {
+        var requests: [Request] = []
+        if topic != old.topic {
+            requests.append(streamRequest(.streamUpdate, condition: EditCondition(old.topic)))
+        }
+        if consumer.bytes != old.consumer.bytes {
+            requests.append(consumerRequest("update", condition: EditCondition(old.consumer)))
+        }
+        return requests
+    }
+
+    /// Whether the queue must have no delayed jobs before it changes from the `old` settings.
+    ///
+    /// With a shorter `delay`, new jobs of an ordered key would overtake the delayed ones.
+    package func needsNoDelayedJobs(after old: QueuePlan) -> Bool {
+        isOrdered && queue.delay < old.queue.delay
+    }
+
+    private func streamRequest(_ endpoint: Endpoint, condition: EditCondition? = nil) -> Request {
         var stream = StreamConfiguration(topic)
+        stream.metadata[EditCondition.metadataKey] = condition?.digest
         if topic.replicas == 0 { stream.metadata[WiberMetadata.replicasKey] = "default" }
         if endpoint == .streamUpdate, topic.placement.spread == nil {
             stream.metadata["wiber.spread"] = "none"
@@ -102,8 +130,9 @@ package struct QueuePlan: Sendable {
         )
     }
 
-    private func consumerRequest(_ action: String) -> Request {
+    private func consumerRequest(_ action: String, condition: EditCondition? = nil) -> Request {
         var body = JSONObject()
+        if let condition { body.set(EditCondition.field, condition.digest.text) }
         body.set("stream_name", topic.name.text)
         body.set("action", action)
         body.set("config", ConsumerSetting.removingOmittedKeys(of: consumer))
@@ -125,6 +154,7 @@ package struct QueuePlan: Sendable {
                 ? "none" : ConsumerSetting.text(of: row.spelled(value))
         case (.consumer(let row), let name):
             if name == "max_running", row.value(in: consumer) == nil { return "" }
+            if name == "ack_wait", consumer.number(name) == Self.zeroAckWait { return "0s" }
             if name == "max_waiting" {
                 return "\(consumer.number(name) ?? UInt64(QueueRules.waitingMaxDefault))"
             }
@@ -149,7 +179,7 @@ package struct QueuePlan: Sendable {
             throw Invalid(text: "Unknown setting \(name): use \(known.joined(separator: ", ")).")
         }
         var new = queue
-        try new.set(given)
+        try new.set { given[$0] }
         if let text = queue.refusal(ofChangeTo: new) { throw Invalid(text: text) }
         topic.stream.queue = new
         if let text = given["replicas"] {
@@ -166,7 +196,9 @@ package struct QueuePlan: Sendable {
             case .special, .queue: continue
             case .topic(let row): topic[row] = try Self.parse(text, row, as: setting.name)
             case .consumer(let row):
-                do { try changes.set(row, to: [text]) } catch {
+                let isZero =
+                    row.name == "ack_wait" && DurationText.parse(text.utf8)?.nanoseconds == 0
+                do { try changes.set(row, to: [isZero ? "\(Self.zeroAckWait)ns" : text]) } catch {
                     throw Invalid(text: "Invalid \(setting.name): use \(row.syntax).")
                 }
             }

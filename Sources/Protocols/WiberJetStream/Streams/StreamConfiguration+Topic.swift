@@ -119,6 +119,7 @@ extension StreamConfiguration {
         }
         let old = Self(topic)
         var stream = try withDefaults(replicas: topic.replicas)
+        let condition = stream.metadata.removeValue(forKey: EditCondition.metadataKey)
         if firstSequence == 0 { stream.firstSequence = old.firstSequence }
         try stream.validate(old: old)
         if isSealed { stream.seal() }
@@ -130,6 +131,10 @@ extension StreamConfiguration {
         try stream.apply(to: &new)
         guard new.dedupKey == topic.dedupKey else {
             throw .invalidStream("stream configuration update can not change wiber.dedup")
+        }
+        // An update that has already taken effect can be repeated.
+        if let condition, new != topic, condition != EditCondition(topic).digest {
+            throw .settingsChanged
         }
         return new
     }

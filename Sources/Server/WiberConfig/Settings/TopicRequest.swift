@@ -55,7 +55,7 @@ package enum TopicRequest {
         var texts: [String: String] = [:]
         for name in keys { texts[name] = reader.text(fields[name], name) }
         var queue = JobQueue()
-        do { try queue.set(texts) } catch { reader.error(node, error.text) }
+        do { try queue.set { texts[$0] } } catch { reader.error(node, error.text) }
         return queue
     }
 

@@ -160,9 +160,12 @@ package struct ConsumerRequest: Sendable {
 
     /// Whether the request changes a consumer.
     package var isChange: Bool {
-        ![.consumerInfo, .consumerList, .consumerUnacked, .consumerKeys, .streamInfo, .messageGet]
-            .contains(
-                endpoint
-            )
+        ![
+            .consumerInfo, .consumerList, .consumerUnacked, .consumerKeys, .streamInfo, .messageGet,
+            .queueInfo,
+        ]
+        .contains(
+            endpoint
+        )
     }
 }

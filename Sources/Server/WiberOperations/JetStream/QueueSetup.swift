@@ -8,6 +8,9 @@ import WiberNodeClient
 ///
 /// A refusal is a ``ClientError`` with a remedy. Any other failure is a `WiberError`.
 package struct QueueSetup: Sendable {
+    /// An attempt fails only if another edit has succeeded.
+    private static let editAttemptsMax = 16
+
     private let server: ConsumerClient
 
     /// Creates a value that acts as the client's user.
@@ -131,13 +134,37 @@ package struct QueueSetup: Sendable {
         }
     }
 
-    /// Changes some settings of a queue, and keeps all others.
+    /// Changes some settings of a queue, and keeps all others, also those of a simultaneous edit.
     package func edit(_ name: String, _ changes: [String: String]) async throws {
+        // The error has no code of its own, and its text is quoted without the full stop.
+        let conflict = String(APIError.settingsChanged.text.dropLast())
+        for _ in 1..<Self.editAttemptsMax {
+            do {
+                return try await editOnce(name, changes)
+            } catch ClientError.failed(_, let text) where text.contains(conflict) {
+                continue
+            }
+        }
+        try await editOnce(name, changes)
+    }
+
+    private func editOnce(_ name: String, _ changes: [String: String]) async throws {
         let old = try await settings(of: name, isCurrent: true)
         var new = old
         do { try new.change(changes) } catch { throw ClientError.failed(.badArguments, error.text) }
-        let needed = new.updates.filter { $0.endpoint != .streamUpdate || new.topic != old.topic }
-        try await send(needed, to: name)
+        if new.needsNoDelayedJobs(after: old) {
+            let info = try await server.send(
+                ConsumerRequest(.queueInfo, topic: name, consumer: nil)
+            )
+            guard info.object("jobs")?.number("delayed") == 0 else {
+                throw ClientError.failed(
+                    .badState,
+                    "Cannot lower the delay of the ordered queue \(name): new jobs would overtake its"
+                        + " delayed ones. Stop adding jobs, and wait until none is delayed."
+                )
+            }
+        }
+        try await send(new.updates(from: old), to: name)
     }
 
     /// Deletes a queue with all its jobs and schedules, but never an ordinary topic.

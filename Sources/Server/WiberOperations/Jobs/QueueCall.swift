@@ -217,8 +217,13 @@ extension QueueCall<WorkerPage> {
 
 extension QueueCall<QueuePurge> {
     /// Removes the jobs of one key, or of all keys.
-    package static func purge(key: String?, in queue: String) throws -> Self {
-        try Self(.queuePurge, queue, key, QueuePurge.table)
+    package static func purge(
+        key: String?,
+        in queue: String,
+        _ options: QueuePurgeRequest = QueuePurgeRequest()
+    ) throws -> Self {
+        let payload = QueuePurgeRequest.table.encode(options)
+        return try Self(.queuePurge, queue, key, payload: payload, QueuePurge.table)
     }
 }
 

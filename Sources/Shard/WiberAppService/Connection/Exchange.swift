@@ -363,6 +363,11 @@ final class Exchange {
             stored.isDuplicate = true
         case .stamped(let sequence, let isDuplicate, let stamp):
             (stored.sequence, stored.isDuplicate, stored.stamp) = (sequence, isDuplicate, stamp)
+        case .named(let sequence, let isDuplicate, let job, let stamp):
+            stored.sequence = sequence
+            stored.isDuplicate = isDuplicate
+            stored.jobID = job.text
+            stored.stamp = stamp
         case .valued(let sequence, let value, let stamp):
             (stored.sequence, stored.value, stored.stamp) = (sequence, value, stamp)
         case .rejected(let error, let text, _):

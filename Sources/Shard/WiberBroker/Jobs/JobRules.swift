@@ -7,8 +7,8 @@ import WiberSubject
 ///
 /// The leader applies these rules, so they hold for every protocol and for batches.
 struct JobRules {
-    /// The longest header block in bytes, which leaves space for the headers of a dead job.
-    private static let headersMax = 48 << 10
+    /// The ID that holds the place of a UUID until the job has its timestamp.
+    private static let blankUUID = JobUUID(high: 0, low: 0).text
     /// The headers that the server writes, and that it and the workers trust.
     private static let trusted = Header.all(with: .refusedInJob).filter { $0.writer == .server }
 
@@ -23,19 +23,24 @@ struct JobRules {
         guard body.internalID == nil else {
             throw Self.refusal("queue \(name) takes no dead letters of other topics")
         }
+        guard !reader.queue.usesUUIDs || publish.uniqueID == nil else {
+            throw Self.refusal(
+                "queue \(name) gives each job a UUID, so \(Header.uniqueID) cannot name it. Use"
+                    + " \(Header.id), or a queue with `ids: publisher`"
+            )
+        }
         let ownSubject = reader.ownSubject
         if let problem = ownSubject.withUnsafeBytes({ problem(ofSubject: body.subject ?? $0) })
-            ?? body.id.flatMap({ Self.problem(ofID: $0, in: .id) })
-            ?? publish.uniqueID.flatMap({ Self.problem(ofID: $0, in: .uniqueID) })
+            ?? body.id.flatMap({ problem(ofID: $0, in: .id) })
+            ?? publish.uniqueID.flatMap({ problem(ofID: $0, in: .uniqueID) })
             ?? Self.problem(ofHeadersIn: publish)
         {
             throw Self.refusal(problem)
         }
     }
 
-    /// Returns the changes to a valid publish with `Wiber-Delay`, which store it as a delayed job.
-    func delay(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Rewrite {
-        let due = try DelayRules.due(body, now: now)
+    /// Returns the changes to a valid publish that store it as a delayed job, unless it is due.
+    func delay(_ body: MessageBody, until due: Timestamp, now: Timestamp) -> Rewrite {
         var fields: [(name: Header, value: [UInt8])] = [(.due, Array(due.rfc3339.utf8))]
         var rewrite = Rewrite()
         if due > now {
@@ -49,7 +54,7 @@ struct JobRules {
         }
         rewrite.headers = NATSHeaders.rewritten(
             body.headers,
-            dropping: { $0.isHeader(.delay) },
+            dropping: { $0.isHeader(.delay) || body.hops > 0 && Self.serverHeader(in: $0) != nil },
             adding: fields
         )
         return rewrite
@@ -58,29 +63,46 @@ struct JobRules {
     /// Adds the header with the ID of a new job, which will have `sequence`.
     ///
     /// The job loses `Wiber-Unique-Id`, so that a worker cannot copy it into a follow-up job.
+    /// A UUID stays blank until ``withUUID(_:in:_:)``.
     func addID(
         of publish: PublishRun.Publish,
         at sequence: @autoclosure () -> Sequence,
         to rewrite: inout Rewrite
-    ) throws(PublishRefusal) {
+    ) {
         let body = publish.body
         let mayBeUnique = publish.options.hasWiberHeader
+        // A delay has already replaced the server's headers of a republished message.
+        let hasForeignHeaders = body.hops > 0 && rewrite.timer == nil
         func stamped(with id: UnsafeRawBufferPointer) -> [UInt8] {
             func stamped(_ headers: UnsafeRawBufferPointer?) -> [UInt8] {
                 JobIdentity.headers(headers, id: id) {
                     mayBeUnique && $0.isHeader(.uniqueID)
-                        || body.hops > 0 && Self.serverHeader(in: $0) != nil
+                        || hasForeignHeaders && Self.serverHeader(in: $0) != nil
                 }
             }
             return rewrite.headers?.withUnsafeBytes(stamped) ?? stamped(body.headers)
         }
-        let headers =
-            publish.jobID.map(stamped)
-            ?? JobIdentity.generatedID(sequence()).withUnsafeBytes(stamped)
-        guard headers.count <= Self.headersMax else {
-            throw Self.refusal("its headers exceed 48 KiB. Move their data to the payload")
+        rewrite.headers =
+            reader.queue.usesUUIDs
+            ? Self.blankUUID.withUnsafeBytes(stamped)
+            : publish.jobID.map(stamped)
+                ?? JobIdentity.generatedID(sequence()).withUnsafeBytes(stamped)
+    }
+
+    /// Lends a new job to `use`, with a UUID in place of the blank one that ends its headers.
+    static func withUUID<Value>(
+        _ uuid: JobUUID,
+        in job: MessageBody,
+        _ use: (MessageBody) -> Value
+    ) -> Value {
+        var headers = job.headers.map { Array($0) } ?? []
+        let end = headers.count - "\r\n\r\n".utf8.count
+        headers.replaceSubrange((end - JobUUID.textLength)..<end, with: uuid.text)
+        return headers.withUnsafeBytes { headers in
+            var named = job
+            named.headers = headers
+            return use(named)
         }
-        rewrite.headers = headers
     }
 
     private func problem(ofSubject subject: UnsafeRawBufferPointer) -> String? {
@@ -95,8 +117,8 @@ struct JobRules {
             + " \(JobIdentity.keyLengthMax) bytes of text"
     }
 
-    private static func problem(ofID id: UnsafeRawBufferPointer, in header: Header) -> String? {
-        guard id.first != UInt8(ascii: "@") else {
+    private func problem(ofID id: UnsafeRawBufferPointer, in header: Header) -> String? {
+        guard reader.queue.usesUUIDs || id.first != UInt8(ascii: "@") else {
             return "only the server gives IDs that start with @. Choose another \(header)"
         }
         // The ID must pass through a header and through JSON unchanged.
@@ -111,6 +133,9 @@ struct JobRules {
 
     private static func problem(ofHeadersIn publish: PublishRun.Publish) -> String? {
         guard let headers = publish.body.headers, !headers.isEmpty else { return nil }
+        guard headers.count <= JobSize.headersMax else {
+            return "its headers exceed 48 KiB. Move their data to the payload"
+        }
         // A rewrite keeps the first line, whatever it has.
         guard headers.starts(withName: "NATS/1.0") else {
             return "its headers must start with NATS/1.0"

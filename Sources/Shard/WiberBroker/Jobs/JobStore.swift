@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberCluster
+import WiberConsumer
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -190,6 +191,18 @@ package final class JobStore {
         return true
     }
 
+    /// Logs that the IDs of all messages up to a time find no duplicates any more.
+    ///
+    /// - Returns: `false` if the log takes no entries now.
+    package func freeIDs(through time: Timestamp, _ slot: GroupSlot) -> Bool {
+        admission.commits.finishChunk(slot)
+        guard consumerLog.mayAppend(slot) else { return false }
+        if time > FreedIDsMark.time(in: consumerLog.appendedPositions(slot)) {
+            consumerLog.append(FreedIDsMark.position(at: time), for: FreedIDsMark.key, slot)
+        }
+        return true
+    }
+
     /// Logs the removal of results, or returns `false` if the log takes no entries now.
     package func remove(results: ArraySlice<Sequence>, _ slot: GroupSlot) -> Bool {
         guard consumerLog.mayAppend(slot) else { return false }
@@ -317,6 +330,8 @@ package final class JobStore {
         let inMemory = zip(Self.events, digests).compactMap { event, digest in
             unlogged[key(digest, slot)].map { Trace(outcome: event, time: $0) }
         }
+        // The window has no event for the publish of such a job, but the ID has its time.
+        let usesUUIDs = groups.withSettings(slot) { JobReader($0)?.queue.usesUUIDs == true }
         lookup.isReadingIDs = true
         ids.find(digests, slot) { [unowned self] records in
             lookup.isReadingIDs = false
@@ -329,6 +344,7 @@ package final class JobStore {
                 .max { $0.time < $1.time }
             if let end = newest, end.outcome != nil {
                 newest?.created = events.first { $0.outcome == nil && $0.time < end.time }?.time
+                if usesUUIDs { newest?.created = JobUUID(text: lookup.job.id)?.created }
             }
             finish(token, Found(sequences: found.sequences, trace: newest))
         }

@@ -43,7 +43,8 @@ package struct UnfinishedJobs {
             groups.retryLater(slot)
             return false
         }
-        guard let loader = groups.withTopic(slot, { $0.subjectLoader }) else { return true }
+        guard !reader.queue.usesUUIDs, let loader = groups.withTopic(slot, { $0.subjectLoader })
+        else { return true }
         var isLoaded = true
         for publish in run.publishes {
             // A longer ID is refused, and must not take the memory of the index.
@@ -60,10 +61,15 @@ package struct UnfinishedJobs {
 
     /// Returns the state of a valid publish's ID, after ``load(_:_:for:_:)``.
     func holder(of publish: PublishRun.Publish, _ reader: JobReader, _ slot: GroupSlot) -> Holder {
-        guard let id = publish.jobID else { return .free }
+        guard !reader.queue.usesUUIDs, let id = publish.jobID else { return .free }
         var found = Holder.unknown
         reader.withIndexName(of: publish.body, id: id) { found = holder(named: $0, slot) }
         return found
+    }
+
+    /// Returns the time up to which a purge has freed all IDs, or `nil` if that is still loading.
+    func idsFreedThrough(_ slot: GroupSlot) -> Timestamp? {
+        knowsDeaths(slot) ? FreedIDsMark.time(in: consumerLog.appendedPositions(slot)) : nil
     }
 
     // MARK: Stored jobs

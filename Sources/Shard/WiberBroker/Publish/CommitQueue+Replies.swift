@@ -30,6 +30,14 @@ extension CommitQueue {
 
     /// Returns the reply to `count` publishes that have the same outcome.
     func reply(_ result: ForwardRun, _ count: UInt32, _ slot: GroupSlot) -> PublishReply {
+        if let job = result.job {
+            return .named(
+                result.first,
+                isDuplicate: result.outcome == .duplicate,
+                job,
+                result.stamp
+            )
+        }
         if result.outcome == .stored, !result.detail.isEmpty {
             return .valued(result.first, result.detail, result.stamp)
         }

@@ -237,7 +237,7 @@ package final class CommitQueue: TopicComponent {
             switch reply {
             case .failed(_, let text, let count), .rejected(_, let text, let count):
                 unstored.report(text, count: count, topic: groups[slot].qualifiedName)
-            case .stored, .duplicate, .stamped, .valued: break
+            case .stored, .duplicate, .stamped, .named, .valued: break
             }
         }
     }

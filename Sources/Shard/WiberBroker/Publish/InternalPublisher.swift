@@ -162,7 +162,9 @@ package final class InternalPublisher {
         switch reply {
         case .stored(let first, _), .duplicate(let first, _):
             .stored(Sequence(first.rawValue &+ offset))
-        case .stamped(let sequence, _, _), .valued(let sequence, _, _): .stored(sequence)
+        case .stamped(let sequence, _, _), .named(let sequence, _, _, _),
+            .valued(let sequence, _, _):
+            .stored(sequence)
         case .rejected(_, let text, _): .failed(.rejected, text)
         case .failed(let code, let text, _): .failed(code, text)
         }

@@ -105,9 +105,8 @@ extension PublishAdmission {
                 conditions.rollup = message.conditions.rollup
                 conditions.replaced = message.conditions.replaced
                 if Mutant.batchInTwoChunks.isOn, last > .zero { commits.finishChunk(slot) }
-                if case .accepted(let sequence, _) = add(message.body, conditions, key, &context) {
-                    last = sequence
-                }
+                let admission = add(publish: message.body, conditions, key, &context)
+                if case .accepted(let sequence, _) = admission { last = sequence }
             }
             outcomes.recordStored(
                 last,
@@ -133,7 +132,8 @@ extension PublishAdmission {
                 var body = rewritten
                 let start = bytes.count
                 var conditions = try resolve(&body, PublishOptions(body.headers), rewrite, &context)
-                if let job = context.rules.dedup.jobs?.identity(of: body),
+                if context.rules.uuids == nil,
+                    let job = context.rules.dedup.jobs?.identity(of: body),
                     !jobs.insert(job).inserted
                 {
                     conditions.unfinishedJob = .zero  // The batch has two jobs with one ID.

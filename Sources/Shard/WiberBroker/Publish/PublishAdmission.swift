@@ -330,14 +330,16 @@ final class PublishAdmission: TopicComponent {
         var body = publish
         var conditions = try resolve(&body, options, rewrite, &context)
         if conditions.lastID != nil { lastIDs.prepare(&conditions, context.slot) }
-        var admission = add(body, conditions, key, &context)
+        var admission = add(publish: body, conditions, key, &context)
         if admission == nil {
             commits.finishChunk(context.slot)
-            admission = add(body, conditions, key, &context)
+            admission = add(publish: body, conditions, key, &context)
         }
         // Strict clients reject the clocks, so a job's delay or priority does not ask for them.
         let wantsStamp =
             options.hasWiberHeader && (options.hasTimeHeader || context.rules.dedup.jobs == nil)
+        let job = uuid(after: admission, key, context)
+        defer { if let job { outcomes.nameLast(job) } }
         guard case .accepted(let sequence, _) = admission else {
             if case .conflict = admission, conditions.isStale {
                 return outcomes.recordConflict(PublishRefusal(.notWaiting), last: .zero)

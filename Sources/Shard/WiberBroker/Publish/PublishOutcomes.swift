@@ -45,6 +45,11 @@ struct PublishOutcomes {
         runs.append(ForwardRun(first: sequence, count: 1, outcome: .duplicate, stamp: stamp))
     }
 
+    /// Adds its job's UUID to the last outcome, which then shares no element with the next one.
+    ///
+    /// - Precondition: The last publish has an element of its own.
+    mutating func nameLast(_ job: JobUUID) { runs[runs.count - 1].job = job }
+
     /// Records a failed condition, which holds only if everything admitted so far is committed.
     mutating func recordConflict(_ refusal: PublishRefusal, last: Sequence) {
         fence = CommitWaiter.open
@@ -78,7 +83,7 @@ struct PublishOutcomes {
 
 extension ForwardRun {
     /// Whether the publishes are stored, and their replies need no more than their sequences.
-    var isPlainlyStored: Bool { outcome == .stored && stamp == nil && detail.isEmpty }
+    var isPlainlyStored: Bool { outcome == .stored && stamp == nil && detail.isEmpty && job == nil }
 }
 
 /// The reason why a publish is not stored.

@@ -70,7 +70,11 @@ final class PublishRewriter {
         guard let rules else { return rewrite }
         // The header of a republished message has had its effect.
         if publish.options.has(.delay), publish.body.hops == 0 {
-            rewrite = try rules.delay(publish.body, now: context.now)
+            let due = try DelayRules.due(publish.body, now: context.now)
+            rewrite = rules.delay(publish.body, until: due, now: context.now)
+        } else if case let delay = rules.reader.queue.delay, delay > 0 {
+            let due = Timestamp(context.now.rawValue &+ delay)
+            rewrite = rules.delay(publish.body, until: due, now: context.now)
         }
         if publish.options.hasWiberHeader {
             try PriorityHeader.checkJob(
@@ -80,12 +84,13 @@ final class PublishRewriter {
             try DeadlineHeaders.resolve(of: publish.body, now: context.now, in: &rewrite)
         }
         var next: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }
-        try rules.addID(
+        rules.addID(
             of: publish,
             at: Sequence(next.rawValue &+ UInt64(count)),
             to: &rewrite
         )
         rewrite.holder = unfinishedJobs.holder(of: publish, rules.reader, slot)
+        if publish.body.hasID { rewrite.idsFreedThrough = unfinishedJobs.idsFreedThrough(slot) }
         return rewrite
     }
 

@@ -8,6 +8,8 @@ struct PublishRules {
     /// The reason why the topic stores no publishes at all, if any.
     let refusal: PublishOutcome?
     let dedup: DedupRule
+    /// `nil` unless the topic is a queue that gives its jobs UUIDs.
+    let uuids: JobUUID.Source?
     /// Whether every publish depends on the subject index.
     let needsIndex: Bool
     /// The part of its subject that every publish needs in memory, if any.
@@ -28,6 +30,7 @@ struct PublishRules {
             isCopy
             ? .mirror : topic.isRestoring ? .restoring : topic.stream.isSealed ? .sealed : nil
         dedup = DedupRule(topic)
+        uuids = JobUUID.Source(topic)
         isDelayQueue = topic.stream.isDelayQueue
         rewrites =
             topic.stream.copying.transform != nil || topic.stream.deleteMarkerTimeToLive > 0
@@ -48,7 +51,11 @@ struct PublishRules {
 
     /// Whether a message exceeds `max_msg_size`.
     func isTooLarge(_ body: MessageBody) -> Bool {
-        sizeMax > 0 && UInt64(body.payload.count + (body.headers?.count ?? 0)) > sizeMax
+        guard sizeMax > 0, UInt64(body.payload.count + (body.headers?.count ?? 0)) > sizeMax else {
+            return false
+        }
+        guard dedup.jobs != nil, let headers = body.headers else { return true }
+        return UInt64(body.payload.count + JobSize.countedLength(ofHeaders: headers)) > sizeMax
     }
 
     /// Returns the conditions that the headers of a publish set.

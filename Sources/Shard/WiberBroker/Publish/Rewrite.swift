@@ -16,11 +16,15 @@ struct Rewrite {
     var superseded = Sequence.zero
     /// The state of the ID of a new job.
     var holder = UnfinishedJobs.Holder.free
+    /// The job queue's `FreedIDsMark`, or `nil` if its leader does not know that yet.
+    var idsFreedThrough: Timestamp? = .zero
 
     /// Adds the conditions that the changes bring with them.
     func apply(to conditions: inout PublishConditions) {
         conditions.replaced = replaced
         conditions.isStale = isStale
+        conditions.idsFreedThrough = idsFreedThrough ?? Timestamp(.max)
+        if idsFreedThrough == nil { conditions.refusal = .subjectsUnknown }
         switch holder {
         case .free: break
         case .job(let sequence): conditions.unfinishedJob = sequence

@@ -136,7 +136,12 @@ struct ScheduleWriter {
     ) -> Stored? {
         admission.commits.finishChunk(slot)  // An empty chunk has space for both messages.
         let time = clocks.messageTime(slot)
-        if let run, append(message(of: info, run: run), at: time, slot) == nil { return nil }
+        if let run {
+            let id = id(of: run, of: info, arriving: time, slot)
+            guard append(message(of: info, run: run, id: id), at: time, slot) != nil else {
+                return nil
+            }
+        }
         var record = ScheduleRecord()
         record.queue = groups[slot].configuration.name
         record.schedule = info
@@ -154,10 +159,23 @@ struct ScheduleWriter {
         return Stored(info: info, sequence: sequence, length: length)
     }
 
-    private func message(of info: ScheduleInfo, run: Timestamp) -> Rewrite {
+    /// Returns the job ID of a run that is the topic's next message.
+    private func id(
+        of run: Timestamp,
+        of info: ScheduleInfo,
+        arriving time: Timestamp,
+        _ slot: GroupSlot
+    ) -> String {
+        guard let source = groups.withSettings(slot, { JobUUID.Source($0) }) else {
+            return ScheduledRun.id(schedule: info.name, time: run.wholeSeconds)
+        }
+        let created = groups.withTopic(slot) { $0.nextTime(at: time) }
+        return String(decoding: JobUUID(created: created, in: source).text, as: UTF8.self)
+    }
+
+    private func message(of info: ScheduleInfo, run: Timestamp, id: String) -> Rewrite {
         let fields: [(Header, String)] = [
-            (.jobID, ScheduledRun.id(schedule: info.name, time: run.wholeSeconds)),
-            (.jobSchedule, info.name), (.due, run.rfc3339),
+            (.jobID, id), (.jobSchedule, info.name), (.due, run.rfc3339),
         ]
         return Rewrite(
             subject: Array(info.settings.subject.utf8),

@@ -18,6 +18,7 @@ final class RunnerHost: DispatchHost {
     private let name: ByteString
     private let isVolatile: Bool
     let isJobQueue: Bool
+    let logsFirstDeliveries: Bool
     private let ownSubject: [UInt8]
     private let ackPrefixLength: Int
     /// `nil` until the dispatcher asks for a key.
@@ -58,6 +59,7 @@ final class RunnerHost: DispatchHost {
         name = configuration.name
         isVolatile = configuration.isVolatile
         isJobQueue = groups[slot].configuration.isJobQueue
+        logsFirstDeliveries = groups[slot].configuration.stream.queue?.usesUUIDs == true
         takesAcks = [.explicit, .all].contains(configuration.ackPolicy)
         let isRestored = groups.withSettings(slot) { $0.restoredFrom != nil && $0.fork == nil }
         isRecovered = !context.lower.cluster.meta.state.formerClusters.isEmpty || isRestored
@@ -297,7 +299,7 @@ final class RunnerHost: DispatchHost {
                     body(outgoing)
                     return outgoing.size
                 }
-                return extendedHeaders(of: message.body, notes: notes).withUnsafeBytes {
+                return extendedHeaders(of: message, notes: notes).withUnsafeBytes {
                     headers in
                     outgoing.headers = headers
                     if sendsHeadersOnly { outgoing.payload = .init(start: nil, count: 0) }
@@ -308,7 +310,8 @@ final class RunnerHost: DispatchHost {
         }
     }
 
-    private func extendedHeaders(of body: MessageBody, notes: DeliveryNotes) -> [UInt8] {
+    private func extendedHeaders(of message: Message, notes: DeliveryNotes) -> [UInt8] {
+        let body = message.body
         var headers = NATSHeaders.rewritten(
             body.headers,
             dropping: { notes.pin != nil && $0.isHeader(.pin) },
@@ -337,6 +340,12 @@ final class RunnerHost: DispatchHost {
         if let attempt = notes.attempt {
             headers.startLine(of: .attempt)
             headers.appendDecimal(attempt)
+        }
+        if let first = notes.firstDelivery {
+            headers.startLine(of: .jobCreated)
+            headers.appendDecimal((body.jobCreated ?? message.time).rawValue)
+            headers.startLine(of: .firstDelivery)
+            headers.appendDecimal(first.rawValue)
         }
         if sendsHeadersOnly {
             headers.startLine(of: .payloadSize)

@@ -84,11 +84,12 @@ struct OwnSender {
     @inline(__always)
     mutating func reply(
         _ payload: UnsafeRawBufferPointer,
+        headers: UnsafeRawBufferPointer? = nil,
         to inbox: UnsafeRawBufferPointer,
         of client: NATSClient
     ) {
         let only = space.table.onlyMatch(inbox, reusing: &client.acknowledgements.lastMatch)
-        send(NATSPublish(subject: inbox, payload: payload), by: nil, to: only)
+        send(NATSPublish(subject: inbox, headers: headers, payload: payload), by: nil, to: only)
     }
 
     /// Sends a message that is routed by `target`, or by its subject if that is `nil`.

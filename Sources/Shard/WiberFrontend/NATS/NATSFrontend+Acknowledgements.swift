@@ -80,8 +80,14 @@ extension NATSFrontend {
                 let offset = number - numbers.lowerBound
                 let omitsClocks = client.acknowledgements.omitsClocks(number)
                 let json = json(of: reply, at: offset, stream, omitsClocks: omitsClocks)
-                if !json.isEmpty {
-                    json.withUnsafeBytes { sender.reply($0, to: inbox, of: client) }
+                guard !json.isEmpty else { return }
+                json.withUnsafeBytes { json in
+                    guard case .named(_, _, let job, _) = reply else {
+                        return sender.reply(json, to: inbox, of: client)
+                    }
+                    // Strict clients reject an unknown field, but all ignore an unknown header.
+                    job.text.withUnsafeBytes { JobIdentity.headers(nil, id: $0) }
+                        .withUnsafeBytes { sender.reply(json, headers: $0, to: inbox, of: client) }
                 }
             }
         }
@@ -142,6 +148,8 @@ extension NATSFrontend {
         case .stored(let first, _): write(first.rawValue &+ offset, isDuplicate: false)
         case .duplicate(let first, _): write(first.rawValue &+ offset, isDuplicate: true)
         case .stamped(let sequence, let isDuplicate, let stamp):
+            write(sequence.rawValue, isDuplicate: isDuplicate, stamp: stamp)
+        case .named(let sequence, let isDuplicate, _, let stamp):
             write(sequence.rawValue, isDuplicate: isDuplicate, stamp: stamp)
         case .valued(let sequence, let value, let stamp):
             write(sequence.rawValue, isDuplicate: false, stamp: stamp, value: value)

@@ -204,7 +204,7 @@ final class BatchIntake {
             json = NATSWriter.Refusal(error, text).acknowledgement(name(of: key.group))
         case .failed(let code, let text, _):
             NATSWriter.refusal(name(of: key.group), code, text, into: &json)
-        case .stored, .duplicate, .stamped: break
+        case .stored, .duplicate, .stamped, .named: break
         }
         return json
     }

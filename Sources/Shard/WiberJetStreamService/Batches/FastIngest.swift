@@ -151,7 +151,7 @@ package final class FastIngest {
             // These concern the whole envelope, and would take as long again for each message.
             let isOutage = [.noLeader, .noTopic, .overloaded, .diskFull, .lost].contains(code)
             fail(isOutage ? nil : NATSWriter.Refusal(code, text))
-        case .stored, .duplicate, .stamped: fail(nil)
+        case .stored, .duplicate, .stamped, .named: fail(nil)
         }
         sentCount = 0
         settle()

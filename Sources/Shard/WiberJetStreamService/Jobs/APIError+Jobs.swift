@@ -38,6 +38,17 @@ extension APIError {
         APIError(507, badRequest.code, "No further job can move. \(reason)")
     }
 
+    static let idsOfOneKey = badJobRequest(
+        "A purge can free only the IDs of all keys. Omit the key, or the field ids."
+    )
+
+    static func unknownPurgeField(_ name: String) -> APIError {
+        badJobRequest(
+            "A purge has no field '\(name.prefix(64))'. Use running or ids, and put a key at the"
+                + " end of the subject."
+        )
+    }
+
     static func unknownJobField(_ name: String) -> APIError {
         badJobRequest(
             "A request for many jobs has no field '\(name.prefix(64))'. Use state or all, and put a"

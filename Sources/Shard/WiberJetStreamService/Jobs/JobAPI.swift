@@ -8,6 +8,7 @@ import WiberReplica
 final class JobAPI {
     private let services: QueueServices
     private let responder: Responder
+    private let counts = SharedJobCounts()
 
     init(_ services: QueueServices, _ responder: Responder) {
         self.services = services
@@ -37,6 +38,9 @@ final class JobAPI {
                 throw .invalidJobQuery
             }
             start = JobListing(query, task, completion: reply(JobPage.table, request, task)).start
+        case .queueInfo where task.key.isEmpty:
+            let respond = reply(QueueInfo.table, request, task)
+            start = { [counts] in counts.count(for: task, completion: respond) }
         case .queueInfo:
             start = JobCounter(task, completion: reply(QueueInfo.table, request, task)).start
         case .queueWorkers:
@@ -45,13 +49,19 @@ final class JobAPI {
             start = WorkerListing(query, task, completion: respond).start
         case .queuePurge:
             // A key in the payload must not be ignored, because all keys would then be purged.
-            guard payload.isEmpty || payload == Array("{}".utf8) else { throw .payloadNotEmpty }
-            start = JobPurge(task, completion: reply(QueuePurge.table, request, task)).start
+            if let name = Self.field(in: payload, outside: ["running", "ids"]) {
+                throw .unknownPurgeField(name)
+            }
+            let options = try QueuePurgeRequest.table.decodeOptional(payload)
+            guard task.key.isEmpty || !options.freesIDs else { throw .idsOfOneKey }
+            let respond = reply(QueuePurge.table, request, task)
+            start = JobPurge(options, task, completion: respond).start
         case .streamRedrive: start = try redrive(RedriveRequest(payload: payload), request, task)
         case _:
             let wanted = try JobRequest.table.decodeOptional(payload)
             // An ignored field, such as a key, would change more jobs than the client has meant.
-            if wanted.isForMany, let name = Self.unknownField(in: payload) {
+            let known = ["state", "all", "from", "before"]
+            if wanted.isForMany, let name = Self.field(in: payload, outside: known) {
                 throw .unknownJobField(name)
             }
             start = try wanted.isForMany ? many(wanted, request, task) : one(wanted, request, task)
@@ -153,14 +163,14 @@ final class JobAPI {
         return JobBatch(order, task, completion: reply(JobChanges.table, request, task)).start
     }
 
-    /// Returns the first field of a valid payload that a request for many jobs does not have.
-    private static func unknownField(in payload: [UInt8]) -> String? {
+    /// Returns the first field of a valid payload that is not among the `known` ones.
+    private static func field(in payload: [UInt8], outside known: [String]) -> String? {
         try? payload.withUnsafeBytes { bytes in
             var json = JSONReader(bytes)
             var hasField = try json.openObject()
             while hasField {
                 let name = try json.name()
-                guard ["state", "all", "from", "before"].contains(name) else { return "\(name)" }
+                guard known.contains("\(name)") else { return "\(name)" }
                 try json.skip()
                 hasField = try json.nextField()
             }

@@ -32,8 +32,10 @@ final class JobCounter {
         info.jobs.dead = forms.dead.count
         info.jobs.retrying = UInt64(task.progress?.retryingCount ?? 0)
         var known = forms.count + info.jobs.retrying
-        task.progress?.forEachOpenPhase { phase in
+        info.dueRetries = UInt64(task.progress?.dueWaitingRetryCount ?? 0)
+        task.progress?.forEachOpenPhase { phase, isDue in
             add(phase)
+            if phase == .retrying, isDue { info.dueRetries += 1 }
             known += 1
         }
         task.shard.work.charge(bytes: 8 * Int(info.jobs.running))

@@ -9,8 +9,8 @@ import WiberTopic
 
 /// Removes the jobs of a key or of a whole queue, in all forms and without leaving outcomes.
 ///
-/// Unlike the purge of a topic, it leaves the running jobs their places. Each small batch waits for
-/// its commit, so that the jobs of other keys go on.
+/// Unlike the purge of a topic, it leaves the running jobs their places, unless it is asked to
+/// remove them. Each small batch waits for its commit, so that the jobs of other keys go on.
 final class JobPurge {
     private typealias Row = (sequence: Sequence, length: UInt32)
 
@@ -18,19 +18,30 @@ final class JobPurge {
     private static let rowsMax = 32_768
     private static let batchMax = 2_048
 
+    private let options: QueuePurgeRequest
     private let task: QueueTask
     private let topic: StoredJobs
     private let completion: (QueuePurge) -> Void
     private var total = QueuePurge()
     /// The messages that are being purged, which later are those that have moved meanwhile.
     private var range = Sequence.zero..<Sequence.zero
+    /// The timestamp of the last message before the purge.
+    private var lastTime = Timestamp.zero
     private var watch: JobMover.Watch?
     private var rows: ArraySlice<Row> = []
     private var isLastPass = false
     /// The running jobs of this pass, which a further pass over the range would count again.
     private var cancelingCount: UInt64 = 0
 
-    init(_ task: QueueTask, completion: @escaping (QueuePurge) -> Void) {
+    init(
+        _ options: QueuePurgeRequest,
+        _ task: QueueTask,
+        completion: @escaping (QueuePurge) -> Void
+    ) {
+        var options = options
+        if JobMutant.purgeLeavesRunning.isOn { options.removesRunning = false }
+        if JobMutant.purgeKeepsIDs.isOn { options.freesIDs = false }
+        self.options = options
         self.task = task
         self.completion = completion
         topic = StoredJobs(task: task)
@@ -38,6 +49,7 @@ final class JobPurge {
 
     func start() {
         let end = task.groups.withTopic(task.slot) { $0.admittedNextSequence }
+        lastTime = task.groups.withTopic(task.slot) { $0.newestTime }
         watch = task.broker.jobs.mover.watch(key: task.key.utf8, before: end, task.slot)
         purge(.zero..<end)
     }
@@ -71,7 +83,7 @@ final class JobPurge {
         let progress = task.progress
         messages.forEachRow { sequence, length in
             guard rows.count < Self.rowsMax else { return }
-            if progress?.job(sequence).phase == .canceling {
+            if !options.removesRunning, progress?.job(sequence).phase == .canceling {
                 cancelingCount += 1
             } else {
                 rows.append((sequence, length))
@@ -92,11 +104,11 @@ final class JobPurge {
         var leaving: [Sequence] = []
         for (row, phase) in zip(batch, phases(of: batch)) {
             switch phase {
-            case .running, .canceling:
+            case .running where !options.removesRunning, .canceling where !options.removesRunning:
                 task.workers?.cancel(running: row.sequence)
                 cancelingCount += 1
                 continue
-            case .waiting, .retrying, .dead:
+            case .waiting, .running, .canceling, .retrying, .dead:
                 broker.purger.remove(row.sequence, length: row.length, task.slot)
                 total.removed += 1
             case .finished: break
@@ -126,6 +138,12 @@ final class JobPurge {
         guard isLastPass else { return purge(range) }
         total.canceling += cancelingCount
         if let end = watch?.end, end > range.upperBound { return purge(range.upperBound..<end) }
+        freeIDs()
+    }
+
+    private func freeIDs() {
+        guard !options.freesIDs || task.broker.jobs.store.freeIDs(through: lastTime, task.slot)
+        else { return task.later(freeIDs) }
         listSchedules(after: "")
     }
 

@@ -244,8 +244,10 @@ final class SingleJobRequest {
     /// Names the copies outside the job's forms; empty if there can be none.
     private var erasureWarning: String {
         var places: [String] = []
-        // The ID of a run is `@<schedule>-<time>`.
-        if id.utf8.first == UInt8(ascii: "@"), id.utf8.contains(UInt8(ascii: "-")) {
+        // The ID of a run is `@<schedule>-<time>`, unless it is a UUID.
+        if id.utf8.first == UInt8(ascii: "@") && id.utf8.contains(UInt8(ascii: "-"))
+            || removed.contains(where: \.job.isScheduled)
+        {
             places.append("the schedule that has added the job, and its other runs")
         }
         let stores = ["msgs", "rmsgs"].map { TopicKind.mqtt.topic($0) }.filter {

@@ -13,6 +13,8 @@ struct StoredJob {
     let form: JobForm?
     /// Whether the job was published over MQTT, whose topics may have a copy.
     let isFromMQTT: Bool
+    /// Whether a schedule has added the job.
+    let isScheduled: Bool
     /// The job's status, which for a ready job lacks all that its consumer knows.
     private(set) var status = JobStatus()
 
@@ -28,6 +30,7 @@ struct StoredJob {
         length = message.length
         form = message.body.jobForm
         isFromMQTT = header(.mqttID) != nil
+        isScheduled = header(.jobSchedule) != nil
         status.id = ByteString(bytes: identity.id).text
         status.key = ByteString(bytes: identity.key).text
         status.subject = ByteString(bytes: reader.subject(of: message.body) ?? []).text

@@ -8,6 +8,8 @@ package enum PublishReply: Equatable {
     case duplicate(first: Sequence, count: UInt32)
     /// One message that is stored, with the logical clocks that its publisher asked for.
     case stamped(Sequence, isDuplicate: Bool, LogicalTime)
+    /// One job of a queue with `ids: uuid`; a duplicate has the UUID of the first job.
+    case named(Sequence, isDuplicate: Bool, JobUUID, LogicalTime?)
     /// One increment with its counter's new value, or one batch with the number of messages stored.
     case valued(Sequence, String, LogicalTime?)
     /// The messages were not stored, because they break a rule of a feature; with the error's text.
@@ -21,7 +23,7 @@ package enum PublishReply: Equatable {
         case .stored(_, let count), .duplicate(_, let count), .failed(_, _, let count),
             .rejected(_, _, let count):
             count
-        case .stamped, .valued: 1
+        case .stamped, .named, .valued: 1
         }
     }
 
@@ -29,7 +31,7 @@ package enum PublishReply: Equatable {
     var acknowledgedCount: UInt32 {
         switch self {
         case .failed, .rejected: 0
-        case .stored, .duplicate, .stamped, .valued: count
+        case .stored, .duplicate, .stamped, .named, .valued: count
         }
     }
 }

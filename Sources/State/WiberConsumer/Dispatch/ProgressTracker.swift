@@ -342,6 +342,10 @@ struct ProgressTracker {
         progress.open.setRecipient(recipient, of: sequence)
     }
 
+    mutating func setFirstDelivery(_ time: Timestamp, of sequence: Sequence) {
+        progress.open.firstDeliveries[sequence] = time
+    }
+
     mutating func noteLateSuccess(of sequence: Sequence) {
         undoneLog.noteDone(sequence, in: &progress.undone)
     }
@@ -349,6 +353,9 @@ struct ProgressTracker {
     /// Makes an open message a waiting retry.
     mutating func moveToTable(at position: Int, _ key: MessageKey?, dueAt: Timestamp) {
         let retry = WaitingRetry(at: position, in: progress.open, key, dueAt: dueAt)
+        var first = progress.open.firstDeliveries[retry.sequence]
+        if JobMutant.firstDeliveryForgotten.isOn { first = .zero }
+        progress.retryTable.firstDeliveries[retry.sequence] = first
         progress.open.remove(at: position)
         closed?.append(retry.sequence)
         if let hash = key?.hash { retryKeys.append(hash) }
@@ -364,8 +371,10 @@ struct ProgressTracker {
 
     /// Makes a waiting retry an open message without a timer, and returns its position.
     mutating func reopen(_ retry: WaitingRetry) -> Int? {
+        let first = progress.retryTable.firstDeliveries[retry.sequence]
         removeRetries(from: retry.sequence, to: retry.sequence.next)
         take(OpenMessage(retry))
+        setFirstDelivery(first, of: retry.sequence)
         progress.open.setError(retry.error, of: retry.sequence)
         return progress.open.position(of: retry.sequence)
     }
@@ -442,7 +451,7 @@ struct ProgressTracker {
         }
         let retries = progress.retries(from: logged.cursor, limit: .max)
         if !newlyExhausted.isEmpty || !retries.isEmpty {
-            runs += retries.map { ProgressRun($0) }
+            runs += retries.map { ProgressRun($0, in: progress.retryTable) }
             for sequence in newlyExhausted where progress.exhausted.contains(sequence) {
                 runs.append(ProgressRun(.exhausted, first: sequence, end: sequence.next))
             }
@@ -470,7 +479,7 @@ struct ProgressTracker {
                 progress.open.update(at: position) { $0.isChanged = false }
                 open.appendMerging(ProgressRun(progress.open[position], in: progress.open))
             } else if let retry = progress.retryTable[sequence] {
-                ended.append(ProgressRun(retry))
+                ended.append(ProgressRun(retry, in: progress.retryTable))
             } else if !progress.waiting.isEmpty, progress.waiting.contains(sequence) {
                 ended.appendMerging(ProgressRun(.waiting, first: sequence, end: end))
             } else if !progress.exhausted.isEmpty, progress.exhausted.contains(sequence) {

@@ -28,11 +28,13 @@ final class JobLeases {
     /// The number of the last job that was sent on each channel.
     private var lastSent: [ChannelID: UInt64] = [:]
     private var named: NamedPulls
+    private let logsFirstDeliveries: Bool
     let workers: WorkerRoster
 
     init(_ progress: ConsumerProgress, _ host: any DispatchHost) {
         lastNumber = host.random() >> 2
         named = NamedPulls(progress.open)
+        logsFirstDeliveries = host.logsFirstDeliveries
         workers = WorkerRoster(at: host.now)
     }
 
@@ -61,7 +63,8 @@ final class JobLeases {
                 queue.tracker.progress
             )
             delivery.consumerSequence &+= queue.reservations.count
-            let notes = DeliveryNotes(for: open, pin: pin(of: queue, at: pass.time))
+            var notes = DeliveryNotes(for: open, pin: pin(of: queue, at: pass.time))
+            if queue.pulls.current.request.wantsTimes { notes.firstDelivery = pass.time }
             size = host.size(of: job, delivery, notes: notes)
             pass.budget -= 256 + (job.body.headers?.count ?? 0)
             guard size <= queue.pulls.bytesLeft else { return queue.pulls.refuseForSize(host) }
@@ -87,6 +90,7 @@ final class JobLeases {
         let claim = claim(queue.pulls.current, size: size, pin: pin)
         queue.reserve(sequence, storedFrom: time, at: position, claim: claim, &pass)
         assign(sequence, to: claim, &queue)
+        noteFirstDelivery(of: sequence, claim.pull, at: pass.time, &queue)
         // Consecutive jobs for one worker cost less, if the others get theirs in any case.
         let demand = queue.pulls.demand
         let most = queue.definition.configuration.ackPendingMax
@@ -116,6 +120,23 @@ final class JobLeases {
         guard recipient.pull != 0 else { return }
         named.add(sequence, to: recipient.pull)
         named.prune(queue.tracker.progress.open)
+    }
+
+    /// Gives a job that was just reserved the time of its first delivery, unless it has one.
+    ///
+    /// The time is logged with the reservation, so no worker sees a time that a leader can lose.
+    private func noteFirstDelivery(
+        of sequence: Sequence,
+        _ pull: PullQueue.Pull,
+        at time: Timestamp,
+        _ queue: inout Dispatcher
+    ) {
+        guard logsFirstDeliveries || pull.request.wantsTimes,
+            let position = queue.tracker.progress.open.position(of: sequence),
+            queue.tracker.progress.open[position].deliveries == 0
+                || queue.tracker.progress.open.firstDeliveries[sequence] == .zero
+        else { return }
+        queue.tracker.setFirstDelivery(time, of: sequence)
     }
 
     /// Returns the position of a reserved job, unless it has ended or gone to another pull.
@@ -236,6 +257,9 @@ final class JobLeases {
         )
         if !isFirst, delivery.count == 1 { delivery.pending = queue.pendingCount(host) }
         var notes = DeliveryNotes(for: open, pin: claim.pin)
+        if claim.pull.request.wantsTimes {
+            notes.firstDelivery = queue.tracker.progress.open.firstDeliveries[job.sequence]
+        }
         notes.position = claim.pull.request.origin.channel.map { advance($0, to: claim.number) }
         let size = host.send(job, delivery, notes: notes, to: claim.pull.inbox)
         queue.record(delivery, length: UInt32(clamping: job.length), at: position, &pass)
@@ -259,6 +283,7 @@ final class JobLeases {
     /// Ends the incomplete pull with the same ID and user, or returns why the request is refused.
     static func admit(_ request: PullRequest, to queue: inout Dispatcher) -> ConsumerStatus? {
         guard let jobs = queue.jobs else {
+            if request.wantsTimes { return .badRequest("only a job queue accepts wiber_times") }
             guard request.lease != nil || !request.id.isEmpty else { return nil }
             return .badRequest("only a job queue accepts a lease or an ID for a pull")
         }
@@ -310,6 +335,7 @@ final class JobLeases {
             let claim = claim(pull, size: 0, pin: pull.request.pin)
             queue.reservations.append(.init(sequence: sequence, claim: claim), at: host.now)
             assign(sequence, to: claim, &queue)
+            noteFirstDelivery(of: sequence, pull, at: host.time, &queue)
             _ = pull.take(size: 0, at: host.now)
         }
         guard pull.isServed else { return false }

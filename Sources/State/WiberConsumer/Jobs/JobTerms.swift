@@ -60,24 +60,39 @@ struct Recipient: Equatable, Sendable {
     }
 }
 
-extension Recipient {
-    /// Decodes the recipient of a run, or returns `nil` if it has none.
-    init?(from reader: inout ByteReader) throws(CodecError) {
-        guard try reader.integer(UInt8.self) != 0 else { return nil }
-        pull = try reader.integer()
-        channel = try reader.integer()
-        number = try reader.integer()
+/// The part of a run that only the jobs of a queue have.
+struct LoggedTerms {
+    var terms = JobTerms()
+    var recipient: Recipient?
+    var firstDeliveredAt = Timestamp.zero
+
+    init() {}
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        terms = try JobTerms(from: &reader)
+        let flags = try reader.integer(UInt8.self)
+        guard flags < 4 else { throw .invalid(field: "terms", value: UInt64(flags)) }
+        if flags & 1 != 0 {
+            recipient = Recipient(
+                pull: try reader.integer(),
+                channel: try reader.integer(),
+                number: try reader.integer()
+            )
+        }
+        if flags & 2 != 0 { firstDeliveredAt = try reader.identifier() }
     }
 }
 
 extension ProgressRun {
     func encodeTerms(into bytes: inout [UInt8]) {
         terms.encode(into: &bytes)
-        bytes.append(recipient == nil ? 0 : 1)
-        guard let recipient else { return }
-        bytes.appendInteger(recipient.pull)
-        bytes.appendInteger(recipient.channel)
-        bytes.appendInteger(recipient.number)
+        bytes.append((recipient == nil ? 0 : 1) | (firstDeliveredAt == .zero ? 0 : 2))
+        if let recipient {
+            bytes.appendInteger(recipient.pull)
+            bytes.appendInteger(recipient.channel)
+            bytes.appendInteger(recipient.number)
+        }
+        if firstDeliveredAt > .zero { bytes.appendInteger(firstDeliveredAt.rawValue) }
     }
 }
 

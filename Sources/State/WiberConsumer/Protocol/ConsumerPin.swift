@@ -25,9 +25,11 @@ public struct DeliveryNotes: Equatable, Sendable {
     public var pin: UInt64?
     /// The number of a job's attempt, if that differs from its count of deliveries (`Wiber-Attempt`).
     public var attempt: UInt64?
+    /// The time of a job's first delivery, if its pull has ``PullRequest/wantsTimes``.
+    public var firstDelivery: Timestamp?
     /// The place of a job in the channel to its worker's node, which is no header.
     public var position: ChannelPosition?
 
     /// Whether no header is added.
-    public var isEmpty: Bool { !isLate && pin == nil && attempt == nil }
+    public var isEmpty: Bool { !isLate && pin == nil && attempt == nil && firstDelivery == nil }
 }

@@ -31,6 +31,8 @@ struct RetryTable: Sendable {
 
     private var pages: [Page] = []
     private var keyCounts: [Int: Int32] = [:]
+    /// A job keeps its entry until it is removed.
+    var firstDeliveries = FirstDeliveries()
     private(set) var count = 0
     /// The number of entries that are ``WaitingRetry/isListed``.
     private(set) var listedCount = 0
@@ -43,7 +45,7 @@ struct RetryTable: Sendable {
 
     var memoryBytes: Int {
         (count + pages.count * Self.growth) * MemoryLayout<WaitingRetry>.stride
-            + keyCounts.count * Self.keyBytes
+            + keyCounts.count * Self.keyBytes + firstDeliveries.memoryBytes
     }
 
     func count(ofKey hash: Int) -> Int { Int(keyCounts[hash] ?? 0) }
@@ -103,6 +105,7 @@ struct RetryTable: Sendable {
             let range = pages[page].index(from: start)..<pages[page].index(from: end)
             for index in range {
                 let retry = pages[page].entries[index]
+                firstDeliveries[retry.sequence] = .zero
                 if tally(retry, -1) { released(retry.keyHash) }
             }
             pages[page].entries.removeSubrange(range)
@@ -158,6 +161,7 @@ struct RetryTable: Sendable {
     var sharedPages: Pages {
         var shared = Pages(table: self)
         shared.table.keyCounts = [:]
+        shared.table.firstDeliveries = FirstDeliveries()
         return shared
     }
 

@@ -76,8 +76,9 @@ public struct WaitingRetry: Sendable {
 }
 
 extension ProgressRun {
-    init(_ retry: WaitingRetry) {
+    init(_ retry: WaitingRetry, in table: borrowing RetryTable) {
         self.init(.retrying, first: retry.sequence, end: retry.sequence.next)
+        firstDeliveredAt = table.firstDeliveries[retry.sequence]
         deliveries = retry.deliveries
         dueAt = retry.dueAt
         keyHash = retry.keyHash

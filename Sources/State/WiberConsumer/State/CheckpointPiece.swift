@@ -86,9 +86,10 @@ public struct CheckpointPiece: Sendable {
 
     private mutating func add(_ run: ProgressRun, before limit: Sequence) throws(CodecError) {
         try Self.check(run.firstDelivery)
+        let timeBytes = run.firstDeliveredAt == .zero ? 0 : FirstDeliveries.entryBytes
         if run.kind == .retrying {
             guard run.end <= limit else { throw .invalid(field: "run", value: run.first.rawValue) }
-            memoryBytes += MemoryLayout<WaitingRetry>.stride + RetryTable.keyBytes
+            memoryBytes += MemoryLayout<WaitingRetry>.stride + RetryTable.keyBytes + timeBytes
             return
         }
         let isExhausted = run.kind == .exhausted
@@ -105,7 +106,7 @@ public struct CheckpointPiece: Sendable {
             ends.open = run.end
             let each =
                 MemoryLayout<OpenMessage>.stride + (run.cause?.memoryBytes ?? 0)
-                + (run.recipient == nil ? 0 : 48)
+                + (run.recipient == nil ? 0 : 48) + timeBytes
             memoryBytes += Int(run.length) * each
         }
     }

@@ -88,10 +88,13 @@ extension ConsumerProgress {
         return Array(found.sorted().prefix(limit))
     }
 
-    /// Calls `visit` with the phase of each open message.
-    public func forEachOpenPhase(_ visit: (JobProgress.Phase) -> Void) {
-        open.visitAll { visit($0.phase) }
+    /// Calls `visit` with the phase of each open message, and with whether the leader has it due.
+    public func forEachOpenPhase(_ visit: (JobProgress.Phase, _ isDue: Bool) -> Void) {
+        open.visitAll { visit($0.phase, $0.stage == .due) }
     }
+
+    /// The number of waiting retries that the leader has found due.
+    public var dueWaitingRetryCount: Int { retryTable.listedCount }
 
     /// Whether any message was canceled while it ran, and has not ended yet.
     var hasCanceling: Bool { open.first(from: .zero) { $0.mark == .canceling } != nil }

@@ -102,6 +102,8 @@ struct ProgressRun: Equatable, Sendable {
     var terms = JobTerms()
     /// The recipient of the first job; each later one has the next number.
     var recipient: Recipient?
+    /// The jobs' time in ``FirstDeliveries``.
+    var firstDeliveredAt = Timestamp.zero
 
     init(_ kind: Kind, first: Sequence, end: Sequence) {
         self.kind = kind
@@ -121,6 +123,7 @@ struct ProgressRun: Equatable, Sendable {
         error = open.error(of: message.sequence)
         terms = message.terms
         recipient = open.recipient(of: message.sequence)
+        firstDeliveredAt = open.firstDeliveries[message.sequence]
         guard message.stage == .dead else { return }
         (kind, cause) = (.dead, open.cause(ofDeath: message.sequence))
         if Mutant.deadLoggedAsDone.isOn { self = Self(.done, first: first, end: end) }
@@ -131,10 +134,10 @@ struct ProgressRun: Equatable, Sendable {
     /// An upper estimate of the run's size in a record, in bytes.
     var encodedBytes: Int {
         (error == .absent ? 32 : 40) + (cause?.textLength ?? 0) + (hasTerms ? 9 : 0)
-            + (recipient == nil ? 0 : 24)
+            + (recipient == nil ? 0 : 24) + (firstDeliveredAt == .zero ? 0 : 8)
     }
 
-    var hasTerms: Bool { terms != JobTerms() || recipient != nil }
+    var hasTerms: Bool { terms != JobTerms() || recipient != nil || firstDeliveredAt > .zero }
 
     /// Extends the run by the one that follows it, if the two make the same statement.
     mutating func merge(_ next: ProgressRun) -> Bool {
@@ -142,6 +145,7 @@ struct ProgressRun: Equatable, Sendable {
             next.deliveries == deliveries, next.wait == wait, next.dueAt == dueAt,
             next.cause == cause, next.error == error, kind != .retrying,
             next.terms == terms, next.recipient == recipient?.advanced(by: length),
+            next.firstDeliveredAt == firstDeliveredAt,
             next.firstDelivery == (firstDelivery == 0 ? 0 : firstDelivery &+ length)
         else { return false }
         end = next.end
@@ -308,6 +312,7 @@ public struct ConsumerProgress: Sendable {
             open.remove(from: run.first, to: run.end) { _ in }
             exhausted.remove(from: run.first, to: run.end)
             retryTable.insert(WaitingRetry(run))
+            retryTable.firstDeliveries[run.first] = run.firstDeliveredAt
         case .open, .late, .dead, .canceling:
             exhausted.remove(from: run.first, to: run.end)
             for offset in 0..<run.length {
@@ -320,6 +325,7 @@ public struct ConsumerProgress: Sendable {
                 message.terms = run.terms
                 open.insert(message)
                 open.setRecipient(run.recipient?.advanced(by: offset), of: message.sequence)
+                open.firstDeliveries[message.sequence] = run.firstDeliveredAt
                 open.setError(run.error, of: message.sequence)
                 if let cause = run.cause, let position = open.position(of: message.sequence) {
                     open.markDead(at: position, cause)

@@ -32,7 +32,8 @@ public import WiberBase
 ///                                    or 2 and the last error as a blob
 ///
 /// Bits 4 and 5 of a run's kind are its ``RetryTimer/Wait``. With bit 7, an error u64 follows the
-/// kind. With bit 6, the ``JobTerms`` come next, and then 0, or 1 and a ``Recipient`` as three u64.
+/// kind. With bit 6, the ``JobTerms`` come next, and then a byte of flags. With 1, a ``Recipient``
+/// follows as three u64. With 2, the time of the first delivery follows as a u64.
 enum ConsumerRecord: Equatable {
     /// Creates or updates the consumer with this ID, and replaces any other of the same name.
     case define(ConsumerDefinition)
@@ -217,10 +218,9 @@ enum ConsumerRecord: Equatable {
             let wait = RetryTimer.Wait(rawValue: number >> 4 & 3)
         else { throw .invalid(field: "run", value: UInt64(number)) }
         let error = number & 0x80 == 0 ? .absent : try errorID(&reader)
-        let terms = number & 0x40 == 0 ? JobTerms() : try JobTerms(from: &reader)
-        let recipient = number & 0x40 == 0 ? nil : try Recipient(from: &reader)
+        let job = number & 0x40 == 0 ? LoggedTerms() : try LoggedTerms(from: &reader)
         let first = try sequence(&reader)
-        guard kind != .retrying else { return try retry(of: first, error, terms, &reader) }
+        guard kind != .retrying else { return try retry(of: first, error, job, &reader) }
         let end =
             kind == .done
             ? try sequence(&reader)
@@ -234,8 +234,9 @@ enum ConsumerRecord: Equatable {
         run.deliveries = try reader.integer()
         run.firstDelivery = try reader.integer()
         run.wait = wait
-        run.terms = terms
-        run.recipient = recipient
+        run.terms = job.terms
+        run.recipient = job.recipient
+        run.firstDeliveredAt = job.firstDeliveredAt
         run.dueAt = try reader.identifier()
         guard kind == .dead else { return run }
         run.cause = try cause(&reader)
@@ -259,12 +260,13 @@ enum ConsumerRecord: Equatable {
     private static func retry(
         of sequence: Sequence,
         _ error: ErrorID,
-        _ terms: JobTerms,
+        _ job: LoggedTerms,
         _ reader: inout ByteReader
     ) throws(CodecError) -> ProgressRun {
         var run = ProgressRun(.retrying, first: sequence, end: sequence.next)
         run.error = error
-        run.terms = terms
+        run.terms = job.terms
+        run.firstDeliveredAt = job.firstDeliveredAt
         run.deliveries = try reader.integer()
         run.dueAt = try reader.identifier()
         run.keyHash = Int(truncatingIfNeeded: try reader.integer(UInt64.self))
@@ -373,7 +375,7 @@ public struct RecordWriter {
     ) -> Sequence? {
         if JobMutant.retriesNotCheckpointed.isOn { return nil }
         let runs = progress.retries(from: start, limit: max(1, pieceBytes / 40)).map {
-            ProgressRun($0)
+            ProgressRun($0, in: progress.retryTable)
         }
         guard let end = runs.last?.end else { return nil }
         append(id: id, progress.marks, runs) { _ in progress.marks }

@@ -44,6 +44,8 @@ extension StoredConsumer {
         }
         for retry in progress.retries(from: start, limit: bytesMax / 32 + 1) {
             part.progress.retryTable.insert(retry)
+            part.progress.retryTable.firstDeliveries[retry.sequence] =
+                progress.retryTable.firstDeliveries[retry.sequence]
         }
         if let end { part.progress.rewind(to: end) }
         var size = 0
@@ -118,7 +120,7 @@ extension StoredConsumer {
 extension ConsumerProgress {
     /// The runs of all messages that are not done, including the waiting retries.
     var sortedRuns: [ProgressRun] {
-        let retrying = retries(from: .zero, limit: .max).map { ProgressRun($0) }
+        let retrying = retries(from: .zero, limit: .max).map { ProgressRun($0, in: retryTable) }
         return (allRuns + retrying).sorted { $0.first < $1.first }
     }
 

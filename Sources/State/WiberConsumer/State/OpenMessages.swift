@@ -95,13 +95,15 @@ struct OpenMessages: Sendable {
     private var errors: [Sequence: ErrorID] = [:]
     /// The recipients of a queue's jobs, by raw sequence.
     private var recipients: [UInt64: Recipient] = [:]
+    /// A job keeps its entry until it is removed or replaced.
+    var firstDeliveries = FirstDeliveries()
 
     var isEmpty: Bool { count == 0 }
     /// The number of messages that wait for an acknowledgement.
     var deliveredCount: Int { count - heldCount }
     var memoryBytes: Int {
         room.slots(for: entries.count) * MemoryLayout<OpenMessage>.stride + deathBytes
-            + errors.count * 32 + recipients.count * 48
+            + errors.count * 32 + recipients.count * 48 + firstDeliveries.memoryBytes
     }
     var first: OpenMessage? { head < entries.count ? entries[head] : nil }
 
@@ -212,6 +214,7 @@ struct OpenMessages: Sendable {
         tally(message, -1)
         if !errors.isEmpty { errors[message.sequence] = nil }
         setRecipient(nil, of: message.sequence)
+        firstDeliveries[message.sequence] = .zero
         guard message.stage == .dead else { return }
         deathBytes -= deaths.removeValue(forKey: message.sequence)?.memoryBytes ?? 0
         if deaths.isEmpty { deaths = [:] }

@@ -107,6 +107,22 @@ public enum ScheduleMark {
     }
 }
 
+/// The time up to which a purge has freed the deduplication IDs of a job queue (decision 155).
+public enum FreedIDsMark {
+    /// The key of the position, which outlines carry like that of an origin.
+    public static let key = ScheduleMark.key - 1
+
+    /// Returns the position that stores a mark.
+    public static func position(at time: Timestamp) -> CopyPosition {
+        CopyPosition(next: Sequence(1), lastTime: time)
+    }
+
+    /// Returns the mark among a job queue's positions, or zero.
+    public static func time(in positions: CopyPositions) -> Timestamp {
+        positions[key]?.lastTime ?? .zero
+    }
+}
+
 extension CopyPositions {
     /// The sorted keys, without those of the ``ErasureList`` and the ``OutlineMark``.
     public var originKeys: [UInt64] { keys.filter { $0 < ErasureList.singleKeys.lowerBound } }

@@ -3,7 +3,13 @@ public import WiberBase
 /// Computes the digests by which a topic recognizes duplicates.
 ///
 /// In a job queue, a digest also covers the job's key, so that tenants share no IDs (decision 125).
+/// A queue with `dedup_scope: queue` leaves the key out.
 public struct DedupRule {
+    /// The first byte of the name of an ID that only deduplicates, which no ``JobOutcome`` has.
+    ///
+    /// A publish can therefore not pass for an event of the job whose UUID it has as its ID.
+    private static let plainIDMark: UInt8 = 3
+
     private let key: TopicConfiguration.DedupKey
     /// The reader of the topic's jobs, or `nil` unless it is a job queue.
     public let jobs: JobReader?
@@ -24,7 +30,14 @@ public struct DedupRule {
         guard let id = body.id else { return nil }
         if let job = JobResult.job(of: body) { return job.digest(.done, digester) }
         var digest: Digest128?
-        jobs.withIndexName(of: body, id: id) { digest = digester($0) }
+        jobs.withIndexName(of: body, id: id) { name in
+            guard jobs.queue.usesUUIDs else {
+                digest = digester(name)
+                return
+            }
+            let scoped = jobs.queue.dedupScope == .key ? name.dropFirst() : id[...]
+            digest = ([Self.plainIDMark] + scoped).withUnsafeBytes(digester)
+        }
         return digest
     }
 }

@@ -48,6 +48,11 @@ public struct TopicIDs {
         recent.record(of: digest, through: index)
     }
 
+    /// The newest record of a digest, given the newest one on disk; it may be uncommitted.
+    public func newestRecord(of digest: Digest128, onDisk earlier: IDRecord?) -> IDRecord? {
+        recent.record(of: digest) ?? earlier
+    }
+
     /// The number of IDs in memory whose messages are in the log up to `index`.
     public func recentCount(through index: LogIndex) -> Int { recent.count(through: index) }
 

@@ -87,6 +87,8 @@ public struct PublishConditions: Equatable, Sendable {
     public var replaced: Replaced?
     /// The unfinished job with the message's ID, which makes the message a duplicate.
     public var unfinishedJob: Sequence?
+    /// The time up to which a purge has freed the IDs of all messages.
+    public var idsFreedThrough = Timestamp.zero
     /// Whether no duplicate, quota or memory budget refuses the message.
     ///
     /// It takes the place of another message, or was checked earlier. If it cannot have its rollup,

@@ -47,7 +47,9 @@ public struct AtomicBatch {
         let time = topic.openChunk.nextTime(at: wall)
         var digests: Set<Digest128> = []
         for message in messages {
-            if let original = topic.ids.original(of: message.digest, message.earlier, at: time) {
+            if let original = topic.ids.original(of: message.digest, message.earlier, at: time),
+                original.time > message.conditions.idsFreedThrough
+            {
                 return .duplicate(of: original.sequence, at: original.index)
             }
             if let digest = message.digest, !digests.insert(digest).inserted {

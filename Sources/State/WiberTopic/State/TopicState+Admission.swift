@@ -18,6 +18,9 @@ extension TopicState {
         openChunk.fits(length: length, wall: wall)
     }
 
+    /// The timestamp that the next message gets, if it arrives at time `wall`.
+    public func nextTime(at wall: Timestamp) -> Timestamp { openChunk.nextTime(at: wall) }
+
     /// Adds a message to the open chunk, unless it is a duplicate, fails a condition or is refused.
     ///
     /// `earlier` is the newest record of `digest` among the IDs that have moved to disk.
@@ -33,7 +36,9 @@ extension TopicState {
         var time = openChunk.nextTime(at: wall)
         if Mutant.timeNotAfterLast.isOn, openChunk.isEmpty { time = wall }
         var rollup = conditions.rollup
-        if !conditions.isExempt, let original = ids.original(of: digest, earlier, at: time) {
+        if !conditions.isExempt, let original = ids.original(of: digest, earlier, at: time),
+            original.time > conditions.idsFreedThrough
+        {
             return .duplicate(of: original.sequence, at: original.index)
         }
         if let refusal = Self.refusal(of: body) { return .refused(refusal) }

@@ -87,6 +87,25 @@ struct SettingPageTests {
             "[`dead_max_age`](queue-settings.md)",
             "Keep the dead jobs of a queue for this long."
         )
+        for (name, meaning) in [
+            ("ids", "With `uuid`, the queue gives each job a UUID."),
+            ("dedup_scope", "With `queue`, all keys share their deduplication IDs."),
+            ("delay", "Delay each new job that has no delay of its own."),
+            ("poll_wait", "The wait of a pull over HTTP or SQS that names none."),
+        ] {
+            page += row(
+                "`wiber.queue.\(name)`",
+                "Stream",
+                "[`\(name)`](queue-settings.md)",
+                meaning
+            )
+        }
+        page += row(
+            "`wiber.queue.if_settings`",
+            "Stream",
+            "None",
+            "A digest of the settings from which an edit of a queue has started. It is not stored."
+        )
         try ReferencePage.expect(page, in: "headers.md")
     }
 

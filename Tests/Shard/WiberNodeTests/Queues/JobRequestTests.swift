@@ -239,7 +239,7 @@ struct JobRequestTests {
             ("JOB.LIST.mail.*", "", "Invalid key"),
             ("JOB.LIST.mail.acme.x", "", "Invalid key"),
             ("JOB.LIST.mail", #"{"state":"done"}"#, "A list needs"),
-            ("QUEUE.PURGE.mail", #"{"key":"acme"}"#, "empty request"),
+            ("QUEUE.PURGE.mail", #"{"key":"acme"}"#, "no field 'key'"),
             ("JOB.RESCHEDULE.mail.acme", id, "Invalid delay"),
             ("JOB.RESCHEDULE.mail.acme", #"{"id":"a","delay":"soon"}"#, "Invalid delay"),
             ("JOB.RETRY.mail.acme", #"{"id":"a","delay":"1h"}"#, "Only JOB.RESCHEDULE"),

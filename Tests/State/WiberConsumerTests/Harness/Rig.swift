@@ -5,6 +5,7 @@ import WiberBase
 
 /// A topic and its clients in memory.
 final class FakeHost: DispatchHost {
+    var logsFirstDeliveries: Bool { false }
     struct Stored {
         var subject: String
         var time: Timestamp

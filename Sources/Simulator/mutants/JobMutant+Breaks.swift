@@ -18,6 +18,9 @@ extension JobMutant {
         case .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed:
             "invariant: Canceled jobs"
         case .expiredJobStarts, .expirySkipsRetries: "invariant: Job deadlines"
+        case .uuidFromClock, .duplicateGetsOwnUUID: "invariant: Job UUIDs"
+        case .firstDeliveryForgotten: "invariant: Job times"
+        case .purgeLeavesRunning, .purgeKeepsIDs: "invariant: Complete purges"
         case .keyRecordsForgotten: "invariant: Paused and limited keys"
         case .keyWeightIgnored: "invariant: Turns among keys"
         case .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked:

@@ -56,6 +56,7 @@ final class SafetyChecker {
     var indexed: [IndexChecker] = []
     /// The queues of the scenario `jobs`.
     var jobQueues: [JobChecker] = []
+    var uuidQueue: UUIDQueueChecker?
     let indexFiles = IndexFileChecker()
     let diskUse = DiskUseChecker()
     var isolation = IsolationChecker()
@@ -341,8 +342,7 @@ final class SafetyChecker {
         } else if let topic = indexed.first(where: { $0.name == view.name }) {
             topic.committed(chunk, world)
             return checkRelocation(chunk, view, world)
-        } else if let queue = jobQueues.first(where: { $0.queue.name == view.name }) {
-            queue.committed(chunk, view, world)
+        } else if committed(chunk, ofQueue: view, world) {
             return checkRelocation(chunk, view, world)
         } else if MQTTChecker.topics.contains(view.name) {
             mqtt.committed(chunk, in: view.name, world)
@@ -370,6 +370,18 @@ final class SafetyChecker {
             }
         }
         if chunk.header.kind == .messages { checkMessages(chunk, view, world) }
+    }
+
+    /// Checks an entry of a job queue, or returns `false` for any other topic.
+    private func committed(_ chunk: Chunk, ofQueue view: GroupView, _ world: World) -> Bool {
+        if let queue = jobQueues.first(where: { $0.queue.name == view.name }) {
+            queue.committed(chunk, view, world)
+        } else if let uuidQueue, view.name == UUIDQueueChecker.queue {
+            uuidQueue.committed(chunk, view, world)
+        } else {
+            return false
+        }
+        return true
     }
 
     /// Compares the committed messages with the quota, and with what the clients have published.

@@ -89,6 +89,7 @@ package enum Simulation {
         let edge = settings.region == nil ? nil : EdgeSite(beside: world)
         let index = settings.scenario == .index ? IndexWorkload(in: world) : nil
         let queues = settings.jobQueues.map { JobWorkload($0, in: world) }
+        if settings.hasUUIDQueue { UUIDQueueWorkload(in: world).live(world) }
         let scale = settings.scenario == .scale ? ScaleWorkload(in: world) : nil
         world.run(until: FaultPlan.end)
         scale?.finish(world)

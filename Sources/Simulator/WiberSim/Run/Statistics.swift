@@ -88,6 +88,8 @@ package struct Statistics: Sendable {
         package var lateSuccesses = 0
         /// The number of jobs that have died of their deadline.
         package var expiries = 0
+        /// The number of redeliveries whose time of the first delivery was compared.
+        package var timedDeliveries = 0
         package var erasures = 0
     }
 

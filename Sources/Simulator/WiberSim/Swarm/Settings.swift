@@ -92,13 +92,16 @@ package struct Settings {
         return all + Array(repeating: "keys", count: scenario == .relocations ? 8 : 3)
     }
     var jobQueues: [PlannedQueue] { scenario == .jobs ? PlannedQueue.all(seed: seed) : [] }
+    var hasUUIDQueue: Bool { scenario == .jobs && seed % 10 == 7 }
     /// The topics that faults move, and whose leaders they prefer.
     var faultTopics: [String] {
         if scenario == .failover {
             return FailoverClient.topics.map { "\(StandbyChecker.account)/\($0)" }
         }
         if scenario == .index { return IndexedTopic.allCases.map(\.rawValue) }
-        if scenario == .jobs { return jobQueues.map(\.name) }
+        if scenario == .jobs {
+            return jobQueues.map(\.name) + (hasUUIDQueue ? [UUIDQueueChecker.queue] : [])
+        }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }

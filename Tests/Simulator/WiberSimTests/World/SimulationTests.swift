@@ -152,6 +152,10 @@ struct SimulationTests {
         #expect(counts.conditionsMet > 200)
     }
 
+    @Test func `the jobs scenario has a queue with UUIDs`() {
+        #expect(counts(of: .jobs, seed: 7).features.jobs.timedDeliveries > 10)
+    }
+
     @Test func `the jobs scenario retries, cancels, redrives and schedules jobs`() {
         let counts = counts(of: .jobs, seed: 2)
         #expect(counts.features.jobs.statuses > 100)

@@ -45,18 +45,21 @@ struct AttributesCall {
     }
 
     private func addCounts(to report: QueueReport, _ wanted: [QueueAttribute]) throws(Problem) {
-        let request = RepeatedRequests.Request(subject: name.subject(.queueInfo), payload: [])
-        guard wanted.contains(where: \.isCount), call.exchange.mayPublish(request.subject) else {
-            return respond(report, wanted)
-        }
-        try call.ask(request, repeating: .afterSilence(name)) { outcome throws(Problem) in
+        guard wanted.contains(where: \.isCount), call.exchange.mayPublish(name.subject(.queueInfo))
+        else { return respond(report, wanted) }
+        try withCounts { info in
             var report = report
-            do throws(APIError) {
-                report.counts = try QueueInfo.table.decode(try outcome.get()).jobs
-            } catch {
-                throw Problem(error)
-            }
+            report.info = info
             respond(report, wanted)
+        }
+    }
+
+    private func withCounts(_ body: @escaping (QueueInfo) throws(Problem) -> Void) throws(Problem) {
+        let request = RepeatedRequests.Request(subject: name.subject(.queueInfo), payload: [])
+        try call.ask(request, repeating: .afterSilence(name)) { outcome throws(Problem) in
+            let info = Result { () throws(APIError) in try QueueInfo.table.decode(try outcome.get())
+            }
+            try body(try info.mapError(Problem.init).get())
         }
     }
 
@@ -120,11 +123,27 @@ struct AttributesCall {
                 do throws(QueuePlan.Invalid) { try new.change(settings) } catch {
                     throw Problem(.invalidAttributeValue, error.text)
                 }
-                let hasNewConsumer = new.consumer.bytes != old.consumer.bytes
-                let steps = new.updates.filter { hasNewConsumer || !$0.endpoint.isConsumerRequest }
-                for step in steps { try call.require(step.fullSubject) }
-                try send(steps[...], again: again)
+                try apply(new, after: old, again: again)
             }
+        }
+    }
+
+    private func apply(
+        _ new: QueuePlan,
+        after old: QueuePlan,
+        again: @escaping SQSCall.Step
+    ) throws(Problem) {
+        let steps = new.updates(from: old)[...]
+        for step in steps { try call.require(step.fullSubject) }
+        guard new.needsNoDelayedJobs(after: old) else { return try send(steps, again: again) }
+        try withCounts { info throws(Problem) in
+            guard info.jobs.delayed == 0 else {
+                let text =
+                    "Cannot lower DelaySeconds of an ordered queue: new messages would overtake the"
+                    + " delayed ones. Wait until none is delayed."
+                throw Problem(.invalidAttributeValue, text)
+            }
+            try send(steps, again: again)
         }
     }
 
@@ -134,8 +153,11 @@ struct AttributesCall {
     ) throws(Problem) {
         guard let step = steps.first else { return call.respond() }
         try call.ask(step, for: name) { outcome throws(Problem) in
-            if case .failure(let error) = outcome { throw Problem(error) }
-            try send(steps.dropFirst(), again: again)
+            guard case .failure(let error) = outcome else {
+                return try send(steps.dropFirst(), again: again)
+            }
+            guard error.status == APIError.settingsChanged.status else { throw Problem(error) }
+            call.recover(from: .unavailable(error.text), with: again)
         }
     }
 }

@@ -82,7 +82,9 @@ struct CatalogCall {
 
     func purge() throws(Problem) {
         let name = try call.request.queue()
-        let payload = Array(#"{"running":true,"ids":true}"#.utf8)
+        let payload = QueuePurgeRequest.table.encode(
+            QueuePurgeRequest(removesRunning: true, freesIDs: true)
+        )
         let request = RepeatedRequests.Request(subject: name.subject(.queuePurge), payload: payload)
         try call.require(request.subject)
         call.withQueue(name, isCurrent: true) { _ throws(Problem) in

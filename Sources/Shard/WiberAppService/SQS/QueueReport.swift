@@ -16,7 +16,8 @@ struct QueueReport {
     private let topic: TopicConfiguration
     /// JetStream's `config` of the queue's consumer, if it was read.
     var consumer: JSONObject?
-    var counts: JobCounts?
+    /// The counts, if they were read.
+    var info: QueueInfo?
 
     init(_ name: QueueName, _ queue: Group, _ call: SQSCall) {
         arn = call.site.arn(of: name)
@@ -44,9 +45,12 @@ struct QueueReport {
     private func number(of attribute: QueueAttribute) -> UInt64? {
         let queue = topic.stream.queue ?? JobQueue()
         switch attribute {
-        case .visibleCount: return counts?.waiting
-        case .invisibleCount: return counts.map { $0.running &+ $0.retrying }
-        case .delayedCount: return counts?.delayed
+        case .visibleCount: return info.map { $0.jobs.waiting &+ $0.dueRetries }
+        case .invisibleCount:
+            return info.map {
+                $0.jobs.running &+ $0.jobs.retrying - min($0.dueRetries, $0.jobs.retrying)
+            }
+        case .delayedCount: return info?.jobs.delayed
         case .created: return created
         case .modified: return QueueNotes(topic.stream.metadata).modified ?? created
         case .visibilityTimeout: return consumer.map { ($0.number("ack_wait") ?? 0) / Self.second }

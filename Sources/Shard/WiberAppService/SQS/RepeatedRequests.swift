@@ -3,6 +3,7 @@ import WiberBase
 import WiberJetStream
 import WiberReplica
 import WiberSQS
+import WiberShardContext
 
 /// Sends requests to the JetStream API until each has a reply that is not a temporary failure.
 ///

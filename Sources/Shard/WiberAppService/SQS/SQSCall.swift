@@ -1,4 +1,5 @@
 import WiberAppProtocol
+import WiberAuth
 import WiberBase
 import WiberCluster
 import WiberFrontend

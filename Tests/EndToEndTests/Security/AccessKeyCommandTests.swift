@@ -48,7 +48,7 @@ extension EndToEnd {
 
         @Test func `a backup has no secret, and needs the root key to restore a key`() throws {
             try change("add celery --access-key >celery.env")
-            try cluster.succeed("wiber backup --all saved --token ops")
+            try cluster.succeed("wiber backup --all --to saved --token ops")
             try cluster.succeed("source celery.env && ! grep -r $AWS_SECRET_ACCESS_KEY saved")
             try change("rm celery --yes")
             try cluster.succeed("openssl rand -base64 32 | tee second.keys >access.keys")

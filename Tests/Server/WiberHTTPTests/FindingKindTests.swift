@@ -243,8 +243,7 @@ struct FindingKindTests {
             case .diskSlow: try report(disk: #""sync_ms":700,"#)
             case .loopBusy: try report(busyPercent: 70)
             case .diskLow: usage["n1"] = try make.usage("disk_reserve", percent: 95)
-            case .memoryLow:
-                try report(#""memory":{"total_bytes":1,"needed_bytes":2},"#)
+            case .memoryLow: try report(#""memory":{"total_bytes":1,"needed_bytes":2},"#)
             case .budgetLow: usage["n1"] = try make.usage("ttl_memory", percent: 95)
             case .consumersUnchecked: scan.add(nil, of: "orders")
             case .nodeUnchecked: usage.updateValue(nil, forKey: "n2")

@@ -1301,6 +1301,7 @@ export interface RestoredUsers {
   existing: number;
   refused: string[];
   unconfirmed: string[];
+  warnings: string[];
 }
 
 export interface RoleChange {
@@ -1908,6 +1909,8 @@ export interface UserChangeResult {
 export interface UserChangeResultEntry {
   name: string;
   password?: string;
+  access_key_id?: string;
+  secret_access_key?: string;
   removed?: boolean;
 }
 
@@ -1916,6 +1919,7 @@ export interface UserCreation {
   password?: string;
   password_hash?: string;
   nkey?: string;
+  access_key?: boolean;
   role?: RoleName;
   presets?: string[];
   permissions?: UserPermissions;
@@ -1930,6 +1934,8 @@ export interface UserEdit {
   keep_old_password?: boolean;
   drop_old_password?: boolean;
   drop_new_password?: boolean;
+  add_access_key?: boolean;
+  drop_access_key?: string;
   role?: UserEditRole;
   presets?: string[];
   permissions?: UserPermissions;
@@ -1948,9 +1954,10 @@ export interface UserEntry {
   source?: UserEntrySource;
   revision?: number;
   rotating?: boolean;
+  access_keys?: string[];
 }
 
-export type UserEntryCredential = "password" | "token" | "nkey" | "certificate" | "jwt" | "callout" | "oidc" | "none";
+export type UserEntryCredential = "password" | "token" | "nkey" | "certificate" | "jwt" | "callout" | "oidc" | "none" | "access_key";
 
 export interface UserEntryGrants {
   publish: UserEntryRules;

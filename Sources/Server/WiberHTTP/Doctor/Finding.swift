@@ -195,6 +195,16 @@ extension Finding.Kind {
         .jobsDead: ("queue", "with dead jobs"),
     ]
 
+    private static let userPhrases: [Self: (noun: String, rest: String)] = [
+        .usersBehind: ("node", "with outdated users"),
+        .usersDisabled: ("account", "with disabled users"),
+        .usersOrphaned: ("removed account", "with users"),
+        .usersShadowed: ("account", "with shadowed users"),
+        .usersNearLimit: ("account", "near the limit on users"),
+        .rootKeyMissing: ("account", "with unusable access keys"),
+        .rootKeyUnused: ("key file", "with unused root keys"),
+    ]
+
     /// Counts the findings of this kind for the summary; `nil` if the summary has them anyway.
     func phrase(_ count: Int) -> String? {
         func of(_ noun: String, _ rest: String = "") -> String { Self.counted(count, noun, rest) }
@@ -250,13 +260,9 @@ extension Finding.Kind {
         case .hubDisconnected: of("node", "without a hub")
         case .leafOversized: of("node", "with messages too large for a link")
         case .providerUnreachable: of("node", "without an identity provider")
-        case .usersBehind: of("node", "with outdated users")
-        case .usersDisabled: of("account", "with disabled users")
-        case .usersOrphaned: of("removed account", "with users")
-        case .usersShadowed: of("account", "with shadowed users")
-        case .usersNearLimit: of("account", "near the limit on users")
-        case .rootKeyMissing: of("account", "with unusable access keys")
-        case .rootKeyUnused: of("key file", "with unused root keys")
+        case .usersBehind, .usersDisabled, .usersOrphaned, .usersShadowed, .usersNearLimit,
+            .rootKeyMissing, .rootKeyUnused:
+            Self.userPhrases[self].map { of($0.noun, $0.rest) }
         case .clockWrong: of("node", "with a wrong clock")
         case .timeZonesDiffer: "different time zone rules"
         case .diskLow: of("nearly full disk")

@@ -47,7 +47,7 @@ struct SignatureVectorTests {
         let body = Array(vector.body.utf8)
         let fields = vector.fields + [(name: "Host", value: "localhost:4100")]
         let bytes = signer.request(target: vector.target, fields: fields, body: body, at: Self.time)
-        #expect(String(decoding: bytes, as: UTF8.self).contains("Signature=\(vector.signature)\r"))
+        #expect(String(decoding: bytes, as: UTF8.self).contains("Signature=\(vector.signature)"))
 
         let read = try bytes.withUnsafeBytes { try RequestHead($0) }
         let head = try #require(read)

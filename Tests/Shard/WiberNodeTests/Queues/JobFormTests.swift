@@ -88,7 +88,7 @@ struct JobFormTests {
         let largest = sizes.first { size in
             !desk.publish(String(repeating: "x", count: size), "Nats-Msg-Id: a").contains("error")
         }
-        #expect((151..<300).contains(largest ?? 0))
+        #expect(largest == 300, "The ID does not count.")
         for verb in ["RETRY", "RESCHEDULE"] {
             desk.work(1, "+TERM " + String(repeating: "e", count: 200))
             #expect(desk.counts == [.dead: 1])

@@ -118,6 +118,7 @@ struct CatalogCall {
         guard let source = parameters.bytes("SourceArn") else {
             throw Problem(.resourceNotFound, "No move task has this TaskHandle.")
         }
+        _ = try parameters.number("MaxResults", in: 1...10)
         let missing = Problem(
             .resourceNotFound,
             "The SourceArn is not that of a queue of this user."

@@ -2,6 +2,7 @@ import Testing
 import WiberAuth
 import WiberBase
 import WiberJSON
+import WiberJetStream
 import WiberShardContext
 
 @testable import WiberNode

@@ -1,5 +1,6 @@
 """Requests that boto3 would not send, in both encodings."""
 
+import re
 import uuid
 from urllib.parse import quote
 
@@ -94,7 +95,8 @@ def case_repeated_requests(site):
         headers, body = json_request(operation, {"QueueUrl": queue.url} | fields)
         request = headers | {"amz-sdk-invocation-id": invocation}, body
         clients = [HTTPClient(node.app) for node in site.cluster.nodes]
-        first, *others = [ok(post(client, signed(client, KEY, request))).json for client in clients]
+        replies = [ok(post(client, signed(client, KEY, request))).body for client in clients]
+        first, *others = [re.sub(rb'"ReceiptHandle":"[^"]*"', b"", reply) for reply in replies]
         expect(others, [first] * 2)
 
     invocation = str(uuid.uuid4())

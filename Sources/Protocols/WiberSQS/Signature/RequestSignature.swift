@@ -61,8 +61,14 @@ public struct RequestSignature: Sendable {
 
     /// Checks everything that needs neither the secret nor the body.
     ///
+    /// Unless `now` `isConfirmed` by a majority, a large difference may be the node's own fault.
+    ///
     /// - Throws: The answer to a request whose signature is outdated or covers too little.
-    public func check(_ head: RequestHead, at now: Timestamp) throws(Problem) {
+    public func check(
+        _ head: RequestHead,
+        at now: Timestamp,
+        isConfirmed: Bool = true
+    ) throws(Problem) {
         guard let seconds = SignatureTime.seconds(of: time) else {
             throw .incompleteSignature("Invalid X-Amz-Date: use the form 20270104T093000Z.")
         }
@@ -70,6 +76,12 @@ public struct RequestSignature: Sendable {
         try checkSignedHeaders(of: head)
         let own = now.rawValue / 1_000_000_000
         guard max(own, seconds) - min(own, seconds) <= Self.skewMax else {
+            guard isConfirmed else {
+                throw .unavailable(
+                    "The request's time differs from this node's clock, which no majority has"
+                        + " confirmed yet. Try again, or use another node."
+                )
+            }
             throw .wrongSignature(
                 "The request's time \(time.shown) is more than 15 minutes from the cluster's time"
                     + " \(SignatureTime.text(of: now)[...].shown). Correct the client's clock."

@@ -20,7 +20,7 @@ public struct SignatureVerifier: Sendable, CustomReflectable {
     /// A mirror that hides the keys.
     public var customMirror: Mirror { Mirror(self, children: []) }
 
-    /// Verifies a request whose signature has passed ``RequestSignature/check(_:at:)``.
+    /// Verifies a request whose signature has passed ``RequestSignature/check(_:at:isConfirmed:)``.
     ///
     /// - Throws: The answer to a request that was not signed with the secret, or was changed.
     public mutating func verify(

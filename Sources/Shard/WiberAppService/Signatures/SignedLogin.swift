@@ -80,7 +80,8 @@ final class SignedLogin: SignedGreeting {
         guard !stated.keyID.elementsEqual(AccessKey.tokenID.utf8) else {
             throw .unknownKey("The access key ID `token` needs a token in AWS_SESSION_TOKEN.")
         }
-        try stated.check(head, at: context.shard.clock.estimate)
+        let clock = context.shard.clock
+        try stated.check(head, at: clock.estimate, isConfirmed: clock.isConfirmed)
         if case .length(let length) = head.framing, length > RequestBody.lengthMax {
             throw RequestBody.tooLarge
         }

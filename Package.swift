@@ -651,8 +651,8 @@ targets += folder(
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer",
                 "WiberDedup", "WiberIndexFiles", "WiberJSON", "WiberJetStream", "WiberLog",
                 "WiberMeta", "WiberNode", "WiberPeerProtocol", "WiberRaft", "WiberRaftReference",
-                "WiberReplica", "WiberSettings", "WiberShardContext", "WiberSubject", "WiberTime",
-                "WiberTopic",
+                "WiberReplica", "WiberSQS", "WiberSettings", "WiberShardContext", "WiberSubject",
+                "WiberTime", "WiberTopic",
             ]
         ),
         pure(

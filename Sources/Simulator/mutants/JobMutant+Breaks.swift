@@ -25,11 +25,17 @@ extension JobMutant {
         case .keyWeightIgnored: "invariant: Turns among keys"
         case .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked:
             "invariant: Scheduled runs"
+        case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed: "invariant: SQS sends"
+        case .sqsDeleteConfirmedEarly, .sqsPurgeSparesRunning: "invariant: SQS deletes"
+        case .sqsDelayedCountedVisible: "invariant: SQS counts"
+        case .sqsKnownKeyTrusted, .sqsDroppedKeyKept: "invariant: SQS signatures"
+        case .sqsRequestNotRepeated: "invariant: SQS elections"
         }
     }
 
     /// The simulation that detects this mutant soonest.
     var testbed: MutantTrial.Testbed {
-        self == .replacedFormsKept ? .nodes(.failover) : .nodes(.jobs)
+        if rawValue.hasPrefix("sqs") { return .nodes(.sqs) }
+        return self == .replacedFormsKept ? .nodes(.failover) : .nodes(.jobs)
     }
 }

@@ -62,6 +62,24 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case purgeLeavesRunning
     /// A purge that must free the IDs keeps them.
     case purgeKeepsIDs
+    /// A send that an SDK repeats gets a new deduplication ID.
+    case sqsRetryGetsNewID
+    /// The messages of one batch have the same deduplication ID.
+    case sqsBatchSharesID
+    /// A text attribute loses the spaces at its ends.
+    case sqsAttributeTrimmed
+    /// A delete is confirmed before the queue's leader has replied.
+    case sqsDeleteConfirmedEarly
+    /// `PurgeQueue` leaves the running jobs.
+    case sqsPurgeSparesRunning
+    /// Delayed jobs count as visible too.
+    case sqsDelayedCountedVisible
+    /// A request is not verified if its connection has logged in with the same key ID.
+    case sqsKnownKeyTrusted
+    /// A connection outlasts the access key with which it has logged in.
+    case sqsDroppedKeyKept
+    /// A node passes a temporary failure on to the SDK, and does not repeat the request.
+    case sqsRequestNotRepeated
 }
 
 extension JobMutant {

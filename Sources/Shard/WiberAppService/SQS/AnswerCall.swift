@@ -49,6 +49,9 @@ final class AnswerCall {
             let requests = RepeatedRequests(list, .afterSilence(name), call, receive: receive)
             self.requests = requests
             try requests.start()
+            if JobMutant.sqsDeleteConfirmedEarly.isOn {
+                call.respond(try batch.result(outcomes.map { _ in .success([:]) }))
+            }
         }
     }
 

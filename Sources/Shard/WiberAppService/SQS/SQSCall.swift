@@ -99,7 +99,8 @@ final class SQSCall {
 
     /// Whether the request should go on after a failure.
     func mayRepeat(after problem: Problem) -> Bool {
-        problem.isTransient && problem.status != 507 && shard.now < end && !shard.isStopping
+        if JobMutant.sqsRequestNotRepeated.isOn { return false }
+        return problem.isTransient && problem.status != 507 && shard.now < end && !shard.isStopping
     }
 
     /// Runs `step` after a pause if the failure is temporary, and otherwise answers with it.

@@ -65,6 +65,8 @@ final class SendCall {
         var bytes = (sender?.utf8 ?? []) + [0, UInt8(index)]
         bytes += invocation
         bytes += [0] + message.fingerprint
+        if JobMutant.sqsBatchSharesID.isOn { bytes = Array(invocation) }
+        if JobMutant.sqsRetryGetsNewID.isOn { bytes.appendInteger(call.end.nanoseconds) }
         return bytes.withUnsafeBytes(call.shard.digester)
     }
 

@@ -48,11 +48,20 @@ final class AppConnection {
         then handler: @escaping Handler
     ) {
         if client.link == nil { client.reconnect(world) }
-        (input, response, self.handler, lastActive) = ([], nil, handler, world.now)
         (client.team, client.unscanned) = (team, [])
         let login = team.map { [Self.authorization(of: $0)] } ?? []
         let all = fields + ["Host: sim"] + login + ["Content-Length: \(body.utf8.count)"]
-        client.send("\(line) HTTP/1.1\r\n\(all.joined(separator: "\r\n"))\r\n\r\n\(body)", world)
+        let head = "\(line) HTTP/1.1\r\n\(all.joined(separator: "\r\n"))\r\n\r\n"
+        send(head + body, world, then: handler)
+    }
+
+    /// Sends a whole request on the current connection, if there is one.
+    func send(_ request: String, _ world: World, then handler: @escaping Handler) {
+        input = []
+        response = nil
+        self.handler = handler
+        lastActive = world.now
+        client.send(request, world)
     }
 
     private static func authorization(of team: Team) -> String {

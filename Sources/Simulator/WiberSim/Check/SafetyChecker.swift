@@ -64,6 +64,7 @@ final class SafetyChecker {
     var regions = RegionChecker()
     weak var failover: FailoverChecker?
     var users: UserChecker?
+    var sqs: SQSChecker?
 
     /// Records a violation unless `condition` holds.
     ///
@@ -343,6 +344,9 @@ final class SafetyChecker {
             topic.committed(chunk, world)
             return checkRelocation(chunk, view, world)
         } else if committed(chunk, ofQueue: view, world) {
+            return checkRelocation(chunk, view, world)
+        } else if let queue = sqs?.queue(named: view.name) {
+            queue.committed(chunk, world)
             return checkRelocation(chunk, view, world)
         } else if MQTTChecker.topics.contains(view.name) {
             mqtt.committed(chunk, in: view.name, world)

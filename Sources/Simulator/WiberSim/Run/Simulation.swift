@@ -91,6 +91,7 @@ package enum Simulation {
         let queues = settings.jobQueues.map { JobWorkload($0, in: world) }
         if settings.hasUUIDQueue { UUIDQueueWorkload(in: world).live(world) }
         let scale = settings.scenario == .scale ? ScaleWorkload(in: world) : nil
+        let sqs = settings.scenario == .sqs ? SQSWorkload(in: world) : nil
         world.run(until: FaultPlan.end)
         scale?.finish(world)
         failover?.finish()
@@ -105,6 +106,7 @@ package enum Simulation {
         apps?.finish(world)
         index?.finish(world)
         users?.finish(world)
+        sqs?.finish(world)
         for queue in queues { queue.finish(world) }
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)

@@ -13,6 +13,7 @@ package struct Statistics: Sendable {
         package var gaps = 0
         package var jobs = Jobs()
         package var users = Users()
+        package var sqs = SQS()
     }
 
     /// The numbers of accepted MQTT connections, of acknowledged publishes, and of wills that arrived.
@@ -108,6 +109,26 @@ package struct Statistics: Sendable {
         package var switchovers = 0
         package var confirmedInSwitchover = 0
         package var refusedInSwitchover = 0
+    }
+
+    /// The checked events of the scenario `sqs`.
+    package struct SQS: Sendable {
+        /// The numbers of messages for which each operation has succeeded.
+        package var sends = 0
+        package var receives = 0
+        package var deletes = 0
+        package var visibilityChanges = 0
+        /// The numbers of confirmed purges, of compared counts, and of repeated requests.
+        package var purges = 0
+        package var counts = 0
+        package var retries = 0
+        /// The number of deliveries to the NATS worker.
+        package var sharedJobs = 0
+        /// The numbers of requests that were refused for a forgery, and for a dropped key.
+        package var forgeries = 0
+        package var droppedKeys = 0
+        /// The number of requests that were answered around the last election.
+        package var requestsInElection = 0
     }
 
     /// The numbers of simulator events, of node turns, and of injected faults.

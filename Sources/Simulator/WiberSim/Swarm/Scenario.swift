@@ -86,6 +86,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case users
     /// Slow nodes have hundreds of topics and consumers, and their work takes time.
     case scale
+    /// SQS clients share queues with a NATS worker, while keys are forged and dropped.
+    case sqs
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -198,6 +200,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             ]
         case .index: Self.indexKinds
         case .jobs: Self.jobKinds
+        case .sqs: Self.jobKinds + [.clockJump, .clockJump]
         case .users: Self.userKinds
         case .scale: [.kill, .kill, .pause, .pause, .pause, .isolate, .partial, .reset, .shutdown]
         case .removals:
@@ -241,7 +244,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
-            || hasConsumers || hasApps || self == .jobs
+            || hasConsumers || hasApps || self == .jobs || self == .sqs
     }
 
     /// Whether MQTT devices connect.
@@ -273,7 +276,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             .relocations, .handovers:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
-            .regions, .http, .mixed, .index, .jobs, .users:
+            .regions, .http, .mixed, .index, .jobs, .users, .sqs:
             1_000_000_000
         case .scale: 1_200_000_000
         case .failover: 2_500_000_000
@@ -298,7 +301,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs, .users,
-            .scale:
+            .scale, .sqs:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -368,6 +371,9 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .failover: settings.drawForFailover(&random)
         case .index: settings.drawForIndex(&random)
         case .jobs: settings.drawForJobs(&random)
+        case .sqs:
+            settings.drawForJobs(&random)
+            settings.clock.drawMinorityWrong(&random)
         case .users: settings.drawForUsers(&random)
         case .scale: settings.drawForScale(&random)
         case .regions:

@@ -102,6 +102,7 @@ package struct Settings {
         if scenario == .jobs {
             return jobQueues.map(\.name) + (hasUUIDQueue ? [UUIDQueueChecker.queue] : [])
         }
+        if scenario == .sqs { return PlannedSQSQueue.allCases.map(\.rawValue) }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
@@ -207,7 +208,7 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        if seed % 3 == 1, ![.failover, .index, .jobs, .users, .scale].contains(scenario) {
+        if seed % 3 == 1, ![.failover, .index, .jobs, .users, .scale, .sqs].contains(scenario) {
             drawForArchive()
         }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
@@ -368,7 +369,8 @@ package struct Settings {
             configuration.mqtt = MQTTSettings()
             configuration.mqtt?.ackWait = .seconds(4)
         }
-        if scenario.hasApps { configuration.app = AppSettings() }
+        if scenario.hasApps || scenario == .sqs { configuration.app = AppSettings() }
+        if scenario == .sqs { configuration.access = SQSUsers.policy }
         if scenario == .failover { configuration.jetStream.remotes = [FailoverDrill.remote] }
         if scenario == .users { configuration.jetStream.remotes = [UserStandby.remote] }
         region?.adjust(&configuration)

@@ -40,7 +40,7 @@ extension World {
             checker.recovered(recovery, on: machine, self)
             var configuration = settings.configuration(of: machine)
             if let sharing { configuration.access = sharing.policy }
-            configuration.access.isCatchingUp = settings.scenario == .users
+            configuration.access.isCatchingUp = [.users, .sqs].contains(settings.scenario)
             machine.core = ShardCore(
                 configuration: configuration,
                 limits: settings.limits,

@@ -16,6 +16,7 @@ struct RegressionTests {
 
     /// The newest come first.
     static let all = [
+        Regression(seed: 3, scenario: .sqs, name: "an unconfirmed clock refused a signature"),
         Regression(seed: 244, scenario: .jobs, name: "a move came before an undone reservation"),
         Regression(seed: 229, scenario: .jobs, name: "one entry ended a lease and revived it"),
         Regression(seed: 95, scenario: .jobs, name: "an answer was stale by an uncommitted retry"),

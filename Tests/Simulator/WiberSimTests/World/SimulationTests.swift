@@ -171,6 +171,14 @@ struct SimulationTests {
         #expect(counts.checkpoints > 0)
     }
 
+    @Test func `the sqs scenario has every operation, retries, forgeries and dropped keys`() {
+        let sqs = counts(of: .sqs, seed: 2).features.sqs
+        #expect(sqs.sends > 100 && sqs.receives > 100 && sqs.deletes > 50)
+        #expect(sqs.visibilityChanges > 5 && sqs.purges > 0 && sqs.counts >= 6)
+        #expect(sqs.retries > 10 && sqs.sharedJobs > 5 && sqs.requestsInElection > 10)
+        #expect(sqs.forgeries > 10 && sqs.droppedKeys > 0)
+    }
+
     @Test func `a seed of another scenario with a tiny index reads files`() {
         let report = Simulation.run(seed: 45, SimulationOptions(.operations))
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")

@@ -670,7 +670,7 @@ targets += folder(
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConfig",
                 "WiberConsumer", "WiberDedup", "WiberIndexFiles", "WiberJSON", "WiberJetStream",
                 "WiberLog",
-                "WiberAppProtocol", "WiberMQTT", "WiberSettings",
+                "WiberAppProtocol", "WiberMQTT", "WiberSQS", "WiberSettings",
                 "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol", "WiberReplica",
                 "WiberShardContext", "WiberSim", "WiberSnapshot",
                 "WiberSubject", "WiberTopic",

@@ -13,6 +13,9 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case http
     case imports
     case index
+    case sqs
+    case sqsNode = "sqsnode"
+    case signature
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -30,6 +33,9 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .http: HTTPProbe.check(bytes)
         case .imports: ImportProbe.check(bytes)
         case .index: IndexFileProbe.check(bytes)
+        case .sqs: SQSProbe.check(bytes)
+        case .sqsNode: SQSNodeProbe.check(bytes)
+        case .signature: SignatureProbe.check(bytes)
         }
     }
 }

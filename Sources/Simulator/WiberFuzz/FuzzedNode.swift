@@ -14,6 +14,9 @@ final class FuzzedNode {
         Digest128(high: UInt64($0.count), low: UInt64(CRC32C.checksum($0)))
     }
 
+    /// The system clock at the node's start.
+    static let start = Timestamp(1 << 60)
+
     let core: ShardCore
     /// Gets the bytes that the node writes to a connection.
     var output: (ConnectionID, [UInt8]) -> Void = { _, _ in }
@@ -25,7 +28,7 @@ final class FuzzedNode {
     private let disk = SimDisk(seed: 1)
     private let access: AccessPolicy
     private var lastCommand: (token: UInt64, outcome: AdminOutcome?) = (0, nil)
-    private var time = ShardTime(now: Instant(nanoseconds: 1 << 30), wall: Timestamp(1 << 60))
+    private var time = ShardTime(now: Instant(nanoseconds: 1 << 30), wall: FuzzedNode.start)
 
     init(
         access: AccessPolicy = AccessPolicy(),

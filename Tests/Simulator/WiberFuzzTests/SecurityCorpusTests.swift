@@ -14,10 +14,9 @@ struct SecurityCorpusTests {
         }
         for input in inputs + [[]] { input.withUnsafeBytes(target.check) }
         var random = RandomSource(seed: 1)
-        // An input of `node`, `accounts`, `leaf`, `mqtt`, `http` or `imports` starts a whole node.
-        for _
-            in 0..<([.node, .accounts, .leaf, .mqtt, .http, .imports].contains(target) ? 40 : 500)
-        {
+        let startsNode =
+            [.node, .accounts, .leaf, .mqtt, .http, .imports, .sqsNode].contains(target)
+        for _ in 0..<(startsNode ? 40 : 500) {
             var input = try #require(inputs.randomElement(using: &random))
             let other = try #require(inputs.randomElement(using: &random))
             input[piece(of: input, &random).indices] = piece(of: other, &random)

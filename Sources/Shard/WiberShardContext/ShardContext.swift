@@ -62,7 +62,6 @@ package final class ShardContext {
         configuration: NodeConfiguration,
         limits: NodeLimits,
         superblock: Superblock,
-        digester: @escaping Digester,
         hashes: Hashes,
         random: KeyedRandom,
         time: ShardTime
@@ -73,7 +72,7 @@ package final class ShardContext {
         filePolicy = configuration.access
         remotes = configuration.jetStream.remotes
         diskLimits = DiskLimits(configuration)
-        self.digester = digester
+        digester = hashes.digest
         self.hashes = hashes
         clock = NodeClock(settings: configuration.clock, time: time)
         work = WorkMeter(budget: limits.turnWork)

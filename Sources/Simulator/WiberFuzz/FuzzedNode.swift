@@ -70,7 +70,6 @@ final class FuzzedNode {
             indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             // Parts of a node that is dropped while it runs stay in memory, and must not keep its disk.
             reader: { [unowned disk] (plan) throws(LogError) in try plan.run(on: disk) },
-            digester: Self.digester,
             hashes: Hashes(imitatedBy: Self.digester),
             random: KeyedRandom(unkeyed: 1),
             time: time

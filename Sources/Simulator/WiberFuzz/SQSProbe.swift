@@ -74,7 +74,7 @@ enum SQSProbe {
         block += "\(Header.jobID): \(String(decoding: id, as: UTF8.self))\r\n\r\n".utf8
         let job =
             DeliveredJob(key: key, headers: block, payload: payload, receipt: "r", count: 1)
-        let message = reader.message(of: job, SQSInput.hashes, FuzzedNode.digester)
+        let message = reader.message(of: job, SQSInput.hashes)
         for encoding in [Encoding.json, .query] {
             let result: Record = ["Messages": .list([.record(message)])]
             let response = encoding.response(result, of: .receiveMessage, id: id)

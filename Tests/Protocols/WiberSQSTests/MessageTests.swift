@@ -32,7 +32,7 @@ struct MessageTests {
             "AttributeNames": .list([.text("All")]), "MessageAttributeNames": .list([.text(names)]),
         ])
         let job = DeliveredJob(key: key, headers: headers, payload: payload, receipt: "r", count: 1)
-        return reader.message(of: job, Self.hashes, Self.digester)
+        return reader.message(of: job, Self.hashes)
     }
 
     private func roundTrip(_ message: NewMessage, names: String = "All") throws -> Record {

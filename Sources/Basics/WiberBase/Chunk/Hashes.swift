@@ -1,10 +1,12 @@
-/// The standard hash functions that the host supplies, because a pure target has no library for them.
+/// The hash functions that the host supplies, because a pure target has no library for them.
 public struct Hashes: Sendable {
     /// A function that returns the hash of some bytes.
     public typealias Function = @Sendable (UnsafeRawBufferPointer) -> [UInt8]
     /// A function that returns the authentication code of a message under a key.
     public typealias KeyedFunction = @Sendable (_ key: [UInt8], _ message: [UInt8]) -> [UInt8]
 
+    /// The digest for deduplication.
+    public let digest: Digester
     /// MD5 (RFC 1321), whose result has 16 bytes; only for checksums that a protocol prescribes.
     public let md5: Function
     /// SHA-256 (FIPS 180-4), whose result has 32 bytes.
@@ -13,8 +15,13 @@ public struct Hashes: Sendable {
     public let hmac: KeyedFunction
 
     /// Collects the functions of a library.
-    public init(md5: @escaping Function, sha256: @escaping Function, hmac: @escaping KeyedFunction)
-    {
+    public init(
+        digest: @escaping Digester,
+        md5: @escaping Function,
+        sha256: @escaping Function,
+        hmac: @escaping KeyedFunction
+    ) {
+        self.digest = digest
         self.md5 = md5
         self.sha256 = sha256
         self.hmac = hmac
@@ -30,6 +37,7 @@ public struct Hashes: Sendable {
             let half = short(bytes)
             return half + half.withUnsafeBytes(short)
         }
+        digest = digester
         md5 = short
         sha256 = long
         hmac = { key, message in (key.withUnsafeBytes(long) + message).withUnsafeBytes(long) }

@@ -72,7 +72,7 @@ package struct MessageReader: Sendable {
     package var wantsTimes: Bool { !systemNames.isEmpty }
 
     /// Returns an element of the result `Messages`.
-    package func message(of job: DeliveredJob, _ hashes: Hashes, _ digester: Digester) -> Record {
+    package func message(of job: DeliveredJob, _ hashes: Hashes) -> Record {
         var attributes =
             attributeNames.isEmpty ? [] : Self.attributes(in: job.headers).filter(wants)
         func add(_ attribute: MessageAttribute) {
@@ -88,7 +88,7 @@ package struct MessageReader: Sendable {
         if !MessageID.isUUID(id) {
             let own = MessageAttribute(Header.jobID, text: XMLText.repaired(id))
             if wants(own) { add(own) }
-            id = MessageID.uuid(((job.key ?? []) + [0x20] + id).withUnsafeBytes(digester))
+            id = MessageID.uuid(((job.key ?? []) + [0x20] + id).withUnsafeBytes(hashes.digest))
         }
         var map: Record = [:]
         for attribute in attributes {

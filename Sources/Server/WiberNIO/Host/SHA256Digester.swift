@@ -16,6 +16,7 @@ public let sha256Digester: Digester = { bytes in
 extension Hashes {
     /// The functions for production shards.
     public static let standard = Hashes(
+        digest: sha256Digester,
         md5: { bytes in
             var hash = Insecure.MD5()
             hash.update(bufferPointer: bytes)

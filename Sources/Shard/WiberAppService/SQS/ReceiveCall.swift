@@ -70,7 +70,7 @@ final class ReceiveCall {
         )
         call.exchange.heldBytes += reply.byteCount
         call.shard.work.charge(bytes: 12 * reply.payload.count + 4_096)
-        return .record(reader.message(of: job, call.shard.hashes, call.shard.digester))
+        return .record(reader.message(of: job, call.shard.hashes))
     }
 
     private func finish(_ result: Result<[Datum], Problem>) {

@@ -75,7 +75,6 @@ public final class ShardCore {
         ids: IDDirectory,
         indexes: IndexDirectory,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
-        digester: @escaping Digester,
         hashes: Hashes,
         random: KeyedRandom,
         time: ShardTime
@@ -84,7 +83,6 @@ public final class ShardCore {
             configuration: configuration,
             limits: limits,
             superblock: store.writer.superblock,
-            digester: digester,
             hashes: hashes,
             random: random,
             time: time

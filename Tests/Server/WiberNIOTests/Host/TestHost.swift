@@ -80,7 +80,6 @@ final class TestHost: Sendable {
             ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
             indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
-            digester: sha256Digester,
             hashes: .standard,
             random: KeyedRandom(unkeyed: 1),
             time: SystemClock().time

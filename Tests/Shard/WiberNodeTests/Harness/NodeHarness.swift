@@ -198,7 +198,6 @@ final class NodeHarness {
                 ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
                 indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
-                digester: Self.digester,
                 hashes: Hashes(imitatedBy: Self.digester),
                 random: KeyedRandom(unkeyed: random.next()),
                 time: time(nodeIndex)

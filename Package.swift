@@ -493,7 +493,7 @@ targets += folder(
             "WiberOperations",
             [
                 "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer", "WiberJSON",
-                "WiberJetStream", "WiberManagementAPI", "WiberNodeClient",
+                "WiberJetStream", "WiberManagementAPI", "WiberNodeClient", "WiberSQS",
             ]
         ),
         library(
@@ -747,7 +747,8 @@ targets += folder(
                 "WiberConsole", "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON",
                 "WiberIndexFiles",
                 "WiberJetStream", "WiberLog", "WiberManagementAPI", "WiberMeta", "WiberMigration",
-                "WiberNIO", "WiberNode", "WiberNodeClient", "WiberOperations", "WiberPeerProtocol",
+                "WiberNIO", "WiberNode", "WiberNodeClient", "WiberSQS", "WiberOperations",
+                "WiberPeerProtocol",
                 "WiberProcess", "WiberServer", "WiberSettings", "WiberShardContext",
                 "WiberSimCommand", "WiberStandby", "WiberTerminal", "WiberTime", "ArgumentParser",
                 "AsyncHTTPClient", "Crypto", "HTTPTypes", "Hummingbird", "Logging", "NIOCore",

@@ -15,6 +15,11 @@ extension TopicSetting {
     /// Whether a metadata key of a stream stands for a setting.
     public static func isOwnKey(_ key: ByteString) -> Bool { key.starts(with: "wiber.") }
 
+    /// Whether a metadata key is the user's, and neither a setting nor a note of the SQS API.
+    private static func isUsersKey(_ key: ByteString) -> Bool {
+        !isOwnKey(key) && !key.starts(with: "sqs.state.")
+    }
+
     private static let anyDuration = Kind.duration(minimum: 1)
     private static let seconds = Kind.duration(minimum: 1_000_000_000)
 
@@ -266,9 +271,9 @@ extension TopicSetting {
         .flag(\.stream.copying.anyRepublish.isHeadersOnly).stream(.converted),
         Self("metadata", "Metadata", "Keys and values for your own use.")
             .stored(.map) {
-                .map($0.stream.metadata.filter { !isOwnKey($0.key) })
+                .map($0.stream.metadata.filter { isUsersKey($0.key) })
             } write: { topic, value in
-                let own = topic.stream.metadata.filter { isOwnKey($0.key) }
+                let own = topic.stream.metadata.filter { !isUsersKey($0.key) }
                 topic.stream.metadata = own.merging(value.map) { $1 }
             }
             .stream(.converted),

@@ -54,7 +54,7 @@ package struct QueueChanges: Sendable {
     package typealias Settings = [String: String]
 
     /// The settings of a new queue that differ from Wiber's defaults.
-    private static let standard: Settings = [
+    package static let standard: Settings = [
         "key": "subject:2", "ids": "uuid", "key_in_flight": "unlimited", "max_running": "120000",
         "attempts": "none", "retry": "0s", "ack_wait": "30s", "expire_after": "96h",
     ]

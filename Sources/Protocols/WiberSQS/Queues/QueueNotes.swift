@@ -4,7 +4,8 @@ package import WiberBase
 /// The facts of SQS that have no effect on jobs, which a queue keeps in its topic's metadata.
 package struct QueueNotes: Sendable {
     private static let tagStart: ByteString = "sqs.tag."
-    private static let modifiedKey: ByteString = "sqs.modified"
+    private static let modifiedKey: ByteString = "sqs.state.modified"
+    private static let timeoutKey: ByteString = "sqs.state.first_ack_wait"
     private static let tagsMax = 50
 
     package private(set) var metadata: [ByteString: ByteString]
@@ -15,6 +16,20 @@ package struct QueueNotes: Sendable {
     package var modified: UInt64? {
         get { metadata[Self.modifiedKey]?.utf8[...].decimal }
         set { metadata[Self.modifiedKey] = newValue.map { "\($0)" } }
+    }
+
+    /// The `ack_wait` that `CreateQueue` has asked for; `nil` for a queue of another origin.
+    ///
+    /// The topic and the consumer are in different logs. With this note, the topic alone determines
+    /// the consumer, so any later request can finish a creation that was interrupted.
+    package var firstAckWait: String? {
+        get { metadata[Self.timeoutKey]?.text }
+        set { metadata[Self.timeoutKey] = newValue.map { ByteString($0) } }
+    }
+
+    /// The settings from which a missing consumer follows, if `CreateQueue` has made the topic.
+    package var firstSettings: QueueChanges.Settings? {
+        firstAckWait.map { QueueChanges.standard.merging(["ack_wait": $0]) { $1 } }
     }
 
     /// The tags, sorted by their keys.

@@ -3,6 +3,7 @@ package import WiberClient
 import WiberJSON
 package import WiberJetStream
 import WiberNodeClient
+import WiberSQS
 
 /// Creates, changes and deletes job queues, for the commands and the HTTP API.
 ///
@@ -61,7 +62,8 @@ package struct QueueSetup: Sendable {
         var plan: QueuePlan
         do {
             let key = topic.stream.queue.flatMap { $0.keyToken == 0 ? nil : ["key": $0.keyText] }
-            let defaults = try QueuePlan(name, key ?? [:])
+            let first = QueueNotes(topic.stream.metadata).firstSettings
+            let defaults = try QueuePlan(name, first ?? key ?? [:])
             if needsSubjects { topic.subjects = defaults.topic.subjects }
             plan = QueuePlan(topic: topic, consumer: defaults.consumer)
             try plan.change(given)

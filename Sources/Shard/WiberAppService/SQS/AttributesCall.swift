@@ -35,9 +35,6 @@ struct AttributesCall {
                 return try addCounts(to: report, wanted)
             }
             try call.withConsumer(of: name) { consumer throws(Problem) in
-                guard consumer != nil else {
-                    return call.recover(from: .incomplete(name), with: get)
-                }
                 report.consumer = consumer
                 try addCounts(to: report, wanted)
             }
@@ -112,9 +109,6 @@ struct AttributesCall {
         call.withQueue(name, isCurrent: true) { queue throws(Problem) in
             let topic = queue.configuration
             try call.withConsumer(of: name) { consumer throws(Problem) in
-                guard let consumer else {
-                    return call.recover(from: .incomplete(name), with: again)
-                }
                 let old = QueuePlan(topic: topic, consumer: consumer)
                 var new = old
                 var notes = QueueNotes(topic.stream.metadata)
@@ -156,7 +150,7 @@ struct AttributesCall {
             guard case .failure(let error) = outcome else {
                 return try send(steps.dropFirst(), again: again)
             }
-            guard error.status == APIError.settingsChanged.status else { throw Problem(error) }
+            guard error == .settingsChanged else { throw Problem(error) }
             call.recover(from: .unavailable(error.text), with: again)
         }
     }

@@ -1,18 +1,21 @@
 import WiberAppProtocol
 import WiberBase
+import WiberCluster
+import WiberFrontend
 import WiberJSON
 import WiberJetStream
+import WiberMeta
 import WiberReplica
 import WiberSQS
 
-/// Performs `CreateQueue`, which also completes a queue that another request has begun.
+/// Performs `CreateQueue`, which creates a topic and then the consumer that follows from it.
 final class CreateQueueCall {
     private let call: SQSCall
     private let name: QueueName
     private let changes: QueueChanges
     private let plan: QueuePlan
-    /// The refusal of each request of the plan, which stands unless another request has won a race.
-    private var refusals: [Endpoint: Problem] = [:]
+    /// The refusal of the topic, which stands unless another request has created it meanwhile.
+    private var refusal: Problem?
 
     init(_ call: SQSCall) throws(Problem) {
         self.call = call
@@ -31,6 +34,7 @@ final class CreateQueueCall {
         }
         var notes = QueueNotes([:])
         try notes.add(tags: parameters.record("tags"))
+        notes.firstAckWait = changes.settingsOfNewQueue["ack_wait"]
         plan.setMetadata(notes.metadata)
         self.plan = plan
     }
@@ -38,7 +42,7 @@ final class CreateQueueCall {
     func start() throws(Problem) {
         if !call.mayUse(name) { try requirePermissions() }
         call.whenCurrent { [self] () throws(Problem) in
-            guard let group = call.topic(of: name) else { return try send(plan.requests[...]) }
+            guard let group = call.topic(of: name) else { return try create() }
             guard group.configuration.intended.isJobQueue else {
                 let text = "Topic \(name.topic) exists, and is not a queue. Choose another name."
                 throw Problem(.queueNameExists, text)
@@ -51,35 +55,36 @@ final class CreateQueueCall {
         for step in plan.requests { try call.require(step.fullSubject) }
     }
 
-    private func send(_ steps: ArraySlice<QueuePlan.Request>) throws(Problem) {
-        guard let step = steps.first else { return respond() }
-        if let refusal = refusals[step.endpoint] { throw refusal }
+    private func create() throws(Problem) {
         try requirePermissions()
-        try call.ask(step, for: name) { [self] outcome throws(Problem) in
-            guard case .failure(let error) = outcome else { return try send(steps.dropFirst()) }
-            refusals[step.endpoint] = Problem(error)
+        var topic = plan.topic
+        topic.account = call.exchange.client.account
+        // Frameworks create their queues unasked, and must not start to work on a standby.
+        if let text = call.exchange.context.meta.state.refusal(byRoleOfImplicit: topic) {
+            throw .unavailable(text)
+        }
+        if let refusal { throw refusal }
+        try call.ask(plan.requests[0], for: name) { [self] outcome throws(Problem) in
+            guard case .failure(let error) = outcome else {
+                return try call.addConsumer(to: name) { [self] _ in respond() }
+            }
+            refusal = Problem(error)
             try start()
         }
     }
 
     private func compare(with queue: Group) throws(Problem) {
         var report = QueueReport(name, queue, call)
-        let topic = queue.configuration
-        let tags = QueueNotes(topic.stream.metadata).tags.entries
+        let tags = QueueNotes(queue.configuration.stream.metadata).tags.entries
         guard call.request.parameters.record("tags").entries.allSatisfy(tags.contains) else {
             throw difference("its tags", "TagQueue")
         }
         try call.withConsumer(of: name) { [self] consumer throws(Problem) in
-            report.consumer = consumer ?? plan.consumer
+            report.consumer = consumer
             for (attribute, text) in changes.values where report.text(of: attribute) != text {
                 throw difference(attribute.rawValue, "SetQueueAttributes")
             }
-            guard consumer == nil else { return respond() }
-            // The consumer of another kind of queue needs other settings.
-            guard topic.stream.queue?.usesUUIDs == true, topic.stream.queue?.keyToken == 2,
-                plan.requests.allSatisfy({ call.exchange.mayPublish($0.fullSubject) })
-            else { return call.recover(from: .incomplete(name), with: start) }
-            try send(plan.requests.drop { !$0.endpoint.isConsumerRequest })
+            respond()
         }
     }
 

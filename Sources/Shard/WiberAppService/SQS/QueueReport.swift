@@ -71,26 +71,51 @@ struct QueueReport {
 }
 
 extension SQSCall {
-    /// Calls `body` with JetStream's `config` of a queue's consumer; `nil` if it has none yet.
+    /// Calls `body` with JetStream's `config` of a queue's consumer.
     ///
-    /// Any user of a queue may know its attributes, so this needs no permission.
+    /// If `CreateQueue` has not come as far as the consumer, this adds it. Its user had the
+    /// permission for that, and any user of a queue may know its attributes, so this needs none.
     func withConsumer(
         of name: QueueName,
-        _ body: @escaping (JSONObject?) throws(Problem) -> Void
+        _ body: @escaping (JSONObject) throws(Problem) -> Void
     ) throws(Problem) {
-        let request =
-            RepeatedRequests.Request(
-                subject: name.subject(.consumerInfo),
-                payload: [],
-                isNodes: true
-            )
-        try ask(request, repeating: .afterSilence(name)) { outcome throws(Problem) in
-            switch outcome {
-            case .success(let info): try body(JSONObject(info)?.object("config"))
-            case .failure(let error):
-                guard error.code == APIError.consumerNotFound.code else { throw Problem(error) }
-                try body(nil)
-            }
+        let info = RepeatedRequests.Request(
+            subject: name.subject(.consumerInfo),
+            payload: [],
+            isNodes: true
+        )
+        try ask(info, repeating: .afterSilence(name)) { [self] outcome throws(Problem) in
+            guard case .failure(let error) = outcome else { return try body(outcome.config) }
+            guard error.code == APIError.consumerNotFound.code else { throw Problem(error) }
+            try addConsumer(to: name, body)
         }
+    }
+
+    /// Creates the consumer that follows from a queue's topic, and calls `body` with its `config`.
+    func addConsumer(
+        to name: QueueName,
+        _ body: @escaping (JSONObject) throws(Problem) -> Void
+    ) throws(Problem) {
+        let again = { [self] () throws(Problem) in try withConsumer(of: name, body) }
+        let notes = QueueNotes(topic(of: name)?.configuration.stream.metadata ?? [:])
+        guard let settings = notes.firstSettings,
+            let step = try? QueuePlan(name.topic.text, settings).requests.last
+        else { return recover(from: .incomplete(name), with: again) }
+        let request = RepeatedRequests.Request(
+            subject: step.fullSubject,
+            payload: step.payload,
+            isNodes: true
+        )
+        try ask(request, repeating: .afterSilence(name)) { [self] outcome throws(Problem) in
+            guard case .failure(let error) = outcome else { return try body(outcome.config) }
+            // Another request may have created the consumer, and a third one may have changed it.
+            recover(from: .unavailable("Queue \(name) is not complete: \(error.text)"), with: again)
+        }
+    }
+}
+
+extension SQSCall.Outcome {
+    fileprivate var config: JSONObject {
+        (try? get()).flatMap { JSONObject($0) }?.object("config") ?? JSONObject()
     }
 }

@@ -81,9 +81,15 @@ final class ReceiveCall {
             call.exchange.abandonRequest()
             call.exchange.permissionsChanged = nil
             call.setDeadline()
-            // The next attempt finds out whether the queue is gone.
-            let cause = problem.code == "no_consumer" ? .incomplete(name) : problem
-            call.recover(from: cause, with: start)
+            guard problem.code == "no_consumer" else {
+                return call.recover(from: problem, with: start)
+            }
+            // The queue is gone, or its creation was interrupted.
+            call.recover(from: .incomplete(name)) { [self] in
+                call.withQueue(name) { [self] _ throws(Problem) in
+                    try call.withConsumer(of: name) { [self] _ in start() }
+                }
+            }
         }
     }
 }

@@ -166,8 +166,7 @@ extension Problem {
     /// A queue whose creation has not come as far as its consumer.
     static func incomplete(_ name: QueueName) -> Problem {
         .unavailable(
-            "Queue \(name) is not complete yet. If this lasts, repeat CreateQueue or"
-                + " `wiber queue add`."
+            "Queue \(name) is not complete yet. If this lasts, repeat `wiber queue add`."
         )
     }
 }

@@ -1,7 +1,9 @@
 import Testing
 import WiberAuth
 import WiberBase
+import WiberCluster
 import WiberJSON
+import WiberMeta
 import WiberShardContext
 
 @testable import WiberNode
@@ -108,5 +110,18 @@ struct SQSCatalogTests {
                 #expect(sqs.call(operation, members, queue: queue).outcome == "AccessDenied")
             }
         }
+    }
+
+    @Test(arguments: ["ReceiveMessage", "GetQueueAttributes", "CreateQueue"])
+    func `any later request finishes an interrupted creation`(operation: String) {
+        let first = SQSClient(harness)
+        first.begin("CreateQueue", #""Attributes":{"VisibilityTimeout":"600"}"#)
+        #expect(harness.run { harness.machines[0].core?.cluster.meta.state.topicCount == 2 })
+        harness.disconnect(first.worker.client)
+        harness.run(for: .seconds(3))
+        #expect(desk.text("CONSUMER.INFO.q.workers").contains("consumer not found"))
+        let sqs = SQSClient(harness)
+        #expect(sqs.call(operation, #""AttributeNames":["All"]"#).outcome == "OK")
+        #expect(desk.text("CONSUMER.INFO.q.workers").number(of: "ack_wait") == 600_000_000_000)
     }
 }

@@ -293,23 +293,30 @@ final class Exchange {
         guard headers.count + payload.count <= client.payloadMax else {
             throw .tooLarge(client.payloadMax)
         }
-        return try store(subject, headers: headers, checked: payload, completion: completion)
+        return try store(
+            subject,
+            headers: headers,
+            checked: payload,
+            onlyIn: nil,
+            completion: completion
+        )
     }
 
-    /// Does the same for a message whose size the caller has checked.
+    /// Does the same for a message whose size the caller has checked, and maybe for one topic only.
     ///
     /// Several messages can be in flight.
     func store(
         _ subject: [UInt8],
         headers: [UInt8],
         checked payload: UnsafeRawBufferPointer,
+        onlyIn topic: GroupID?,
         completion: @escaping (StoreResult) -> Void
     ) throws(Problem) -> Bool {
         let outcome = subject.withUnsafeBytes { subject in
             headers.withUnsafeBytes { headers in
                 let block = headers.isEmpty ? nil : headers
                 let message = NATSPublish(subject: subject, headers: block, payload: payload)
-                return Result { () throws(Refusal) in try client.store(message) }
+                return Result { () throws(Refusal) in try client.store(message, onlyIn: topic) }
             }
         }
         guard let numbers = try outcome.mapError(Problem.init).get() else { return false }

@@ -16,7 +16,12 @@ final class SendCall {
         let subject: [UInt8]
         /// The deduplication ID, which is the same in each repetition.
         let id: [UInt8]
+        var mayBeStored = false
     }
+
+    private static let unknown = Problem.unavailable(
+        "The queue's leader has not confirmed the message, which may or may not be stored."
+    )
 
     private let call: SQSCall
     private let name: QueueName
@@ -89,9 +94,10 @@ final class SendCall {
         // The last step must not begin before all publishes are under way.
         inFlightCount = entries.count + 1
         for entry in entries {
+            outcomes[entry.index] = .failure(Self.unknown)
             do throws(Problem) {
                 guard entry.message.size <= sizeMax else { throw .messageTooLarge(limit: sizeMax) }
-                try store(entry, hasKey: keyToken > 0)
+                try store(entry, in: queue.id, hasKey: keyToken > 0)
             } catch {
                 didStore(entry, .failure(error))
             }
@@ -100,11 +106,16 @@ final class SendCall {
         didFinishPublish()
     }
 
-    private func store(_ entry: Entry, hasKey: Bool) throws(Problem) {
+    private func store(_ entry: Entry, in queue: GroupID, hasKey: Bool) throws(Problem) {
         let headers = entry.message.headers(id: entry.id, sender: sender, hasKey: hasKey)
         let outcome = entry.message.body.withUnsafeBytes { payload in
             Result { () throws(Problem) in
-                try call.exchange.store(entry.subject, headers: headers, checked: payload) {
+                try call.exchange.store(
+                    entry.subject,
+                    headers: headers,
+                    checked: payload,
+                    onlyIn: queue
+                ) {
                     [self] in didStore(entry, $0)
                 }
             }
@@ -123,9 +134,10 @@ final class SendCall {
         case .failure(var problem):
             // The next attempt finds out whether the queue is gone, or has only been replaced.
             if Fault(problem) == .queueDoesNotExist { problem = .unavailable(problem.detail) }
-            if problem.status == 504 {
-                problem = .unavailable("The message may or may not be stored. Repeat the request.")
-            }
+            var entry = entry
+            if problem.status == 504 { entry.mayBeStored = true }
+            // The refusal of a repetition says nothing about the attempts before it.
+            if entry.mayBeStored, Fault(problem) == .serviceUnavailable { problem = Self.unknown }
             outcomes[entry.index] = .failure(problem)
             if call.mayRepeat(after: problem) { unsent.append(entry) }
         }

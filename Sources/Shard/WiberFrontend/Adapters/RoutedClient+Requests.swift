@@ -6,9 +6,15 @@ import WiberShardContext
 extension RoutedClient {
     /// Publishes a message, unless neither a topic nor an imported service would take it.
     ///
+    /// With `topic`, which must capture the subject, no subscriber, import or leaf node gets the
+    /// message. A mapping that changes the subject still applies.
+    ///
     /// - Returns: A number for each topic that reports to ``ClientCodec/didStore(_:)``, or `nil`
     ///   if the message was not published.
-    package func store(_ message: NATSPublish) throws(Refusal) -> Range<UInt64>? {
+    package func store(
+        _ message: NATSPublish,
+        onlyIn topic: GroupID?
+    ) throws(Refusal) -> Range<UInt64>? {
         shard.work.charge(bytes: 4 * (message.headers?.count ?? 0))
         return try router.gate.admit(message, from: .client(client)) { admitted in
             guard !APIDispatcher.mayTake(admitted.subject),
@@ -16,7 +22,11 @@ extension RoutedClient {
             else { return nil }
             didReceive(bytes: message.payload.count + (message.headers?.count ?? 0))
             let first = client.acknowledgements.nextNumber
-            _ = router.dispatch(admitted)
+            if let topic, admitted.subject.elementsEqual(message.subject) {
+                router.intake.store(admitted, in: topic)
+            } else {
+                _ = router.dispatch(admitted)
+            }
             return first..<client.acknowledgements.nextNumber
         }
     }

@@ -170,4 +170,18 @@ struct SQSMessageTests {
         sqs.send("delayed", #""DelaySeconds":5"#)
         #expect(sqs.call("PurgeQueue").outcome == "OK" && sqs.counts == ["0", "0", "0"])
     }
+
+    @Test func `a send reaches only its queue, so that no hub stores it again`() {
+        let subscriber = harness.natsClient(leader)
+        harness.send(subscriber, Array("SUB q.> 1\r\n".utf8))
+        harness.run(for: .seconds(1))
+        #expect(sqs.send("a").outcome == "OK" && sqs.counts == ["1", "0", "0"])
+        #expect(subscriber.messages.isEmpty)
+    }
+
+    @Test func `a send that a cut-off leader has logged is not called unstored`() {
+        let own = SQSClient(harness, on: leader)
+        harness.isolate(leader)
+        #expect(own.send("a").json.text("message")?.contains("may or may not") == true)
+    }
 }

@@ -281,7 +281,7 @@ public struct JSONReader {
         case UInt8(ascii: "u"):
             // No UTF-8 contains this byte.
             guard let scalar = Unicode.Scalar(try codePoint()) else { return text.append(0xff) }
-            text.append(contentsOf: String(Character(scalar)).utf8)
+            UTF8.encode(scalar) { text.append($0) }
         default: throw error("an escape sequence")
         }
     }
@@ -306,7 +306,7 @@ public struct JSONReader {
     private mutating func hexadecimal() throws(JSONError) -> UInt32 {
         var value: UInt32 = 0
         for _ in 0..<4 {
-            guard let byte = peek, let digit = Character(Unicode.Scalar(byte)).hexDigitValue else {
+            guard let digit = peek.flatMap(Hexadecimal.value) else {
                 throw error("a hexadecimal digit")
             }
             value = value << 4 | UInt32(digit)

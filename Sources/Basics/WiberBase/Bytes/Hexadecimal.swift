@@ -1,5 +1,14 @@
-/// Writes bytes as hexadecimal digits.
+/// Reads and writes hexadecimal digits.
 package enum Hexadecimal {
+    /// Returns the value of a digit in either case.
+    @inlinable package static func value(of digit: UInt8) -> UInt8? {
+        switch digit {
+        case 0x30...0x39: digit - 0x30
+        case 0x41...0x46, 0x61...0x66: (digit | 0x20) - 0x57
+        case _: nil
+        }
+    }
+
     /// Returns two digits in lower case for each byte.
     package static func encode(_ bytes: [UInt8]) -> [UInt8] {
         func digit(_ value: UInt8) -> UInt8 { value < 10 ? value + 0x30 : value + 0x57 }

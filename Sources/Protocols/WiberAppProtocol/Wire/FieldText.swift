@@ -1,6 +1,8 @@
+import WiberBase
+
 extension UInt8 {
     /// Whether the byte is an ASCII letter or digit.
-    public var isAlphanumeric: Bool {
+    @inlinable public var isAlphanumeric: Bool {
         (0x30...0x39).contains(self) || (0x61...0x7a).contains(self | 0x20)
     }
 
@@ -14,13 +16,7 @@ extension UInt8 {
     public var lowercased: UInt8 { (0x41...0x5a).contains(self) ? self | 0x20 : self }
 
     /// The value of a hexadecimal digit in either case.
-    var hexadecimalValue: UInt8? {
-        switch lowercased {
-        case 0x30...0x39: self - 0x30
-        case 0x61...0x66: lowercased - 0x57
-        case _: nil
-        }
-    }
+    var hexadecimalValue: UInt8? { Hexadecimal.value(of: self) }
 }
 
 extension ArraySlice<UInt8> {
@@ -66,12 +62,17 @@ public struct Escaping: Sendable {
     /// Escapes that a URL carries unchanged.
     public static let tilde = Escaping(mark: UInt8(ascii: "~"))
 
-    private static let digits = Array("0123456789ABCDEF".utf8)
-    private let mark: UInt8
+    @usableFromInline static let digits = Array("0123456789ABCDEF".utf8)
+    @usableFromInline let mark: UInt8
 
     /// Returns a text in which the mark, and every byte that is not kept, are escaped.
-    public func encode(_ text: some Sequence<UInt8>, keeping isKept: (UInt8) -> Bool) -> [UInt8] {
+    @inlinable
+    public func encode(
+        _ text: some Swift.Sequence<UInt8>,
+        keeping isKept: (UInt8) -> Bool
+    ) -> [UInt8] {
         var encoded: [UInt8] = []
+        encoded.reserveCapacity(text.underestimatedCount)
         for byte in text {
             if byte != mark, isKept(byte) {
                 encoded.append(byte)

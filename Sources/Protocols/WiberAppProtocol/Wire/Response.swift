@@ -41,6 +41,9 @@ public struct Response: Sendable {
     /// Adds a field with a text.
     public mutating func add(_ name: String, text: String) { add(name, text.utf8) }
 
+    /// Adds a field with a value in bytes, without the cost of a generic call.
+    public mutating func add(_ name: String, bytes: [UInt8]) { add(name, bytes) }
+
     /// Appends the status line and the fields, but not the empty line that ends the head.
     public func writeStart(into output: inout [UInt8]) {
         output.appendLiteral("HTTP/1.1 ")

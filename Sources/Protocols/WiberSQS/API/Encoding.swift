@@ -69,7 +69,7 @@ package enum Encoding: Sendable {
             "Content-Type",
             text: self == .json ? "application/x-amz-json-1.0" : "text/xml"
         )
-        response.add("x-amzn-RequestId", id)
+        response.add("x-amzn-RequestId", bytes: id)
         return response
     }
 }

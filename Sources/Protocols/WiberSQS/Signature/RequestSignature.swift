@@ -156,7 +156,7 @@ public struct RequestSignature: Sendable {
         of name: StaticString,
         in parts: [ArraySlice<UInt8>]
     ) -> ArraySlice<UInt8>? {
-        parts.lazy.map(\.trimmed).first { $0.starts(withSpellingOf: name) }?
+        parts.first { $0.trimmed.starts(withSpellingOf: name) }?.trimmed
             .dropFirst(name.utf8CodeUnitCount)
     }
 }

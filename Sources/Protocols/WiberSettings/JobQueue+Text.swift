@@ -26,8 +26,8 @@ extension JobQueue {
             case .ids: "publisher or uuid"
             case .dedupScope: "key or queue"
             case .deadMaxAge, .expireAfter: "a duration from 1s on, or none"
-            case .delay: "whole milliseconds up to 100 years, such as 30s, or none"
-            case .pollWait: "whole milliseconds up to 2m, such as 20s, or none"
+            case .delay: "a duration such as 30s, from 1ms to 100 years, or none"
+            case .pollWait: "a duration such as 20s, in whole milliseconds up to 2m, or none"
             }
         }
     }

@@ -22,11 +22,12 @@ struct QueueAdvice {
             ? topic.subjects.contains { !$0.utf8.contains(where: "*>".utf8.contains) }
             : !own.contains { $0.element == "*" || $0.element == ">" }
         let place = isComplete ? key : " --subject \(sample.joined(separator: "."))"
+        let hasUUIDs = topic.stream.queue?.usesUUIDs == true
         let lines = [
             "Queue \(name) is ready. Try it:",
-            "  wiber job add \(name) hello --id job-1\(place)",
+            "  wiber job add \(name) hello\(hasUUIDs ? "" : " --id job-1")\(place)",
             "  wiber consumer next \(name) \(JobQueue.consumerName)",
-            "  wiber job info \(name) job-1\(key)",
+            "  wiber job info \(name) \(hasUUIDs ? "PRINTED_ID" : "job-1")\(key)",
         ]
         return [lines, userCommands, keyWarning].filter { !$0.isEmpty }
             .map { $0.joined(separator: "\n") }.joined(separator: "\n\n")

@@ -2,6 +2,7 @@ import ArgumentParser
 import WiberJetStream
 import WiberManagementAPI
 import WiberOperations
+import WiberSQS
 import WiberTerminal
 
 /// The command `wiber queue`.
@@ -41,19 +42,29 @@ struct QueueCommand: ParsableCommand {
                   wiber queue add mail
                   wiber queue add mail --key subject:2 --key-rate 10/s
                   wiber queue add billing --key subject:2 --ordered --retry 1m..1h
+                  wiber queue add celery --sqs --ack-wait 30m
                 """,
             aliases: ["create", "new"]
         )
         @Argument(help: "The queue's name.", transform: ConsumerNames.name) var queue: String
+        @Flag(help: "Start from the settings that CreateQueue of the SQS API gives a queue.")
+        var sqs = false
         @OptionGroup var options: QueueOptions
         @OptionGroup var client: ClientOptions
+
+        private var settings: [String: String] {
+            var standard = sqs ? QueueChanges.standard : [:]
+            // The two settings stand for the same limit.
+            if options.settings["ordered"] == "true" { standard["key_in_flight"] = nil }
+            return standard.merging(options.settings) { $1 }
+        }
 
         func validate() throws { _ = try plan() }
 
         func run() async throws {
             var plan = try plan()
             try await client.withQueueSetup {
-                plan = try await $0.add(plan, given: options.settings)
+                plan = try await $0.add(plan, given: settings)
             }
             switch client.output {
             case .text: Terminal.say(QueueAdvice(plan.topic).text)
@@ -62,7 +73,7 @@ struct QueueCommand: ParsableCommand {
         }
 
         private func plan() throws -> QueuePlan {
-            do { return try QueuePlan(queue, options.settings) } catch {
+            do { return try QueuePlan(queue, settings) } catch {
                 throw ValidationError(error.text)
             }
         }

@@ -106,14 +106,18 @@ package struct QueueChanges: Sendable {
             throw attribute.refusal("Wiber does not encrypt queues. Encrypt the volume instead")
         case .isFIFO:
             guard !isOff else { return }
-            throw attribute.refusal("Wiber has no FIFO queues yet. Use a standard queue")
+            throw attribute.refusal(
+                "FIFO queues are not available. For order within each group, create the queue"
+                    + " with `wiber queue add NAME --sqs --ordered`"
+            )
         case .deduplicatesContent, .deduplicationScope, .throughputLimit:
             let text = "Only a FIFO queue has the attribute \(attribute.rawValue)."
             throw Problem(.invalidAttributeName, text)
         case .redrivePolicy, .redriveAllowPolicy:
             guard !text.isEmpty else { return }
             throw attribute.refusal(
-                "Wiber has no dead-letter queues yet. A queue keeps its own dead jobs"
+                "redrive policies are not available. A queue keeps its own dead jobs, after"
+                    + " `wiber queue edit NAME --attempts 5`"
             )
         }
     }

@@ -23,7 +23,7 @@ struct QueryForm {
             var count = 0
             while start < form.count {
                 count += 1
-                guard count <= Shape.valuesMax else { throw .tooMany("list") }
+                guard count <= Shape.valuesMax else { throw .tooMany("the request") }
                 let end = ByteSearch.firstIndex(of: 0x26, in: form, from: start) ?? form.count
                 let name = form[start..<end].prefix(1_024).prefix { $0 != UInt8(ascii: "=") }
                 let value = form[min(name.endIndex + 1, end)..<end]

@@ -60,6 +60,6 @@ extension Problem {
 
     static func tooMany(_ name: ByteString) -> Problem {
         name == "Entries"
-            ? Batch.tooManyEntries : .invalid("The parameter \(name) has too many elements.")
+            ? Batch.tooManyEntries : .invalid("There are too many elements in \(name).")
     }
 }

@@ -139,7 +139,8 @@ enum QueueFindings {
         return Finding(severity: .notice, kind: .jobsDead, topic: queue, weight: count) {
             .init(
                 title: "Queue \(queue) has \(Wording.count(count, "dead job"))",
-                cause: "A job is dead once it has used all its attempts, or a worker gives it up.",
+                cause: "A job is dead once it has used all its attempts or has expired, or a worker"
+                    + " gives it up.",
                 remedy:
                     "`wiber job ls \(queue.name) --state dead` shows the errors. Fix their cause,"
                     + " and then run `wiber job retry \(queue.name) --state dead`, or delete"

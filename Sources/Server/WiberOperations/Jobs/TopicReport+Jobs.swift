@@ -39,7 +39,11 @@ extension TopicReport {
             }
             return given
         }
-        guard key != nil || place < 0 else { throw refusal("has keys. Give the job's key.") }
+        guard key != nil || place < 0 else {
+            throw refusal(
+                "has keys. Give the job's key. For an SQS message without a group, it is '~'."
+            )
+        }
         for pattern in subjects {
             var tokens = pattern.split(separator: ".").map(String.init)
             if let key {

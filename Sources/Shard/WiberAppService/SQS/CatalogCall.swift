@@ -130,7 +130,7 @@ struct CatalogCall {
             guard call.topic(of: name)?.configuration.isJobQueue == true else { throw missing }
             guard call.request.operation == .listMessageMoveTasks else {
                 let text =
-                    "Wiber has no move tasks yet. Send dead jobs back with `wiber job retry`."
+                    "Move tasks are not available. Send dead jobs back with `wiber job retry`."
                 throw Problem(.unsupportedOperation, text)
             }
             call.respond(["Results": .list([])])

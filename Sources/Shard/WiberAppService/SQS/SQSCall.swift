@@ -158,7 +158,19 @@ final class SQSCall {
     func require(_ subject: [UInt8]) throws(Problem) {
         guard !exchange.mayPublish(subject) else { return }
         exchange.client.logDenial(of: subject)
-        throw .needsPermission(toPublishTo: subject)
+        throw Problem(.accessDenied, Problem.needsPermission(toPublishTo: subject).detail + remedy)
+    }
+
+    /// The usual cause of a missing permission.
+    private var remedy: String {
+        switch request.operation {
+        case .sendMessage, .sendMessageBatch: " The preset publisher:QUEUE includes it."
+        case .receiveMessage: " The preset worker:QUEUE includes it."
+        case .createQueue:
+            " Or create the queue with `wiber queue add QUEUE --sqs`, and give the user the preset"
+                + " publisher:QUEUE or worker:QUEUE."
+        case _: ""
+        }
     }
 
     /// Whether the user may send to a queue, receive from it or describe it.

@@ -39,7 +39,7 @@ extension APIError {
     }
 
     static let idsOfOneKey = badJobRequest(
-        "A purge can free only the IDs of all keys. Omit the key, or the field ids."
+        "A purge can free only the IDs of all keys. Omit either the key or the option ids."
     )
 
     static func unknownPurgeField(_ name: String) -> APIError {
@@ -69,7 +69,10 @@ extension APIError {
     }
 
     static func missingKey(in queue: ByteString) -> APIError {
-        badJobRequest("Queue \(queue) names a job by its key and its ID. Add the key.")
+        badJobRequest(
+            "Queue \(queue) names a job by its key and its ID. Add the key."
+                + " For an SQS message without a group, it is '~'."
+        )
     }
 
     static func invalidJobState(among states: [JobState]) -> APIError {

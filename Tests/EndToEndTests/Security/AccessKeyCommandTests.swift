@@ -46,6 +46,13 @@ extension EndToEnd {
             )
         }
 
+        @Test func `a reload reports that it has dropped a root key in use`() throws {
+            try change("add celery --access-key")
+            try cluster.succeed("openssl rand -base64 32 >access.keys")
+            let reload = try cluster.shell("wiber config reload --token ops")
+            #expect(!reload.isSuccess && reload.output.contains("lacks the root key of 1 stored"))
+        }
+
         @Test func `a backup has no secret, and needs the root key to restore a key`() throws {
             try change("add celery --access-key >celery.env")
             try cluster.succeed("wiber backup --all --to saved --token ops")

@@ -86,10 +86,26 @@ struct ConfigurationRoutes: Sendable {
     }
 
     private func reloadHere() async throws -> NodeOutcome {
-        let problem = await reload()
+        let rootKeys = host.authenticator.policy.rootKeys
+        var problem = await reload()
         // The event loop works in order, so the new settings are in force when this returns.
         _ = try await host.inspect { _ in true }
+        // The reload stands, because it may be the revocation of a root key that has leaked.
+        if problem == nil, !rootKeys.ids.allSatisfy(host.authenticator.policy.rootKeys.contains),
+            case let count = try await countUsersWithoutRootKey(), count > 0
+        {
+            problem =
+                "The file is in force, but it lacks the root key of"
+                + " \(Wording.count(count, "stored user")). Add that key to `access_key_file`"
+                + " again, or replace the access keys that `wiber doctor` names."
+        }
         return NodeOutcome(node: state.node, problem: problem)
+    }
+
+    private func countUsersWithoutRootKey() async throws -> Int {
+        UserCensus(try await host.appliedUsers().policy).entries.reduce(0) {
+            $0 + $1.withoutRootKey
+        }
     }
 
     private func reloadOther(_ name: String) async -> NodeOutcome {

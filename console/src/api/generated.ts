@@ -1141,8 +1141,12 @@ export interface QueueCreation {
   key_rate?: QueueValue;
   rate?: QueueValue;
   message_priorities?: QueueValue;
+  delay?: QueueValue;
+  poll_wait?: QueueValue;
   expire_after?: QueueValue;
   dead_max_age?: QueueValue;
+  ids?: QueueValue;
+  dedup_scope?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1181,8 +1185,12 @@ export interface QueueEdit {
   key_rate?: QueueValue;
   rate?: QueueValue;
   message_priorities?: QueueValue;
+  delay?: QueueValue;
+  poll_wait?: QueueValue;
   expire_after?: QueueValue;
   dead_max_age?: QueueValue;
+  ids?: QueueValue;
+  dedup_scope?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1224,6 +1232,7 @@ export interface QueueList {
 
 export interface QueueSettingList {
   settings: QueueSettingRow[];
+  sqs_url?: string;
 }
 
 export interface QueueSettingRow {
@@ -1583,7 +1592,7 @@ export interface TopicCreation {
   replicas?: number;
   mirror?: NewOrigin;
   sources?: NewOrigin[];
-  queue?: { key?: string; dead_max_age?: string; expire_after?: string; };
+  queue?: { key?: string; ids?: string; dedup_scope?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1614,7 +1623,7 @@ export interface TopicCreation {
 }
 
 export interface TopicEdit {
-  queue?: { dead_max_age?: string; expire_after?: string; };
+  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1658,6 +1667,10 @@ export interface TopicQueueSettings {
   key_token: number;
   dead_max_age_ms: number;
   expire_after_ms?: number;
+  ids?: string;
+  dedup_scope?: string;
+  delay_ms?: number;
+  poll_wait_ms?: number;
 }
 
 export interface TopicReplicaCount {

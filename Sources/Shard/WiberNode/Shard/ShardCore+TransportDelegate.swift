@@ -47,7 +47,7 @@ extension ShardCore: TransportDelegate {
                 replicas.readIndex.receive(reply, from: node)
             }
         case .createTopic(let topic): cluster.controller.receiveCreateTopic(topic)
-        case .topicReport(let report): cluster.reports.receive(report, from: node)
+        case .topicReport(let report): LeaderReports(core: self).receive(report, from: node)
         case .repairRequest(let request): repair.repairServer.receive(request, from: node)
         case .lostEntriesRequest(let request): repair.repairServer.receive(request, from: node)
         case .repairReply(let reply): repair.receive(reply, from: node)

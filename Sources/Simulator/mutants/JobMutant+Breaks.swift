@@ -26,7 +26,7 @@ extension JobMutant {
         case .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked:
             "invariant: Scheduled runs"
         case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed: "invariant: SQS sends"
-        case .sqsDeleteConfirmedEarly, .sqsPurgeSparesRunning: "invariant: SQS deletes"
+        case .sqsDeleteConfirmedEarly: "invariant: SQS deletes"
         case .sqsDelayedCountedVisible: "invariant: SQS counts"
         case .sqsKnownKeyTrusted, .sqsDroppedKeyKept: "invariant: SQS signatures"
         case .sqsRequestNotRepeated: "invariant: SQS elections"

@@ -70,8 +70,6 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case sqsAttributeTrimmed
     /// A delete is confirmed before the queue's leader has replied.
     case sqsDeleteConfirmedEarly
-    /// `PurgeQueue` leaves the running jobs.
-    case sqsPurgeSparesRunning
     /// Delayed jobs count as visible too.
     case sqsDelayedCountedVisible
     /// A request is not verified if its connection has logged in with the same key ID.

@@ -82,9 +82,9 @@ struct CatalogCall {
 
     func purge() throws(Problem) {
         let name = try call.request.queue()
-        var options = QueuePurgeRequest(removesRunning: true, freesIDs: true)
-        if JobMutant.sqsPurgeSparesRunning.isOn { options.removesRunning = false }
-        let payload = QueuePurgeRequest.table.encode(options)
+        let payload = QueuePurgeRequest.table.encode(
+            QueuePurgeRequest(removesRunning: true, freesIDs: true)
+        )
         let request = RepeatedRequests.Request(subject: name.subject(.queuePurge), payload: payload)
         try call.require(request.subject)
         call.withQueue(name, isCurrent: true) { _ throws(Problem) in

@@ -319,15 +319,7 @@ final class SafetyChecker {
             groups[view.id]?.replicas = configuration.voters
         }
         if view.id == .meta {
-            let problem = placements.problem(with: chunk)
-            require(problem == nil, "placement", problem ?? "")
-            if let topic = placements.expired { expired(topic, world) }
-            let difference = metadata.problem(with: chunk, &world.statistics)
-            require(difference == nil, "metadata checkpoints", difference ?? "")
-            let reused = metadata.reusedNumber
-            require(reused == nil, "node numbers", "\(chunk.id) reuses number \(reused ?? .zero)")
-            failover?.committed(metadata.current, in: world)
-            users?.committed(metadata.current, in: world)
+            checkMetaEntry(chunk, world)
         } else if ended.contains(view.id) {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {
@@ -386,6 +378,18 @@ final class SafetyChecker {
             return false
         }
         return true
+    }
+
+    private func checkMetaEntry(_ chunk: Chunk, _ world: World) {
+        let problem = placements.problem(with: chunk)
+        require(problem == nil, "placement", problem ?? "")
+        if let topic = placements.expired { expired(topic, world) }
+        let difference = metadata.problem(with: chunk, &world.statistics)
+        require(difference == nil, "metadata checkpoints", difference ?? "")
+        let reused = metadata.reusedNumber
+        require(reused == nil, "node numbers", "\(chunk.id) reuses number \(reused ?? .zero)")
+        failover?.committed(metadata.current, in: world)
+        users?.committed(metadata.current, in: world)
     }
 
     /// Compares the committed messages with the quota, and with what the clients have published.

@@ -116,11 +116,7 @@ package enum Simulation {
         failover?.addSecondCluster()
         users?.addSecondCluster(to: world)
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
-        world.statistics.validatedSteps = world.references.steps
-        world.statistics.refusals = world.machines.count { $0.refusal != nil }
-        world.statistics.snapshots = world.machines.reduce(0) { $0 + $1.installs }
-        world.statistics.acknowledged = world.history.acknowledgedCount
-        world.statistics.conditionsMet = world.history.conditionsMet
+        completeStatistics(of: world)
         return SimulationReport(
             scenario: options.scenario,
             seed: seed,
@@ -131,5 +127,13 @@ package enum Simulation {
             nodes: settings.nodes,
             faults: plan.faults
         )
+    }
+
+    private static func completeStatistics(of world: World) {
+        world.statistics.validatedSteps = world.references.steps
+        world.statistics.refusals = world.machines.count { $0.refusal != nil }
+        world.statistics.snapshots = world.machines.reduce(0) { $0 + $1.installs }
+        world.statistics.acknowledged = world.history.acknowledgedCount
+        world.statistics.conditionsMet = world.history.conditionsMet
     }
 }

@@ -371,9 +371,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .failover: settings.drawForFailover(&random)
         case .index: settings.drawForIndex(&random)
         case .jobs: settings.drawForJobs(&random)
-        case .sqs:
-            settings.drawForJobs(&random)
-            settings.clock.drawMinorityWrong(&random)
+        case .sqs: settings.drawForSQS(&random)
         case .users: settings.drawForUsers(&random)
         case .scale: settings.drawForScale(&random)
         case .regions:
@@ -451,6 +449,11 @@ extension Settings {
         network.spike = 5_000_000...60_000_000
         drawForFeatures(&random)
         workload = Workload(clients: 1, pause: 500_000_000...2_000_000_000, burst: 1)
+    }
+
+    fileprivate mutating func drawForSQS(_ random: inout RandomSource) {
+        drawForJobs(&random)
+        clock.drawMinorityWrong(&random)
     }
 
     /// Keeps the topics nearly idle, because users are only in the meta log.

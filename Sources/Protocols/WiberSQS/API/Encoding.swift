@@ -2,7 +2,7 @@ package import WiberAppProtocol
 import WiberBase
 import WiberJSON
 
-/// One of the two wire formats of SQS. A response has that of its request.
+/// One of the two wire formats of SQS, which a response shares with its request.
 package enum Encoding: Sendable {
     /// `awsJson1_0`, which AWS's SDKs use since November 2023.
     case json

@@ -20,8 +20,8 @@
 {{- if dig "authorization" "users" nil $values.config -}}
   {{- fail "Move config.authorization.users to auth.users." -}}
 {{- end -}}
-{{- if or (regexMatch `(?m)^[ -]*(password|token|client_secret):` $config) (regexMatch `://[^/\s]+@` $config) -}}
-  {{- fail "config has a password, a token or a client_secret, which would end up in a ConfigMap. Use password_file, token_file or client_secret_file. The pods have each key of auth.existingSecret as /etc/wiber/users/KEY, and extraVolumes can add other Secrets." -}}
+{{- if or (regexMatch `(?m)^[ -]*(password|token|secret|client_secret):` $config) (regexMatch `://[^/\s]+@` $config) -}}
+  {{- fail "config has a password, a token or a secret, which would end up in a ConfigMap. Use password_file, token_file, secret_file or client_secret_file. The pods have each key of auth.existingSecret as /etc/wiber/users/KEY, and extraVolumes can add other Secrets." -}}
 {{- end -}}
 {{- $ports := include "wiber.clientPorts" . | fromYaml | values -}}
 {{- if ne (len $ports) (len (uniq $ports)) -}}

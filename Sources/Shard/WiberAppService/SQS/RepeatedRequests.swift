@@ -7,15 +7,17 @@ import WiberShardContext
 
 /// Sends requests to the JetStream API until each has a reply that is not a temporary failure.
 ///
-/// A repetition has the same reply subject, so a slow reply still counts.
+/// A repetition usually has the same reply subject, so a slow reply still counts.
 final class RepeatedRequests {
     /// The events after which a request without a reply is sent again.
     enum Repetition {
         /// None, because this node answers the request itself.
         case never
         /// The election of another leader for the queue.
+        ///
+        /// Only the reply to the newest copy counts, so that no copy starts after the response.
         case afterElection(QueueName)
-        /// The same, or a second of silence.
+        /// An election, or a second of silence.
         case afterSilence(QueueName)
     }
 
@@ -89,7 +91,10 @@ final class RepeatedRequests {
         }
         hasRepeated = true
         guard let queue else { return call.exchange.attempt(send) }
-        call.withQueue(queue) { [self] _ throws(Problem) in if !unanswered.isEmpty { try send() } }
+        call.withQueue(queue) { [self] _ throws(Problem) in
+            guard !unanswered.isEmpty else { return }
+            if case .afterElection = repetition { try start() } else { try send() }
+        }
     }
 
     private func take(_ reply: JetStreamReply, for index: Int) {

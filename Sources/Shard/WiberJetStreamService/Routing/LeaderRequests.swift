@@ -198,13 +198,19 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     /// Passes the waiting requests on to the next leader.
     ///
-    /// None of them has taken effect.
+    /// None of them has taken effect. A queue's purge is refused instead: its sender may have
+    /// repeated it meanwhile, and a late copy would remove jobs that were added after the response.
     package func stopLeading(_ slot: GroupSlot) {
         streamAPI.exports.stopLeading(slot)
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         while let first = queue.requests.first {
             popFirst(queue, slot)
-            first.request.withRequest { publisher.enqueue(request: $0, slot) }
+            first.request.withRequest { request in
+                guard JetStreamSubject(request.subject)?.endpoint == .queuePurge else {
+                    return publisher.enqueue(request: request, slot)
+                }
+                refuse(request, in: queue.account, isTopicDeleted: false)
+            }
         }
     }
 

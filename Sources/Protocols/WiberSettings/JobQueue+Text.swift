@@ -16,9 +16,15 @@ extension JobQueue {
         case delay
         /// The setting for ``JobQueue/pollWait``.
         case pollWait = "poll_wait"
+        /// The setting for ``JobQueue/deadQueue``.
+        case deadQueue = "dead_queue"
+        /// The setting for ``JobQueue/deadSources``.
+        case deadSources = "dead_sources"
 
         /// The settings that an existing queue can change.
-        public static let editable: [Self] = [.deadMaxAge, .expireAfter, .delay, .pollWait]
+        public static let editable: [Self] = [
+            .deadMaxAge, .expireAfter, .delay, .pollWait, .deadQueue, .deadSources,
+        ]
 
         /// The valid values, as a phrase that follows "use".
         public var syntax: String {
@@ -28,6 +34,8 @@ extension JobQueue {
             case .deadMaxAge, .expireAfter: "a duration from 1s on, or none"
             case .delay: "a duration such as 30s, from 1ms to 100 years, or none"
             case .pollWait: "a duration such as 20s, in whole milliseconds up to 2m, or none"
+            case .deadQueue: "the name of a queue, or none"
+            case .deadSources: "all, none, or up to \(deadSourcesMax) names of queues with commas"
             }
         }
     }
@@ -44,6 +52,9 @@ extension JobQueue {
         case .expireAfter: text(expireAfter)
         case .delay: text(delay)
         case .pollWait: pollWait == 0 ? "0s" : text(pollWait ?? 0)
+        case .deadQueue: deadQueue?.text ?? "none"
+        case .deadSources:
+            deadSources == [] ? "none" : deadSources?.map(\.text).joined(separator: ",") ?? "all"
         }
     }
 
@@ -69,6 +80,15 @@ extension JobQueue {
         case .pollWait:
             guard let span = Self.milliseconds(text, atMost: Self.pollWaitMax) else { return false }
             pollWait = text == "none" ? nil : span
+        case .deadQueue:
+            guard TopicConfiguration.isValidName(text.utf8) else { return false }
+            deadQueue = text == "none" ? nil : ByteString(text)
+        case .deadSources:
+            let names = text.split { $0 == "," || $0 == " " }.map { ByteString(String($0)) }
+            guard (1...Self.deadSourcesMax).contains(names.count),
+                names.allSatisfy({ TopicConfiguration.isValidName($0.utf8) })
+            else { return false }
+            deadSources = text == "all" ? nil : text == "none" ? [] : names
         }
         return true
     }

@@ -88,7 +88,15 @@ package final class Broker {
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, consumerLog)
         subjectCaches = SubjectCacheSweeper(lower)
-        jobs = JobKeeper(lower, consumerLog, admission, retention, backups.finishedJobs, purger)
+        jobs = JobKeeper(
+            lower,
+            consumerLog,
+            admission,
+            retention,
+            backups.finishedJobs,
+            purger,
+            internalPublisher
+        )
         timers = TimerWriter(
             lower,
             commits,
@@ -135,10 +143,8 @@ package final class Broker {
 
     /// The components with state for each topic that other targets cannot name.
     package var privateComponents: [any TopicComponent] {
-        [
-            admission, restorer, outlines, timers, schedules, indexFlags, retention.policy,
-            jobs.repair, jobs.expiry, jobs.resultExpiry,
-        ]
+        [admission, restorer, outlines, timers, schedules, indexFlags, retention.policy]
+            + jobs.components
     }
 
     // MARK: - Group events
@@ -151,7 +157,7 @@ package final class Broker {
         let isLeader = groups[slot].isLeader
         if isLeader {
             logFences.endTurn(of: slot)
-            jobs.repair.advance(slot)
+            jobs.advance(slot)
             timers.advance(slot)
         }
         schedules.advance(slot)
@@ -174,6 +180,7 @@ package final class Broker {
         purger.answerPurges(slot)
         cluster.quotas.didCommit(in: slot)
         schedules.didCommit(in: slot)
+        jobs.didCommit(in: slot)
         archiver.didCommit(in: slot)
     }
 
@@ -263,7 +270,7 @@ package final class Broker {
             commits.metrics, admission.metrics, publisher.metrics, autoCreation.metrics,
             backups.metrics, archiver.metrics, retention.metrics, purger.metrics,
             relocator.metrics, restorer.metrics, messages.metrics, admin.metrics, timers.metrics,
-            schedules.metrics,
+            schedules.metrics, jobs.courier.metrics,
         ].flatMap { $0 }
     }
 }

@@ -72,6 +72,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         scheduler = context.scheduler
         directGets = DirectGets(context)
         broker.connect(to: self)
+        broker.jobs.taskRunner.claim = { [unowned self] in self[$1]?.claim(on: $0) ?? .heldInOrder }
         cluster.reports.troubles.findUnmatched = { [unowned self] in
             self[$0].flatMap(UnmatchedJobs.find)
         }

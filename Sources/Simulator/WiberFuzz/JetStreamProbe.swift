@@ -67,6 +67,8 @@ struct JetStreamProbe {
         case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase:
             try check(JobRequest.table)
         case .queueWorkers: try check(WorkerQuery.table)
+        case .moveStart, .moveCancel: try check(MoveRequest.table)
+        case .moveList: break
         case .jobList: try check(JobQuery.table)
         case .keyInfo, .keyPause, .keyResume, .keyLimit: try check(KeyRequest.table)
         case .scheduleCreate: try check(ScheduleRequest.table)

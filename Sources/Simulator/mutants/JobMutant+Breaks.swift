@@ -25,6 +25,9 @@ extension JobMutant {
         case .keyWeightIgnored: "invariant: Turns among keys"
         case .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked:
             "invariant: Scheduled runs"
+        case .moveDeletesBeforeCopy, .moveForgetsPosition, .moveIgnoresBackup,
+            .moveRecallsCopiedJob:
+            "invariant: Moves between queues"
         case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed: "invariant: SQS sends"
         case .sqsDeleteConfirmedEarly: "invariant: SQS deletes"
         case .sqsDelayedCountedVisible: "invariant: SQS counts"

@@ -62,6 +62,14 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case purgeLeavesRunning
     /// A purge that must free the IDs keeps them.
     case purgeKeepsIDs
+    /// A job that moves to another queue is deleted before its copy is committed.
+    case moveDeletesBeforeCopy
+    /// A new leader sends the jobs again that another queue already has.
+    case moveForgetsPosition
+    /// A job that has moved to another queue is deleted while a backup is in progress.
+    case moveIgnoresBackup
+    /// A dead job can be retried while its copy may be in another queue.
+    case moveRecallsCopiedJob
     /// A send that an SDK repeats gets a new deduplication ID.
     case sqsRetryGetsNewID
     /// The messages of one batch have the same deduplication ID.

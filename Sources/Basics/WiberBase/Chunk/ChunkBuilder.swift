@@ -55,10 +55,10 @@ public struct ChunkBuilder: Sendable {
         time: Timestamp,
         digest: Digest128? = nil,
         form: JobForm? = nil,
-        statesDeadline: Bool = false
+        isMarked: Bool = false
     ) -> Int {
         if let digest { add(digest) }
-        if form != nil || statesDeadline { add(form, statesDeadline: statesDeadline) }
+        if form != nil || isMarked { add(form, isMarked: isMarked) }
         let start = beginBody()
         message.encode(into: &bodies)
         hasIDs = hasIDs || message.hasID
@@ -69,7 +69,7 @@ public struct ChunkBuilder: Sendable {
 
     /// Adds a message whose body is already encoded, as forwarding nodes send it.
     ///
-    /// - Precondition: as ``append(_:time:digest:form:statesDeadline:)``, and `body` decodes.
+    /// - Precondition: as ``append(_:time:digest:form:isMarked:)``, and `body` decodes.
     public mutating func append(
         encoded body: UnsafeRawBufferPointer,
         hasID: Bool,
@@ -77,10 +77,10 @@ public struct ChunkBuilder: Sendable {
         time: Timestamp,
         digest: Digest128? = nil,
         form: JobForm? = nil,
-        statesDeadline: Bool = false
+        isMarked: Bool = false
     ) {
         if let digest { add(digest) }
-        if form != nil || statesDeadline { add(form, statesDeadline: statesDeadline) }
+        if form != nil || isMarked { add(form, isMarked: isMarked) }
         let start = beginBody()
         bodies.append(contentsOf: body)
         hasIDs = hasIDs || hasID
@@ -95,9 +95,9 @@ public struct ChunkBuilder: Sendable {
     }
 
     /// Stores the form of the next row.
-    private mutating func add(_ form: JobForm?, statesDeadline: Bool) {
+    private mutating func add(_ form: JobForm?, isMarked: Bool) {
         forms.append(contentsOf: repeatElement(0, count: count - forms.count))
-        forms.append((form?.rawValue ?? 0) | (statesDeadline ? ChunkHeader.deadlineMark : 0))
+        forms.append((form?.rawValue ?? 0) | (isMarked ? ChunkHeader.jobMark : 0))
     }
 
     /// Marks the rows since the last digest as having none.

@@ -95,8 +95,8 @@ public struct ChunkHeader: Equatable, Sendable {
     static let hasDigestsFlag: UInt16 = 1_024
     static let followsDigestsFlag: UInt16 = 2_048
     static let hasFormsFlag: UInt16 = 4_096
-    /// The bit in a row's form that marks a job whose headers state a deadline.
-    static let deadlineMark: UInt8 = 128
+    /// The bit in a row's form that stands for ``MessageBody/isMarkedJob``.
+    static let jobMark: UInt8 = 128
 
     /// The checksum of the header and table, which identifies the chunk's content.
     public var checksum: UInt32 = 0

@@ -29,7 +29,7 @@ public struct Relocation {
             time = row.time
             lamport = row.lamport
             digest = row.time >= windowStart ? row.digest : nil
-            let mark = row.statesDeadline ? ChunkHeader.deadlineMark : 0
+            let mark = row.isMarked ? ChunkHeader.jobMark : 0
             form = keepsBody ? (row.form?.rawValue ?? 0) | mark : 0
             body = keepsBody ? row.body.map { [UInt8]($0) } ?? [] : []
         }

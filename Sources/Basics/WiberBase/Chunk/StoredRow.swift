@@ -17,8 +17,8 @@ public struct StoredRow {
     /// The form of the message, if it is one in a job queue.
     public let form: JobForm?
 
-    /// Whether the message is a job whose headers state a ``JobDeadline``.
-    public let statesDeadline: Bool
+    /// Whether the message ``MessageBody/isMarkedJob``.
+    public let isMarked: Bool
 
     /// The encoded body, unless the chunk lacks it.
     public let body: UnsafeRawBufferPointer?
@@ -80,7 +80,7 @@ extension Chunk {
                         ?? header.baseLamport &+ UInt64(index),
                     digest: digest(ofRow: index, in: raw),
                     form: form(ofRow: index),
-                    statesDeadline: statesDeadline(row: index),
+                    isMarked: isMarked(row: index),
                     body: length > 0 ? body : nil
                 )
                 guard try visit(stored) else { return }
@@ -91,7 +91,9 @@ extension Chunk {
     /// Calls `visit` with each row that has a form, and with the size of its body in bytes.
     ///
     /// It needs no bodies, so the replay of a log can use it.
-    public func forEachForm(_ visit: (Sequence, JobForm, _ length: UInt32) -> Void) {
+    public func forEachForm(
+        _ visit: (Sequence, JobForm, _ length: UInt32, _ isMarked: Bool) -> Void
+    ) {
         guard header.hasForms else { return }
         let relocation = Relocation(self)
         for index in 0..<header.rowCount {
@@ -103,7 +105,7 @@ extension Chunk {
             let sequence =
                 relocation?.sequence(ofRow: index)
                 ?? Sequence(header.baseSequence.rawValue &+ UInt64(index))
-            visit(sequence, form, field & ~ChunkHeader.erasedRow)
+            visit(sequence, form, field & ~ChunkHeader.erasedRow, isMarked(row: index))
         }
     }
 
@@ -111,7 +113,7 @@ extension Chunk {
     public func forEachStatedDeadline(_ visit: (Sequence) -> Void) {
         guard header.hasForms else { return }
         let relocation = Relocation(self)
-        for index in 0..<header.rowCount where statesDeadline(row: index) {
+        for index in 0..<header.rowCount where isMarked(row: index) && form(ofRow: index) != .dead {
             visit(
                 relocation?.sequence(ofRow: index)
                     ?? Sequence(header.baseSequence.rawValue &+ UInt64(index))
@@ -121,11 +123,11 @@ extension Chunk {
 
     private func form(ofRow index: Int) -> JobForm? {
         guard header.hasForms else { return nil }
-        return JobForm(rawValue: bytes[header.formsOffset + index] & ~ChunkHeader.deadlineMark)
+        return JobForm(rawValue: bytes[header.formsOffset + index] & ~ChunkHeader.jobMark)
     }
 
-    private func statesDeadline(row index: Int) -> Bool {
-        header.hasForms && bytes[header.formsOffset + index] & ChunkHeader.deadlineMark != 0
+    private func isMarked(row index: Int) -> Bool {
+        header.hasForms && bytes[header.formsOffset + index] & ChunkHeader.jobMark != 0
     }
 
     private func digest(ofRow index: Int, in raw: UnsafeRawBufferPointer) -> Digest128? {

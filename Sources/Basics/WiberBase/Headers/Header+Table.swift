@@ -168,7 +168,7 @@ extension Header {
     package static let deadLetter = Self(family: "Wiber-Dead-", .server,
         "A fact about a dead letter.", [.refusedInJob])
     package static let deadReason = Self("Wiber-Dead-Reason", .server,
-        "terminated, max_deliver, or for a job also expired.")
+        "terminated, max_deliver, or for a job also expired or moving.")
     package static let deadDetail = Self("Wiber-Dead-Detail", .server,
         "The text after +TERM, if any, or the error of the last attempt. A job's text is escaped.")
     package static let deadDeliveries = Self("Wiber-Dead-Deliveries", .server,
@@ -189,6 +189,18 @@ extension Header {
         "A header of the original, such as its ID, which a redrive restores.")
     package static let redriveCount = Self("Wiber-Redrive-Count", .server,
         "How often the message was sent back from a dead-letter topic.", [.refusedInJob])
+    package static let deadDestination = Self("Wiber-Dead-Destination", .server,
+        "The queue to which a dead job is moving, and the log that has decided this.")
+    package static let movedJob = Self(family: "Wiber-Moved-", .server,
+        "A fact about a job that has come from another queue.", [.refusedInJob])
+    package static let movedFrom = Self("Wiber-Moved-From", .server,
+        "The queue that has sent the job, and the job's place in its log.")
+    package static let movedSource = Self("Wiber-Moved-Source", .server,
+        "In a dead-letter queue, the queue in which the job has died.")
+    package static let movedDeliveries = Self("Wiber-Moved-Deliveries", .server,
+        "The number of deliveries before that death.")
+    package static let movedError = Self("Wiber-Moved-Error", .server,
+        "The main line of the last error before that death, or else its reason.")
 
     private static let deadSection = Section(
         "Dead letters",
@@ -196,6 +208,7 @@ extension Header {
         [
             .deadLetter, .deadReason, .deadDetail, .deadDeliveries, .deadTopic, .deadConsumer,
             .deadSequence, .deadSubject, .deadTime, .deadOriginal, .deadReceipt, .redriveCount,
+            .deadDestination, .movedJob, .movedFrom, .movedSource, .movedDeliveries, .movedError,
         ])
 
     // MARK: Direct gets and copies

@@ -7,6 +7,7 @@
 ///     dead      $JOB.dead[.<key>]     none          the job's own subject
 ///     schedule  $JOB.schedule.<name>  the next run  none
 ///     result    $JOB.result[.<key>]   none          none
+///     tasks     $JOB.tasks            none          none
 ///
 /// Chunks store the raw values.
 public enum JobForm: UInt8, CaseIterable, Sendable {
@@ -18,6 +19,8 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
     case schedule = 3
     /// The ``JobResult`` of a job that is done (decision 149).
     case result = 4
+    /// The list of the queue's move tasks (decision 159).
+    case tasks = 5
 
     /// The start of the subjects of all forms, to which no client of a queue may publish.
     public static let subjectRoot: ByteString = "$JOB."
@@ -73,6 +76,7 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
         case .dead: "dead"
         case .schedule: "schedule"
         case .result: "result"
+        case .tasks: "tasks"
         }
     }
 }
@@ -81,7 +85,8 @@ extension MessageBody {
     /// The form of the message, if its topic is a job queue; `nil` for a ready job or a remnant.
     public var jobForm: JobForm? { subject.flatMap { JobForm(subject: $0) } }
 
-    /// The sequence at which a job that has moved since was first stored.
+    /// The sequence at which a job that has moved since, or has come from another queue, was first
+    /// stored in this one.
     public var jobOrigin: Sequence? { firstForm(at: 0).map { Sequence($0) } }
 
     /// The time at which a job that has moved since was first stored.

@@ -12,6 +12,8 @@ public struct JobQueue: Equatable, Sendable {
     public static let delayMax: UInt64 = 100 * 31_557_600 * 1_000_000_000
     /// The longest ``pollWait``, in nanoseconds.
     public static let pollWaitMax: UInt64 = 120 * 1_000_000_000
+    /// The most names in ``deadSources``, as in SQS.
+    public static let deadSourcesMax = 10
     /// The name of a queue's only consumer.
     public static let consumerName: ByteString = "workers"
     /// The metadata key of an ordinary topic that was a part of a queue in an old backup.
@@ -33,6 +35,10 @@ public struct JobQueue: Equatable, Sendable {
     public var delay: UInt64 = 0
     /// The wait of an HTTP pull that names none, in nanoseconds; `nil` for the protocol's default.
     public var pollWait: UInt64?
+    /// The queue that gets the dead jobs, apart from the expired ones (decision 159).
+    public var deadQueue: ByteString?
+    /// The only queues that may name this one as their ``deadQueue``; `nil` for all.
+    public var deadSources: [ByteString]?
 
     /// Creates the settings of a queue.
     public init(keyToken: UInt8 = 0) { self.keyToken = keyToken }

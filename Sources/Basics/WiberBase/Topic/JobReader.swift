@@ -82,7 +82,7 @@ public struct JobReader: Sendable {
         switch body.jobForm {
         case nil: body.subject.map { Array($0) } ?? ownSubject
         case .delayed, .dead: NATSHeaders.bytes(of: .jobSubject, in: body.headers)
-        case .schedule, .result: nil
+        case .schedule, .result, .tasks: nil
         }
     }
 
@@ -111,8 +111,8 @@ public struct JobReader: Sendable {
     /// Lends the key of a job to `use`, unless the message is a schedule or has no valid key.
     private func withKey(of body: MessageBody, _ use: (UnsafeRawBufferPointer) -> Void) {
         if let subject = body.subject, let form = JobForm(subject: subject) {
-            if form != .schedule { use(UnsafeRawBufferPointer(rebasing: form.name(in: subject))) }
-            return
+            guard form != .schedule, form != .tasks else { return }
+            return use(UnsafeRawBufferPointer(rebasing: form.name(in: subject)))
         }
         ownSubject.withUnsafeBytes { own in
             if let key = key(in: body.subject ?? own) { use(key) }

@@ -111,7 +111,14 @@ public struct TopicStatus: Sendable {
                     json.field("dedup_scope", queue.dedupScope.rawValue)
                     json.field("delay_ms", queue.delay / 1_000_000)
                     if let wait = queue.pollWait { json.field("poll_wait_ms", wait / 1_000_000) }
+                    if let name = queue.deadQueue { json.field("dead_queue", name) }
+                    if let names = queue.deadSources {
+                        json.array("dead_sources", names) { $0.string($1) }
+                    }
                 }
+            }
+            if JobReader(configuration)?.queue.usesUUIDs == true {
+                json.field("may_move_jobs", true)
             }
             writeInertness(into: &json)
             if configuration.isSupervised { json.field("supervised", true) }

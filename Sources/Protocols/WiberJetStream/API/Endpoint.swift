@@ -13,6 +13,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case standbyInfo, standbyChange, standbyClose, standbyUsers
     case jobInfo, jobGet, jobCancel, jobRetry, jobReschedule, jobErase, jobList
     case queueInfo, queuePurge, queueWorkers
+    case moveStart, moveList, moveCancel
     case keyInfo, keyPause, keyResume, keyLimit
     case scheduleCreate, scheduleList, schedulePause, scheduleResume, scheduleDelete
 
@@ -115,6 +116,9 @@ public enum Endpoint: Sendable, CaseIterable {
         case .queueInfo: Row("QUEUE.INFO", .stream, .leader, "queue_info")
         case .queuePurge: Row("QUEUE.PURGE", .streamAndMore, .leader, "queue_purge")
         case .queueWorkers: Row("QUEUE.WORKERS", .stream, .leader, "queue_workers")
+        case .moveStart: Row("QUEUE.MOVE.START", .stream, .leader, "queue_move_start")
+        case .moveList: Row("QUEUE.MOVE.LIST", .stream, .leader, "queue_move_list")
+        case .moveCancel: Row("QUEUE.MOVE.CANCEL", .stream, .leader, "queue_move_cancel")
         case .keyInfo: Row("CONSUMER.KEY.INFO", .consumer, .leader, "consumer_key_info")
         case .keyPause: Row("CONSUMER.KEY.PAUSE", .consumer, .leader, "consumer_key_pause")
         case .keyResume: Row("CONSUMER.KEY.RESUME", .consumer, .leader, "consumer_key_resume")
@@ -146,13 +150,13 @@ public enum Endpoint: Sendable, CaseIterable {
             .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate, .streamImport,
             .streamPromote, .standbyChange, .standbyClose, .jobCancel, .jobRetry, .queuePurge,
             .keyPause, .keyResume, .keyLimit, .scheduleCreate, .schedulePause, .scheduleResume,
-            .scheduleDelete, .standbyUsers, .jobReschedule, .jobErase:
+            .scheduleDelete, .standbyUsers, .jobReschedule, .jobErase, .moveStart, .moveCancel:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
             .snapshotAck, .restoreChunk, .consumerUnacked, .consumerKeys, .streamExport,
             .standbyInfo, .jobInfo, .jobGet, .jobList, .queueInfo, .queueWorkers, .keyInfo,
-            .scheduleList:
+            .scheduleList, .moveList:
             false
         }
     }

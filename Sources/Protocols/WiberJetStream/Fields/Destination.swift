@@ -11,6 +11,8 @@ public enum Destination: Equatable, Sendable {
     case deliveries(ByteString)
     /// A topic that gets the dead letters of the setting's own topic.
     case deadLetters(topic: ByteString)
+    /// A queue that gets the dead jobs of the setting's own queue.
+    case deadJobs(queue: ByteString)
     /// The JetStream API of an external origin.
     case api(TopicConfiguration.Origin, isMirror: Bool)
 }

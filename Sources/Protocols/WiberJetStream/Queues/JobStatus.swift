@@ -64,6 +64,12 @@ public struct JobStatus: Equatable, Sendable {
     public var isRemoved = false
     /// Whether the job's next attempt must wait, because its queue is paused.
     public var isQueuePaused = false
+    /// The queue to which a dead job is moving; empty if it stays.
+    public var movingTo = ""
+    /// In a dead-letter queue, the queue in which the job has died; empty for any other job.
+    public var source = ""
+    /// The main line of the job's last error in its ``source``, or else the reason for its death.
+    public var sourceError = ""
     /// After an erasure, the copies that may remain; empty if there can be none.
     public var warning = ""
 
@@ -93,6 +99,9 @@ public struct JobStatus: Equatable, Sendable {
             Field("result_dropped", \.isResultDropped, .flag),
             Field("removed", \.isRemoved, .flag),
             Field("queue_paused", \.isQueuePaused, .flag),
+            Field("moving_to", \.movingTo, .text),
+            Field("source", \.source, .text),
+            Field("source_error", \.sourceError, .text),
             Field("warning", \.warning, .text),
         ]
     )

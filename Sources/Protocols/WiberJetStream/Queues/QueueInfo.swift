@@ -55,6 +55,10 @@ public struct QueueInfo: Equatable, Sendable {
     public var silentSince: Timestamp?
     /// The same for workers that end no attempt, and release jobs with an error.
     public var blockedSince: Timestamp?
+    /// The number of dead jobs that are on their way to other queues; 0 in the response for one key.
+    public var moving: UInt64 = 0
+    /// The reason why those jobs cannot move; empty if none is known.
+    public var moveProblem = ""
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -72,6 +76,8 @@ public struct QueueInfo: Equatable, Sendable {
             Field("no_worker_since", \.noWorkerSince, .optional(.time)),
             Field("silent_since", \.silentSince, .optional(.time)),
             Field("blocked_since", \.blockedSince, .optional(.time)),
+            Field("moving", \.moving, .unsigned),
+            Field("move_problem", \.moveProblem, .text),
         ]
     )
 

@@ -9,6 +9,12 @@ package enum QueueMetadata {
 
     private static func key(of name: String) -> ByteString { "\(markKey).\(name)" }
 
+    /// Returns the places to which the queue with this metadata sends its jobs.
+    static func destinations(in metadata: [ByteString: ByteString]) -> [Destination] {
+        let name = metadata[key(of: JobQueue.Setting.deadQueue.rawValue)] ?? "none"
+        return name == "none" ? [] : [.deadJobs(queue: name)]
+    }
+
     static func write(_ queue: JobQueue?, into metadata: inout [ByteString: ByteString]) {
         guard let queue else { return }
         metadata[markKey] = "jobs"

@@ -106,7 +106,8 @@ package struct QueuePlan: Sendable {
         if consumer.bytes != old.consumer.bytes {
             requests.append(consumerRequest("update", condition: EditCondition(old.consumer)))
         }
-        return requests
+        // A job must not use up its old attempts once it has no dead-letter queue to go to.
+        return queue.deadQueue == nil && old.queue.deadQueue != nil ? requests.reversed() : requests
     }
 
     /// Whether the queue must have no delayed jobs before it changes from the `old` settings.

@@ -97,6 +97,16 @@ package struct QueueSetting: Sendable {
             "Keep dead jobs for this long, or forever with none. (default: 30d)"
         ),
         Self(
+            "dead_queue",
+            "queue",
+            "Move dead jobs to this queue, apart from expired ones, or none. Both need UUIDs."
+        ),
+        Self(
+            "dead_sources",
+            "queues",
+            "The queues that may name this one as their dead_queue, all or none. (default: all)"
+        ),
+        Self(
             "ids",
             "publisher|uuid",
             "Let publishers choose the IDs of jobs, or give each job a UUID. (default: publisher)"

@@ -175,7 +175,7 @@ public struct StreamConfiguration: Equatable, Sendable {
             update: .fixed(forbidden("change persist mode"))
         ),
         Field("allow_batched", \.[flag: "allow_batched"], .flag),
-        Field("metadata", \.metadata, .textMap),
+        Field("metadata", \.metadata, .textMap.sending { QueueMetadata.destinations(in: $0) }),
         Field("pedantic", \.isPedantic, .flag),
     ]
 

@@ -21,6 +21,10 @@ extension TopicConfiguration {
             stream.queue?.expireAfter = span("expire_after_ms") ?? 0
             stream.queue?.delay = span("delay_ms") ?? 0
             stream.queue?.pollWait = span("poll_wait_ms")
+            stream.queue?.deadQueue = queue.text("dead_queue").map { ByteString($0) }
+            if queue["dead_sources"] != nil {
+                stream.queue?.deadSources = queue.texts("dead_sources").map { ByteString($0) }
+            }
             stream.queue?.usesUUIDs = queue.text("ids") == "uuid"
             if queue.text("dedup_scope") == "queue" { stream.queue?.dedupScope = .queue }
         }

@@ -125,4 +125,8 @@ package struct TopicQueueSettings: Document {
     package let delayMs: UInt64?
     /// The wait of an HTTP pull that names none.
     package let pollWaitMs: UInt64?
+    /// The queue that gets the dead jobs.
+    package let deadQueue: String?
+    /// The only queues that may name this one as their `dead_queue`; `nil` for all.
+    package let deadSources: [String]?
 }

@@ -76,6 +76,8 @@ package struct TopicReport: Document {
     package let partOf: String?
     /// `nil` unless the topic is an active job queue.
     package let queue: TopicQueueSettings?
+    /// `nil` unless the topic is a job queue with UUIDs, or its standby, so that a backup needs a hold.
+    package let mayMoveJobs: Bool?
     /// The remote that has the origin, if this is a standby topic.
     package let standbyOf: String?
     /// `standby`, `closed`, `parked` or `saved` if the topic is inert, and the remedy.

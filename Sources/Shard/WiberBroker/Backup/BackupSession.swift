@@ -109,7 +109,7 @@ struct BackupSession {
 
         /// Moves to the next message that is not deleted, or may have an ID in the window.
         mutating func skipDeleted() {
-            if next < min(window.first, finished.first) { _ = skipUnreadable() }
+            if next < min(window.first, finished.start) { _ = skipUnreadable() }
         }
 
         /// Moves past deleted messages that the log no longer has, and returns whether it could.
@@ -118,7 +118,7 @@ struct BackupSession {
         mutating func skipUnreadable(before end: Sequence = Sequence(.max)) -> Bool {
             guard !contents.has(next) else { return false }
             let kept = contents.firstKept(from: next)
-            next = [window.first, finished.first, end].filter { $0 > next }.reduce(kept, min)
+            next = [window.first, finished.start, end].filter { $0 > next }.reduce(kept, min)
             return true
         }
 

@@ -35,7 +35,7 @@ package final class Backups {
     private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
-    private let meta: MetaStore
+    private let cluster: Cluster
     private let readIndex: ReadIndex
     private let usage: DiskUsage
     private let quotas: AccountQuotas
@@ -63,13 +63,14 @@ package final class Backups {
     /// The backups in progress, by session number.
     private var sessions: [UInt64: BackupSession] = [:]
     private var startedCount: UInt64 = 0
+    private var holdExpiry = HoldExpiry()
 
     init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ policy: ReclaimPolicy) {
         shard = lower.shard
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
-        meta = lower.cluster.meta
+        cluster = lower.cluster
         readIndex = lower.replicas.readIndex
         usage = lower.cluster.diskUsage
         quotas = lower.cluster.quotas
@@ -247,6 +248,7 @@ package final class Backups {
 
     /// Ends idle backups, or all backups if the disk is full.
     package func sweep() {
+        holdExpiry.sweep(shard, groups, cluster)
         for session in sessions.keys.sorted() {
             if disk.fullDisk != nil, sessions[session]?.part == nil {
                 fail(
@@ -314,7 +316,7 @@ package final class Backups {
         let topic = TopicBlock(
             backup: part == nil
                 ? UniqueID(high: shard.random.next(), low: shard.random.next() | 1)
-                : meta.identity(of: groups[slot].id),
+                : cluster.meta.identity(of: groups[slot].id),
             takenAt: now,
             firstSequence: contents.firstSequence,
             nextSequence: contents.nextSequence,

@@ -16,11 +16,19 @@ package final class FinishedJobs {
         var since = Timestamp(.max)
         /// The later messages that users have deleted one by one.
         var deleted: Set<Sequence> = []
+        /// The first sequence from which on the jobs that have left for other queues count too.
+        ///
+        /// A job could otherwise pass through a queue unseen, and be in none of the standby's.
+        var firstDeparted = Sequence(.max)
+
+        /// The lowest sequence that the window can have.
+        var start: Sequence { min(first, firstDeparted) }
 
         func contains(_ message: Message) -> Bool {
+            guard !deleted.contains(message.sequence) else { return false }
+            if message.sequence >= firstDeparted, JobDeparture(message.body) != nil { return true }
             // A message with a TTL may have expired instead.
-            message.sequence >= first && message.time >= since
-                && !deleted.contains(message.sequence)
+            return message.sequence >= first && message.time >= since
                 && (message.body.timeToLive == nil || message.body.timer != nil)
         }
     }
@@ -52,6 +60,15 @@ package final class FinishedJobs {
     ///
     /// It starts with the first request to this leader.
     func window(from start: Sequence, _ slot: GroupSlot) -> Window {
+        var window = watched(from: start, slot)
+        let hasTasks = groups.withTopic(slot) { $0.forms.tasks.count } > 0
+        if hasTasks || groups[slot].configuration.intended.stream.queue?.deadQueue != nil {
+            window.firstDeparted = start
+        }
+        return window
+    }
+
+    private func watched(from start: Sequence, _ slot: GroupSlot) -> Window {
         let group = groups[slot]
         let topic = group.configuration
         guard topic.stream.retentionPolicy != .limits, !mayEvict(slot), group.isLeader,

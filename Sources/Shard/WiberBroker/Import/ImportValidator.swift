@@ -322,12 +322,16 @@ extension JobReader {
         guard !body.isRemnant else { return nil }
         guard body.payload.count + (body.headers?.count ?? 0) <= MessageSize.highest + (64 << 10)
         else { return "it is too large for a job" }
-        guard body.internalID == nil || body.jobOrigin ?? sequence < sequence else {
+        // A job from another queue is its own origin.
+        let isAfterOrigin =
+            body.jobOrigin ?? sequence < sequence
+            || body.jobOrigin == sequence && JobArrival(body) != nil
+        guard body.internalID == nil || isAfterOrigin else {
             return "it does not replace an earlier message of its queue"
         }
         guard let stored = body.subject, JobForm.isReserved(stored) else { return nil }
         guard let form = body.jobForm else { return "its subject is reserved" }
-        guard form != .schedule else { return nil }
+        guard form != .schedule, form != .tasks else { return nil }
         guard form != .result else {
             let isResult = JobResult(body) != nil && identity(of: body) == nil
             return isResult && body.timeToLive == nil ? nil : "it is not the result of a job"

@@ -43,7 +43,7 @@ enum DeadlineHeaders {
     ) -> Timestamp? {
         guard NATSHeaders.bytes(of: .expiresFrom, in: old.headers) == nil else { return nil }
         switch target {
-        case .dead: return nil
+        case .dead, .forwarded, .staying, .taken: return nil
         case .delayed: return old.jobForm == nil ? stored : nil
         case .ready:
             // After an outage, a delayed job can move long after it has become due.

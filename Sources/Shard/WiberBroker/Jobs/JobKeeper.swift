@@ -1,14 +1,20 @@
 import WiberBase
 import WiberReplica
+import WiberShardContext
 
 /// The components that keep the jobs of queues (decision 146).
 package struct JobKeeper {
     package let store: JobStore
     package let mover: JobMover
     package let unfinished: UnfinishedJobs
+    package let courier: JobCourier
+    package let moveTasks: MoveTaskStore
+    package let taskRunner: MoveTaskRunner
+    let forwarder: DeadJobForwarder
     let repair: JobRepair
     let expiry: DeadJobExpiry
     let resultExpiry: ResultExpiry
+    private let groups: GroupTable
 
     init(
         _ lower: BrokerDependencies,
@@ -16,13 +22,44 @@ package struct JobKeeper {
         _ admission: PublishAdmission,
         _ retention: Retention,
         _ finishedJobs: FinishedJobs,
-        _ purger: Purger
+        _ purger: Purger,
+        _ publisher: InternalPublisher
     ) {
+        groups = lower.replicas.groups
         store = JobStore(lower, admission, consumerLog, retention, finishedJobs)
         mover = JobMover(lower, consumerLog, admission, purger)
         resultExpiry = ResultExpiry(lower.replicas.groups, store)
         unfinished = admission.rewriter.unfinishedJobs
         repair = JobRepair(lower, consumerLog, admission, retention)
         expiry = DeadJobExpiry(lower, consumerLog, admission.rewriter.recent, retention)
+        moveTasks = MoveTaskStore(lower, admission, mover)
+        courier = JobCourier(lower, admission, retention, publisher, mover, moveTasks)
+        taskRunner = MoveTaskRunner(lower, admission, mover, moveTasks, courier)
+        forwarder = DeadJobForwarder(lower, admission, mover)
+    }
+
+    /// The components with state for each topic.
+    var components: [any TopicComponent] {
+        [repair, expiry, resultExpiry, moveTasks, courier, taskRunner, forwarder]
+    }
+
+    /// Continues the work that a queue's leader does without a request.
+    func advance(_ slot: GroupSlot) {
+        repair.advance(slot)
+        guard isQueue(slot) else { return }
+        forwarder.advance(slot)
+        courier.advance(slot)
+        taskRunner.advance(slot)
+    }
+
+    /// Lets the moves to other queues go on, each step of which waits for a commit.
+    func didCommit(in slot: GroupSlot) {
+        guard isQueue(slot) else { return }
+        courier.sweep(slot)
+        taskRunner.sweep(slot)
+    }
+
+    private func isQueue(_ slot: GroupSlot) -> Bool {
+        groups.withSettings(slot) { $0.isJobQueue }
     }
 }

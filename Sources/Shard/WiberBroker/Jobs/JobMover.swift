@@ -2,6 +2,7 @@ package import WiberBase
 import WiberCluster
 package import WiberConsumer
 import WiberJetStream
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -16,7 +17,14 @@ package final class JobMover {
     package enum Target {
         case ready
         case delayed(until: Timestamp)
+        /// A dead job, which departs for the queue's `dead_queue` unless it has expired.
         case dead(DeadLetter)
+        /// A job that is already dead, and departs for the queue's `dead_queue`.
+        case forwarded
+        /// A departing job that stays in the queue as a dead one.
+        case staying
+        /// A departing job of a move task.
+        case taken(for: ByteString)
     }
 
     /// The result of an attempt to move a job.
@@ -47,6 +55,7 @@ package final class JobMover {
     private let shard: ShardContext
     private let disk: DiskHealth
     private let groups: GroupTable
+    private let meta: MetaStore
     private let clocks: TopicClocks
     private let consumerLog: ConsumerLog
     private let admission: PublishAdmission
@@ -62,6 +71,7 @@ package final class JobMover {
         shard = lower.shard
         disk = lower.storage.disk
         groups = lower.replicas.groups
+        meta = lower.cluster.meta
         clocks = lower.replicas.clocks
         self.consumerLog = consumerLog
         self.admission = admission
@@ -99,7 +109,8 @@ package final class JobMover {
 
     /// Replaces a job with another form of it, in the open chunk.
     ///
-    /// - Precondition: A death has no ``obstacle(isDeath:_:)``.
+    /// - Precondition: A death has no ``obstacle(isDeath:_:)``, and the ``JobCourier`` allows the
+    ///   recall of a departing job.
     package func move(_ sequence: Sequence, to target: Target, _ slot: GroupSlot) -> Outcome {
         guard isLive(sequence, slot) else { return .gone }
         guard mayMove(sequence, slot), let found = recent.message(sequence, slot) else {
@@ -124,6 +135,9 @@ package final class JobMover {
             var rewrite = rewrite(body, subject: subject, key: key, expiresFrom: start, to: target)
             if case .dead(let letter) = target, let receipt = letter.receipt {
                 rewrite.add(.deadReceipt, receipt.value(sequence: sequence, time: found.time))
+            }
+            if let departure = departure(to: target, slot) {
+                rewrite.add(.deadDestination, departure.value)
             }
             rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
             let origin = body.jobOrigin ?? sequence
@@ -165,14 +179,37 @@ package final class JobMover {
     }
 
     private func mayMove(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        mayWrite(slot) && !purger.isDeleting(sequence, slot)  // An accepted deletion ends the job.
+    }
+
+    /// Returns whether the queue's log takes a form now.
+    func mayWrite(_ slot: GroupSlot) -> Bool {
         admission.mayAdmit(slot, isUrgent: true) && consumerLog.mayAppend(slot)
             && !groups[slot].configuration.isInert && groups.withTopic(slot) { $0.mayReplace }
             && !shard.clock.refusesPublishes(as: shard.selfID)
             && !admission.subjects.awaitsWrite(slot)
-            && !purger.isDeleting(sequence, slot)  // An accepted deletion ends the job.
     }
 
     // MARK: The new form
+
+    private func departure(to target: Target, _ slot: GroupSlot) -> JobDeparture? {
+        let topic = groups[slot].configuration
+        var destination = topic.stream.queue?.deadQueue
+        var isOfTask = false
+        switch target {
+        case .ready, .delayed, .staying: return nil
+        case .dead(let letter): if case .expired = letter.cause { return nil }
+        case .forwarded: break
+        case .taken(let name):
+            destination = name
+            isOfTask = true
+        }
+        guard let destination else { return nil }
+        // A restore, a promotion and a recovery each change the cluster or the group.
+        let cluster = meta.state.clusterID ?? .zero
+        let log = ((cluster.high ^ cluster.low) &+ groups[slot].id.rawValue) & CopyPosition.logMask
+        return JobDeparture(to: destination, from: topic.name, log: log, isOfTask: isOfTask)
+    }
 
     private func rewrite(
         _ old: MessageBody,
@@ -184,7 +221,7 @@ package final class JobMover {
         var rewrite = Rewrite(subject: subject)
         var dropped: [Header] = [.jobSubject, .deadLetter]
         var fields: [(name: Header, value: [UInt8])] = []
-        if old.jobForm == .dead {
+        if old.jobForm == .dead, !target.isDead {
             let count = NATSHeaders.text(of: .redriveCount, in: old.headers).flatMap { UInt32($0) }
             dropped += [.redriveCount, .expires, .expiresFrom]
             fields.append((.redriveCount, Array("\(UInt64(count ?? 0) + 1)".utf8)))
@@ -205,6 +242,12 @@ package final class JobMover {
         case .dead(let letter):
             rewrite.subject = JobForm.dead.subject(key)
             fields += [(.jobSubject, subject)] + facts(of: letter)
+        case .forwarded, .staying:
+            rewrite.subject = JobForm.dead.subject(key)
+            dropped = [.deadDestination]
+        case .taken:
+            rewrite.subject = JobForm.dead.subject(key)
+            fields += [(.jobSubject, subject), (.deadReason, Array(JobDeparture.taskReason.utf8))]
         }
         rewrite.headers = NATSHeaders.rewritten(
             old.headers,
@@ -255,6 +298,16 @@ package final class JobMover {
         }
         groups.markDirty(slot)
         return sequence
+    }
+}
+
+extension JobMover.Target {
+    /// Whether the job gets the dead form.
+    var isDead: Bool {
+        switch self {
+        case .ready, .delayed: false
+        case .dead, .forwarded, .staying, .taken: true
+        }
     }
 }
 

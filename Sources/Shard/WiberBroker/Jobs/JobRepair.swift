@@ -14,7 +14,7 @@ final class JobRepair: TopicComponent {
     private struct Search {
         /// The scans that are not done, of which the last is under way.
         var scans: [SubjectScan]
-        /// The job's first sequence; `nil` for a schedule, which replaces all earlier ones.
+        /// The job's first sequence; `nil` for a schedule or a list of tasks, which replaces all earlier ones.
         let origin: Sequence?
         var found: [(sequence: Sequence, length: UInt32)] = []
     }
@@ -23,6 +23,8 @@ final class JobRepair: TopicComponent {
         /// The message that is being examined.
         var next: Sequence
         var search: Search?
+        /// The last job so far that has come from each other queue.
+        var arrivals: [ByteString: JobArrival] = [:]
 
         init(from start: Sequence) { next = start }
     }
@@ -96,6 +98,12 @@ final class JobRepair: TopicComponent {
             }
             shard.work.charge(bytes: message.body.length)
             progress.search = message.body.withBody { Self.search(for: $0, reader) }
+            message.body.withBody { body in
+                guard body.jobOrigin == progress.next, let arrival = JobArrival(body) else {
+                    return
+                }
+                progress.arrivals[arrival.source] = arrival
+            }
             admission.rewriter.recent.forget(progress.next, slot)
         }
         guard var search = progress.search.take() else { return true }
@@ -107,7 +115,7 @@ final class JobRepair: TopicComponent {
     }
 
     private static func search(for body: MessageBody, _ reader: JobReader) -> Search? {
-        if body.jobForm == .schedule, let subject = body.subject {
+        if body.jobForm == .schedule || body.jobForm == .tasks, let subject = body.subject {
             return Search(scans: [SubjectScan(literal: Array(subject))], origin: nil)
         }
         guard let origin = body.jobOrigin, let job = reader.identity(of: body) else { return nil }
@@ -160,6 +168,7 @@ final class JobRepair: TopicComponent {
         admission.commits.finishChunk(slot)
         guard groups.withTopic(slot, { $0.removalQueueCount }) == 0, consumerLog.mayAppend(slot)
         else { return }
+        logArrivals(slot)
         // The standby may have a schedule's run, and lack the schedule that was stored with it.
         let known = ScheduleMark.time(in: consumerLog.appendedPositions(slot))
         if hasTail, let time = groups[slot].lastMessageTime, time > known {
@@ -167,6 +176,18 @@ final class JobRepair: TopicComponent {
         }
         repairs[slot] = nil
         consumerLog.append(nil, for: OutlineMark.key, slot)
+    }
+
+    /// Moves the positions past the jobs that have arrived, so that their sources do not repeat them.
+    private func logArrivals(_ slot: GroupSlot) {
+        let arrivals = repairs[slot]?.arrivals.sorted { $0.key < $1.key } ?? []
+        for (source, arrival) in arrivals {
+            let key = CopyPosition.key(ofSource: source)
+            guard consumerLog.appendedPositions(slot)[key]?.covers(arrival) != true else {
+                continue
+            }
+            consumerLog.append(CopyPosition(after: arrival, attempt: 0), for: key, slot)
+        }
     }
 
     func stopLeading(_ slot: GroupSlot) { reset(slot) }

@@ -281,7 +281,7 @@ package final class JobStore {
         for sequence in sequences {
             // A job that has moved during the search has a new sequence.
             guard !groups.withTopic(slot, { $0.isRemoved(sequence) }) else { return sweepSoon() }
-            let isDead = groups.withTopic(slot) { $0.forms.dead.contains(sequence) }
+            let isDead = groups.withTopic(slot) { $0.forms.form(of: sequence) } == .dead
             if isDead { dead.append(sequence) } else { others.append(sequence) }
         }
         let found = Found(sequences: dead + others)

@@ -26,6 +26,14 @@ package final class InternalPublisher {
         case failed(ErrorCode, String)
     }
 
+    /// The result of a batch of jobs that move to another queue.
+    enum MoveOutcome {
+        /// The destination's leader has checked the claim.
+        case answered(MoveReply)
+        /// No job was stored or, with the code `unknown`, some first ones may have been.
+        case failed(ErrorCode, String)
+    }
+
     private let connection: ConnectionID
     private let publishesMax: Int
     private let clients: ClientTable
@@ -92,6 +100,22 @@ package final class InternalPublisher {
                 var body = envelope
                 if fence != nil { body.internalID = encoded }
                 queue(body, slot) { reply, _ in completion(Self.outcome(ofBatch: reply)) }
+            }
+        }
+    }
+
+    /// Sends jobs to another queue, which stores them only if the claim holds.
+    func publish(
+        _ jobs: BatchEnvelope,
+        under claim: MoveClaim,
+        _ slot: GroupSlot,
+        completion: @escaping (MoveOutcome) -> Void
+    ) {
+        claim.encoded.withUnsafeBytes { encoded in
+            jobs.withPublish(of: jobs.count) { envelope in
+                var body = envelope
+                body.internalID = encoded
+                queue(body, slot) { reply, _ in completion(Self.outcome(ofMove: reply)) }
             }
         }
     }
@@ -168,6 +192,16 @@ package final class InternalPublisher {
         case .rejected(_, let text, _): .failed(.rejected, text)
         case .failed(let code, let text, _): .failed(code, text)
         }
+    }
+
+    private static func outcome(ofMove reply: PublishReply) -> MoveOutcome {
+        if case .valued(_, let text, _) = reply, let reply = MoveReply(text) {
+            return .answered(reply)
+        }
+        guard case .failed(let code, let text) = outcome(reply, 0) else {
+            return .failed(.unknown, CommitQueue.outcomeUnknown)
+        }
+        return .failed(code, text)
     }
 
     private static func outcome(ofBatch reply: PublishReply) -> BatchOutcome {

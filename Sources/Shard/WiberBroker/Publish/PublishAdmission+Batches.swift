@@ -17,6 +17,10 @@ extension PublishAdmission {
         _ context: inout Context,
         _ outcomes: inout PublishOutcomes
     ) throws(PublishRefusal) {
+        if let claim = envelope.internalID.flatMap(MoveClaim.init) {
+            guard let jobs = BatchEnvelope.open(envelope) else { throw PublishRefusal(.tooLarge) }
+            return try admit(jobs: jobs.run, under: claim, &context, &outcomes)
+        }
         if let fence = envelope.internalID, let epoch = fences.refusal(of: fence, context.slot) {
             return outcomes.recordStored(Sequence(epoch), wantsStamp: false, value: "0")
         }

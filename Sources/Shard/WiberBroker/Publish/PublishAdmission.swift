@@ -19,7 +19,7 @@ final class PublishAdmission: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
-    private let groups: GroupTable
+    let groups: GroupTable
     let topics: TopicWriter
     private let clocks: TopicClocks
     private let ids: IDStore
@@ -33,7 +33,7 @@ final class PublishAdmission: TopicComponent {
     private let reclaim: ReclaimPolicy
     unowned var interest: (any InterestOracle)?
     private let lastIDs: LastIDLoader
-    private let consumerLog: ConsumerLog
+    let consumerLog: ConsumerLog
     let rewriter: PublishRewriter
     let subjects: PublishSubjects
     let republisher: Republisher
@@ -230,7 +230,9 @@ final class PublishAdmission: TopicComponent {
         for publish in run.publishes {
             if !publish.body.isBatch {
                 isReady = rewriter.isReady(publish, slot) && isReady
-            } else if var batch = BatchEnvelope.open(publish.body)?.run {
+            } else if publish.body.internalID?.count != MoveClaim.length,
+                var batch = BatchEnvelope.open(publish.body)?.run
+            {
                 isReady = prepare(&batch, context, mayWait: true) && isReady
             }
         }

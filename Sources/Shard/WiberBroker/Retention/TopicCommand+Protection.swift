@@ -52,6 +52,7 @@ extension JobForm {
         switch self {
         case .schedule: "This message is a schedule. Delete it with `wiber schedule rm`."
         case .result: "This message is the result of a job. Delete it with `wiber job erase`."
+        case .tasks: "This message lists the queue's move tasks, and cannot be deleted."
         case .delayed, .dead:
             "This message is a \(self == .dead ? "dead" : "delayed") job. Use `wiber job cancel`"
                 + " or `wiber job erase`."

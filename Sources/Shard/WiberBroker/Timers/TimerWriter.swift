@@ -204,7 +204,7 @@ package final class TimerWriter: TopicComponent {
             let outcome = mover.move(sequence, to: .ready, slot)
             if outcome == .moved { firedCount += 1 }
             return outcome != .later
-        case .dead, .result, nil: return true  // Only an import can give it a timer.
+        case .dead, .result, .tasks, nil: return true  // Only an import can give it a timer.
         }
     }
 

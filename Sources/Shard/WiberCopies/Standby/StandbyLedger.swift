@@ -52,6 +52,8 @@ struct StandbyLedger {
         fileprivate var completeUntil: Timestamp
         /// The last round whose outline is applied.
         fileprivate var completeRound: UInt64 = 0
+        /// The queues to which this one can move jobs.
+        var destinations: [ByteString] = []
         /// Whether the local log cannot take the primary's next message.
         var hasDiverged = false
         /// Whether the primary has lost messages that the standby has.
@@ -174,7 +176,8 @@ struct StandbyLedger {
 
     /// Returns the outlines that may be applied now.
     ///
-    /// A delay queue always waits for its topic, because its due messages exist nowhere else.
+    /// A delay queue always waits for its topic, because its due messages exist nowhere else. So does
+    /// a job queue for those to which it can move jobs.
     func due(at now: Timestamp) -> [(name: ByteString, outline: Outline)] {
         // A primary that has lost messages may have lost whole topics, which looks like a deletion.
         guard !topics.values.contains(where: \.isAhead) else { return [] }
@@ -183,8 +186,8 @@ struct StandbyLedger {
             guard let outline = topics[name]?.ready.first else { return nil }
             var reached = horizon
             if now.rawValue > outline.reached.start.rawValue &+ Self.patience {
-                reached =
-                    Self.destination(of: name).flatMap { topics[$0]?.reachedRound } ?? listed.number
+                let related = Self.destination(of: name).map { [$0] } ?? topics[name]?.destinations
+                reached = related?.compactMap { topics[$0]?.reachedRound }.min() ?? listed.number
             }
             if Mutant.standbyAppliesAtOnce.isOn { reached = .max }
             return outline.reached.number <= reached ? (name, outline) : nil

@@ -367,7 +367,27 @@ final class StandbyTopics {
                 ledger.restart(name, wasNeeded: true)
             }
         }
-        return ledger.due(at: round.start)
+        noteDestinations()
+        // A backup of the standby needs the jobs to stay in the queues that they have left.
+        let isHeld =
+            meta.state.role(of: account).state == .standby
+            && !meta.state.notes.backupHolds.holds(on: account).isEmpty
+        return ledger.due(at: round.start).filter {
+            !isHeld || ledger[$0.name]?.destinations.isEmpty == true
+        }
+    }
+
+    /// Tells the ledger where each queue can move jobs; a dead-letter queue can move them anywhere.
+    private func noteDestinations() {
+        let queues = ledger.names.compactMap { name in
+            standby(name)?.configuration.intended.stream.queue.map { (name: name, settings: $0) }
+        }
+        let deadQueues = Set(queues.compactMap(\.settings.deadQueue))
+        let all = queues.filter(\.settings.usesUUIDs).map(\.name)
+        for (name, settings) in queues {
+            let own = settings.deadQueue.map { [$0] } ?? []
+            ledger[name]?.destinations = deadQueues.contains(name) ? all : own
+        }
     }
 
     /// Notices the topics that were deleted in this cluster, at any point of a round.

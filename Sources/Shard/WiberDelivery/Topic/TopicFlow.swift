@@ -37,7 +37,7 @@ struct TopicFlow {
         let hasRemnants = header.removalCount > 0 && groups[slot].configuration.stream.queue != nil
         let remnants = hasRemnants ? chunk.remnantCount : 0
         var forms: UInt64 = 0
-        if header.kind == .messages { chunk.forEachForm { _, _, _ in forms += 1 } }
+        if header.kind == .messages { chunk.forEachForm { _, _, _, _ in forms += 1 } }
         let count = UInt64(header.count) - remnants - forms
         deletions.skippedCount &+= remnants + forms
         let goneCount = liveCount &+ count &+ forms &- header.liveMessages

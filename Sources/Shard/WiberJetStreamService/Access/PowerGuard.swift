@@ -91,7 +91,7 @@ package struct PowerGuard {
             .flowControl, .directGet, .streamSnapshot, .streamRestore, .consumerUnpin, .snapshotAck,
             .restoreChunk, .consumerUnacked, .consumerKeys, .consumerRetry, .consumerTerminate,
             .standbyInfo, .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase,
-            .jobList, .queueInfo, .queuePurge, .queueWorkers,
+            .jobList, .queueInfo, .queuePurge, .queueWorkers, .moveStart, .moveList, .moveCancel,
             .keyInfo, .keyPause, .keyResume, .keyLimit, .scheduleCreate, .scheduleList,
             .schedulePause, .scheduleResume, .scheduleDelete:
             return nil

@@ -63,6 +63,11 @@ extension TopicAccess {
             .queueWorkers:
             try checkJobs(request)
         case .queueInfo, .queuePurge, .keyInfo, .keyPause, .keyResume, .keyLimit: break
+        case .moveList, .moveCancel: break
+        case .moveStart:
+            guard let move = try? MoveRequest.table.decodeOptional(payload) else { return }
+            try checkRead(of: topic, filters: [])
+            try checkMove(from: topic, to: move.destination)
         case .scheduleCreate:
             guard let schedule = try? ScheduleRequest.table.decode(payload) else { return }
             try checkPublish(to: ByteString(schedule.subject))
@@ -112,6 +117,7 @@ extension TopicAccess {
             if configuration(of: ByteString(name))?.hasStoredSettings == true { try checkStandby() }
             try require(.streamRestore, name)
             try checkDelayedMessages(in: block, of: ByteString(name))
+            try checkMovingJobs(in: block, of: ByteString(name))
             for consumer in Self.consumers(in: block) {
                 try check(consumer.destinations, of: ByteString(name))
             }
@@ -152,6 +158,27 @@ extension TopicAccess {
             }
         }
         try checkPublish(toAll: subjects.sorted().map(\.utf8))
+    }
+
+    /// Checks the destinations of the departing jobs and the tasks that are restored into a queue.
+    private func checkMovingJobs(in bytes: [UInt8], of queue: ByteString) throws(Forbidden) {
+        guard configuration(of: queue)?.intended.isJobQueue != false,
+            let block = try? MessageBlock(Block.decode(bytes[...]))
+        else { return }
+        var destinations: Set<ByteString> = []
+        for message in block.messages {
+            message.body.withUnsafeBytes { bytes in
+                guard let body = try? MessageBody.decode(bytes) else { return }
+                if let departure = JobDeparture(body), departure.source == queue {
+                    destinations.insert(departure.destination)
+                }
+                guard body.jobForm == .tasks,
+                    let task = MoveTasks(stored: body.payload, in: queue).active
+                else { return }
+                destinations.insert(task.destination)
+            }
+        }
+        for name in destinations.sorted() { try checkMove(from: queue, to: name) }
     }
 
     /// The consumers in a block of a backup; none if it is invalid, which its performer rejects.

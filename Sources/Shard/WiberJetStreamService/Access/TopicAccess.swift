@@ -292,6 +292,9 @@ package struct TopicAccess {
                 // A job queue keeps its dead jobs itself.
                 let isOwn = target == topic && isJobQueue(topic)
                 if !isOwn { try checkWrite(to: target, lettersOf: topic) }
+            case .deadJobs(let queue):
+                guard configuration(of: topic)?.stream.queue?.deadQueue != queue else { continue }
+                try checkMove(from: topic, to: queue)
             case .api(let origin, let isMirror):
                 // The node reads a remote with its own credentials, which not every user may borrow.
                 let onlyReads =
@@ -301,6 +304,21 @@ package struct TopicAccess {
                 try checkPublish(to: "\(origin.apiPrefix).\(endpoint.path(origin.name))")
             }
         }
+    }
+
+    /// Refuses to move a queue's jobs where the user may not publish; no name stands for its sources.
+    func checkMove(from queue: ByteString, to destination: ByteString) throws(Forbidden) {
+        var names = [destination]
+        if destination.isEmpty {
+            groups.work.charge(steps: groups.count)
+            let sources = groups.filter {
+                $0.account == account && $0.configuration.intended.stream.queue?.deadQueue == queue
+            }
+            names = sources.map(\.configuration.name)
+        }
+        // The preset `publisher` names a queue's own subjects, and the queue may not exist yet.
+        let patterns = names.flatMap { configuration(of: $0)?.intended.subjects ?? ["\($0).>"] }
+        try checkPublish(toAll: patterns.map(\.utf8))
     }
 
     /// Refuses to set up or promote a standby, which brings any settings, messages and consumers.

@@ -56,6 +56,10 @@ final class JobAPI {
             guard task.key.isEmpty || !options.freesIDs else { throw .idsOfOneKey }
             let respond = reply(QueuePurge.table, request, task)
             start = JobPurge(options, task, completion: respond).start
+        case .moveList:
+            let respond = reply(MoveTasks.table, request, task)
+            start = { MoveRequests(task: task).list(then: respond) }
+        case .moveStart, .moveCancel: start = try move(payload, request, task)
         case .streamRedrive: start = try redrive(RedriveRequest(payload: payload), request, task)
         case _:
             let wanted = try JobRequest.table.decodeOptional(payload)
@@ -176,6 +180,26 @@ final class JobAPI {
             }
             return nil
         }
+    }
+
+    /// Starts or cancels a move task.
+    private func move(
+        _ payload: [UInt8],
+        _ request: APIRequest,
+        _ task: QueueTask
+    ) throws(APIError) -> QueueTask.Step {
+        let wanted = try MoveRequest.table.decodeOptional(payload)
+        // A misspelled destination would send the jobs to their sources.
+        guard Self.field(in: payload, outside: ["id", "destination", "rate"]) == nil,
+            wanted.id.utf8.count <= MoveRequest.idLengthMax, wanted.rate <= MoveRequest.rateMax,
+            wanted.destination.isEmpty || TopicConfiguration.isValidName(wanted.destination.utf8)
+        else { throw .invalidMoveRequest }
+        let respond = reply(MoveTask.table, request, task)
+        let requests = MoveRequests(task: task)
+        guard request.endpoint == .moveCancel else {
+            return { requests.start(wanted, then: respond) }
+        }
+        return { requests.cancel(wanted, then: respond) }
     }
 
     /// Sends dead jobs back for a client that treats the queue as a dead-letter topic.

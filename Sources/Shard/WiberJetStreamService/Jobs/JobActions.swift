@@ -20,7 +20,7 @@ struct JobActions {
         /// The attempt must be repeated with a new status, once the condition holds.
         case blocked(until: () -> Bool)
         /// The job cannot move for this reason.
-        case refused(String)
+        case refused(APIError)
     }
 
     let task: QueueTask
@@ -69,14 +69,24 @@ struct JobActions {
 
     private func awaitDeadForm(of job: StoredJob) -> Outcome {
         if let text = task.broker.jobs.mover.obstacle(isDeath: true, task.slot) {
-            return .refused(text)
+            return .refused(.noSpaceForJob(text))
         }
         return .blocked { StoredJobs(task: task).isRemoved(job.sequence) }
     }
 
     private func move(_ job: StoredJob, to target: JobMover.Target) -> Outcome {
         let (mover, slot) = (task.broker.jobs.mover, task.slot)
-        if let text = mover.obstacle(isDeath: false, slot) { return .refused(text) }
+        if let text = mover.obstacle(isDeath: false, slot) { return .refused(.noSpaceForJob(text)) }
+        let courier = task.broker.jobs.courier
+        switch job.form == .dead ? courier.recall(job.sequence, slot) : .allowed {
+        case .allowed: break
+        case .refused(let text): return .refused(.cannot("retry", text))
+        case .later:
+            let topic = StoredJobs(task: task)
+            return .blocked {
+                !topic.isLive(job.sequence) || courier.recall(job.sequence, slot) != .later
+            }
+        }
         var needsID = job.form == .dead
         if JobMutant.deadJobRetakesID.isOn { needsID = false }
         if needsID {

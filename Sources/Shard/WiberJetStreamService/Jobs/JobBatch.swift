@@ -155,7 +155,7 @@ final class JobBatch {
                 changed.append(job.sequence)
             case .unchanged: break
             case .idInUse: result.skipped += 1
-            case .refused(let text): return task.fail(.noSpaceForJob(text))
+            case .refused(let error): return task.fail(error)
             case .blocked(let condition):
                 task.broker.jobs.mover.prefetch(rest.lazy.map(\.sequence), task.slot)
                 let dead = rest.filter { $0.form == .dead }.map(\.identity)

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberBroker
 import WiberConsumer
 import WiberDelivery
 import WiberJetStream
@@ -29,7 +30,9 @@ final class JobCounter {
         let (live, forms) = task.groups.withTopic(task.slot) { ($0.liveMessages, $0.forms) }
         info.schedules = forms.schedules.count
         info.jobs.delayed = forms.delayed.count
-        info.jobs.dead = forms.dead.count
+        info.jobs.dead = forms.dead.count + forms.departing.count
+        info.moving = forms.departing.count
+        info.moveProblem = task.broker.jobs.courier.problem(task.slot) ?? ""
         info.jobs.retrying = UInt64(task.progress?.retryingCount ?? 0)
         var known = forms.count + info.jobs.retrying
         info.dueRetries = UInt64(task.progress?.dueWaitingRetryCount ?? 0)

@@ -69,7 +69,7 @@ final class JobPurge {
         topic.scan(walks, in: range) { [self] messages in
             let form = JobForm(subject: messages.subject)
             if JobMutant.keyPurgeSkipsDelayed.isOn, form == .delayed { return true }
-            if form != .schedule, form != .result { collect(messages) }
+            if [nil, .delayed, .dead].contains(form) { collect(messages) }
             return rows.count < Self.rowsMax
         } then: { [self] in
             isLastPass = rows.count < Self.rowsMax

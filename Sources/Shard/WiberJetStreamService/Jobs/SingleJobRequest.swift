@@ -3,6 +3,7 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberJetStream
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -116,7 +117,7 @@ final class SingleJobRequest {
             case .unchanged: finish(unchanged: status, isRetry: time == nil)
             case .blocked(let condition):
                 task.wait(until: condition) { [self] in schedule(at: time) }
-            case .refused(let text): task.fail(.noSpaceForJob(text))
+            case .refused(let error): task.fail(error)
             }
         }
     }
@@ -257,7 +258,18 @@ final class SingleJobRequest {
             let names = stores.map(\.text).joined(separator: " and ")
             places.append("the copies of an MQTT publish in \(names)")
         }
-        task.shard.work.charge(steps: task.groups.count)
+        task.shard.work.charge(steps: 2 * task.groups.count)
+        let sources = task.services.lower.cluster.meta.state.deadSources(
+            of: TopicName(task.name, in: task.account)
+        )
+        let linked = (task.reader.queue.deadQueue.map { [$0] } ?? []) + sources
+        if !linked.isEmpty {
+            let names = linked.prefix(10).map(\.text) + (linked.count > 10 ? ["others"] : [])
+            places.append(
+                "the queues that the job may have moved to or from, where it needs an erasure of its"
+                    + " own (\(names.joined(separator: ", ")))"
+            )
+        }
         let saved = task.groups.first { group in
             group.account == task.account && group.configuration.saved?.name == task.name
         }

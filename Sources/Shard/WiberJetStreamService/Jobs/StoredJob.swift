@@ -38,6 +38,9 @@ struct StoredJob {
         status.stored = message.time
         status.state = .waiting
         status.attempts = 0
+        status.movingTo = JobDeparture(message.body)?.destination.text ?? ""
+        status.source = header(.movedSource) ?? ""
+        status.sourceError = header(.movedError).map(JobErrorText.error(inHeader:)) ?? ""
         if form == .dead {
             status.state = .dead
             let receipt = DeadReceipt(headers: message.body.headers)

@@ -91,9 +91,9 @@ struct StoredJobs {
         limit: Int
     ) -> [Sequence] {
         if let form {
-            return task.groups.withTopic(task.slot) {
-                (form == .dead ? $0.forms.dead : $0.forms.delayed).first(limit, in: range)
-            }
+            let forms = task.groups.withTopic(task.slot) { $0.forms }
+            let sets = form == .dead ? [forms.dead, forms.departing] : [forms.delayed]
+            return sets.flatMap { $0.first(limit, in: range) }
         }
         let progress = task.progress
         var found = progress?.jobs(in: phases, from: range.lowerBound, limit: limit) ?? []

@@ -416,6 +416,7 @@ extension Endpoint {
         switch self {
         case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase: true
         case .jobList, .queueInfo, .queuePurge, .queueWorkers: true
+        case .moveStart, .moveList, .moveCancel: true
         case .keyInfo, .keyPause, .keyResume, .keyLimit: true
         case _: isScheduleRequest
         }

@@ -92,7 +92,7 @@ final class StreamAPI {
                     slot
                 )
             case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase, .jobList,
-                .queueInfo, .queuePurge, .queueWorkers:
+                .queueInfo, .queuePurge, .queueWorkers, .moveStart, .moveList, .moveCancel:
                 try jobs.begin(request, payload, slot)
             case .streamStepDown, .consumerStepDown:
                 try stepDowns.begin(request, StepDownRequest.table.decodeOptional(payload), slot)

@@ -50,6 +50,8 @@ public struct TopicBlock: Equatable, Sendable {
         var topic = configuration
         let own = topic.defaultSubject
         topic.ownSubject = own == name ? nil : own
+        // A copy under another name must not send its dead jobs to the original's queue.
+        if name != topic.name { topic.stream.queue?.deadQueue = nil }
         topic.name = name
         topic.restoredFrom = backup
         topic.phase = .restoring(receiver: nil)

@@ -123,6 +123,14 @@ public enum FreedIDsMark {
     }
 }
 
+/// The sequence before which a queue has sent all dead jobs to its `dead_queue` (decision 159).
+///
+/// The earlier dead jobs that it still has are expired, so a new leader need not read them.
+public enum DeadJobsMark {
+    /// The key of the position, which outlines carry like that of an origin.
+    public static let key = FreedIDsMark.key - 1
+}
+
 extension CopyPositions {
     /// The sorted keys, without those of the ``ErasureList`` and the ``OutlineMark``.
     public var originKeys: [UInt64] { keys.filter { $0 < ErasureList.singleKeys.lowerBound } }

@@ -203,18 +203,25 @@ extension MetaCommand {
     ///     17    1     flags: 1 for UUIDs, 2 for the scope `queue`, 4 if poll_wait is set
     ///     18    8     delay
     ///     26    8     poll_wait
+    ///     34          dead_queue as a string, which starts a group
+    ///                 the number of dead_sources as a byte, or 255 for all, and their names
     private static func encoded(_ queue: JobQueue) -> [UInt8] {
         var value = [queue.keyToken]
         value.appendInteger(queue.deadMaxAge)
         var flags: UInt8 = queue.usesUUIDs ? 1 : 0
         if queue.dedupScope == .queue { flags |= 2 }
         if queue.pollWait != nil { flags |= 4 }
-        let hasLastGroup = flags != 0 || queue.delay > 0
+        let hasLinks = queue.deadQueue != nil || queue.deadSources != nil
+        let hasLastGroup = flags != 0 || queue.delay > 0 || hasLinks
         if hasLastGroup || queue.expireAfter > 0 { value.appendInteger(queue.expireAfter) }
         guard hasLastGroup else { return value }
         value.append(flags)
         value.appendInteger(queue.delay)
         value.appendInteger(queue.pollWait ?? 0)
+        guard hasLinks else { return value }
+        value.appendString(queue.deadQueue ?? "")
+        value.append(UInt8(clamping: queue.deadSources?.count ?? 255))
+        for name in queue.deadSources ?? [] { value.appendString(name) }
         return value
     }
 
@@ -240,7 +247,29 @@ extension MetaCommand {
         let wait = try reader.integer(UInt64.self)
         guard wait <= JobQueue.pollWaitMax else { throw .invalid(field: "wait", value: wait) }
         queue.pollWait = flags & 4 != 0 ? wait : nil
+        if reader.remaining > 0 { try readLinks(of: &queue, &reader) }
         return queue
+    }
+
+    private static func readLinks(
+        of queue: inout JobQueue,
+        _ reader: inout ByteReader
+    ) throws(CodecError) {
+        let target = try reader.byteString(limit: 255)
+        queue.deadQueue = target.isEmpty ? nil : target
+        let count = try reader.integer(UInt8.self)
+        guard count <= JobQueue.deadSourcesMax || count == 255 else {
+            throw .invalid(field: "number of dead_sources", value: UInt64(count))
+        }
+        if count < 255 {
+            queue.deadSources = try (0..<count).map { _ throws(CodecError) in
+                try reader.byteString(limit: 255)
+            }
+        }
+        let names = [queue.deadQueue].compactMap(\.self) + (queue.deadSources ?? [])
+        guard names.allSatisfy({ TopicConfiguration.isValidName($0.utf8) }) else {
+            throw .invalid(field: "name of a linked queue", value: 0)
+        }
     }
 
     private static func failoverSettings(

@@ -67,7 +67,13 @@ extension MetaState {
 
     mutating func apply(_ command: FailoverCommand) -> [MetaChange] {
         guard let plan = try? FailoverPlan(command, in: self) else { return [] }
-        if let role = plan.role { roles[command.account] = role }
+        if let role = plan.role {
+            // A standby that is switching applies its outlines, whatever a backup needs.
+            if role.state != self.role(of: command.account).state {
+                notes.backupHolds.end(on: command.account)
+            }
+            roles[command.account] = role
+        }
         let updates = replace(plan.changed)
         return plan.deleted.flatMap { delete($0) } + updates
     }

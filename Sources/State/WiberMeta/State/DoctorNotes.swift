@@ -37,16 +37,19 @@ public struct Silence: Equatable, Sendable {
     }
 }
 
-/// A fact that the doctor needs on every node (decision 96).
+/// A fact about operators and their backups that every node needs (decision 96).
 ///
 ///     note     fields
 ///     silence  1, the five strings of the scope, the reason, created u64, until u64
 ///     backup   2, the account as a string, which is empty for all accounts, time u64
+///     hold     3, the account in the same way, the hold's ID u64, the change u8
 public enum DoctorNote: Equatable, Sendable {
     /// Adds, replaces or ends a silence.
     case silence(Silence)
     /// Records a complete backup of one account, or with `nil` of all.
     case backup(AccountName?, at: Timestamp)
+    /// Begins, renews or ends the hold of a backup in progress.
+    case hold(BackupHolds.Hold, BackupHolds.Change)
 
     func encode(after tag: UInt8? = nil, into bytes: inout [UInt8]) {
         if let tag { bytes.append(tag) }
@@ -64,12 +67,17 @@ public enum DoctorNote: Equatable, Sendable {
             bytes.append(2)
             bytes.appendString(account?.description ?? "")
             bytes.appendInteger(time.rawValue)
+        case .hold(let hold, let change):
+            bytes.append(3)
+            bytes.appendString(hold.account?.description ?? "")
+            bytes.appendInteger(hold.id)
+            bytes.append(change.rawValue)
         }
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> DoctorNote {
         let tag = try reader.integer(UInt8.self)
-        guard tag == 1 || tag == 2 else { throw .invalid(field: "note", value: UInt64(tag)) }
+        guard (1...3).contains(tag) else { throw .invalid(field: "note", value: UInt64(tag)) }
         var texts: [ByteString] = []
         for _ in 0..<(tag == 1 ? 6 : 1) {
             texts.append(try reader.byteString(limit: Silence.textLengthMax))
@@ -79,7 +87,13 @@ public enum DoctorNote: Equatable, Sendable {
             guard account != nil || texts[0].isEmpty else {
                 throw .invalid(field: "account", value: UInt64(texts[0].utf8.count))
             }
-            return .backup(account, at: try reader.identifier())
+            guard tag == 3 else { return .backup(account, at: try reader.identifier()) }
+            let hold = BackupHolds.Hold(id: try reader.integer(), account: account)
+            let number = try reader.integer(UInt8.self)
+            guard let change = BackupHolds.Change(rawValue: number) else {
+                throw .invalid(field: "change of a hold", value: UInt64(number))
+            }
+            return .hold(hold, change)
         }
         var scope = Silence.Scope(kind: texts[0])
         (scope.account, scope.topic) = (texts[1], texts[2])
@@ -101,6 +115,8 @@ public struct DoctorNotes: Equatable, Sendable {
 
     /// The silences, oldest first; each new one removes those that have ended.
     public private(set) var silences: [Silence] = []
+    /// The holds of the backups in progress.
+    public internal(set) var backupHolds = BackupHolds()
     private var backups: [AccountName: Timestamp] = [:]
     private var fullBackup: Timestamp?
 
@@ -116,6 +132,7 @@ public struct DoctorNotes: Equatable, Sendable {
     public var all: [DoctorNote] {
         silences.map { .silence($0) } + (fullBackup.map { [.backup(nil, at: $0)] } ?? [])
             + backups.sorted { $0.key < $1.key }.map { .backup($0.key, at: $0.value) }
+            + backupHolds.all.map { .hold($0, .begin) }
     }
 
     /// Explains why a note would not be stored, or returns `nil` if it would.
@@ -134,6 +151,7 @@ public struct DoctorNotes: Equatable, Sendable {
                 return nil
             }
             return "Too many accounts have backups of their own. Back up all accounts at once."
+        case .hold(let hold, let change): return backupHolds.refusal(of: change, to: hold)
         }
     }
 
@@ -145,6 +163,7 @@ public struct DoctorNotes: Equatable, Sendable {
             if new.until > new.created { silences.append(new) }
         case .backup(let account?, let time): backups[account] = time
         case .backup(nil, let time): (fullBackup, backups) = (time, [:])
+        case .hold(let hold, let change): backupHolds.apply(change, to: hold)
         }
     }
 }

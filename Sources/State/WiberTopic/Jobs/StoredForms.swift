@@ -1,37 +1,48 @@
 public import WiberBase
 
-/// The delayed jobs, dead jobs, schedules and results in a queue's committed log (decision 146).
+/// The messages with a `JobForm` in a queue's committed log (decision 146).
 ///
 /// Every replica derives them from the tables of chunks, as it does with the deleted messages. A new
 /// leader therefore knows at once which messages its workers must not get.
 public struct StoredForms: Sendable {
     /// The delayed jobs, whose sizes are not kept.
     public private(set) var delayed = SequenceRuns()
-    /// The dead jobs.
+    /// The dead jobs that stay in the queue.
     public private(set) var dead = SequenceRuns()
+    /// The dead jobs that are on their way to other queues.
+    public private(set) var departing = SequenceRuns()
     /// The schedules.
     public private(set) var schedules = SequenceRuns()
     /// The results of finished jobs.
     public private(set) var results = SequenceRuns()
+    /// The lists of move tasks, of which the last one counts.
+    public private(set) var tasks = SequenceRuns()
     /// The ready and delayed jobs whose headers state a deadline, which is not a form.
     public private(set) var statedDeadlines = SequenceRuns()
 
     init() {}
 
     /// The number of all forms.
-    public var count: UInt64 { delayed.count + dead.count + schedules.count + results.count }
+    public var count: UInt64 { delayed.count + uncountedMessages }
+
+    /// The number of forms that no quota counts.
+    private var uncountedMessages: UInt64 {
+        dead.count + departing.count + schedules.count + results.count + tasks.count
+    }
 
     /// The approximate memory in use, and an upper bound of the encoding, in bytes.
     var byteCount: Int {
-        20 + delayed.byteCount + dead.byteCount + schedules.byteCount + results.byteCount
-            + statedDeadlines.byteCount
+        28 + delayed.byteCount + dead.byteCount + schedules.byteCount + results.byteCount
+            + statedDeadlines.byteCount + departing.byteCount + tasks.byteCount
     }
 
     /// Returns the form of a message, or `nil` if it is ready or deleted.
     public func form(of sequence: Sequence) -> JobForm? {
         if delayed.contains(sequence) { return .delayed }
         if results.contains(sequence) { return .result }
-        return dead.contains(sequence) ? .dead : schedules.contains(sequence) ? .schedule : nil
+        if dead.contains(sequence) || departing.contains(sequence) { return .dead }
+        if tasks.contains(sequence) { return .tasks }
+        return schedules.contains(sequence) ? .schedule : nil
     }
 
     /// Returns the number of forms in `start..<end`.
@@ -39,6 +50,7 @@ public struct StoredForms: Sendable {
         guard count > 0 else { return 0 }
         return delayed.count(from: start, to: end) + dead.count(from: start, to: end)
             + schedules.count(from: start, to: end) + results.count(from: start, to: end)
+            + departing.count(from: start, to: end) + tasks.count(from: start, to: end)
     }
 
     /// Returns the first message from `start` on that can have a timer.
@@ -50,35 +62,35 @@ public struct StoredForms: Sendable {
     func firstReady(from start: Sequence, besides deleted: SequenceSet) -> Sequence {
         var first = deleted.firstAbsent(from: start)
         while count > 0 {
-            let next = schedules.firstAbsent(
-                from: dead.firstAbsent(
-                    from: delayed.firstAbsent(from: results.firstAbsent(from: first))
-                )
-            )
+            var next = delayed.firstAbsent(from: results.firstAbsent(from: first))
+            next = schedules.firstAbsent(from: dead.firstAbsent(from: next))
+            next = tasks.firstAbsent(from: departing.firstAbsent(from: next))
             guard next > first else { break }
             first = deleted.firstAbsent(from: next)
         }
         return first
     }
 
-    /// Returns a topic's usage without the dead jobs, schedules and results, which no quota counts.
+    /// Returns a topic's usage without the forms that no quota counts, which are all but delayed jobs.
     func counted(_ usage: Usage) -> Usage {
-        Usage(
-            messages: usage.messages
-                - min(usage.messages, dead.count + schedules.count + results.count),
-            bytes: usage.bytes - min(usage.bytes, dead.bytes &+ schedules.bytes &+ results.bytes)
+        let bytes = dead.bytes &+ departing.bytes &+ schedules.bytes &+ results.bytes &+ tasks.bytes
+        return Usage(
+            messages: usage.messages - min(usage.messages, uncountedMessages),
+            bytes: usage.bytes - min(usage.bytes, bytes)
         )
     }
 
     /// Follows a committed chunk, whose removals `deleted` already has.
     mutating func apply(_ chunk: Chunk, deleted: SequenceSet) {
-        chunk.forEachForm { sequence, form, length in
+        chunk.forEachForm { sequence, form, length, isMarked in
             guard !deleted.contains(sequence) else { return }
             switch form {
             case .delayed: delayed.insert(sequence, length: 0)
+            case .dead where isMarked: departing.insert(sequence, length: length)
             case .dead: dead.insert(sequence, length: length)
             case .schedule: schedules.insert(sequence, length: length)
             case .result: results.insert(sequence, length: length)
+            case .tasks: tasks.insert(sequence, length: length)
             }
         }
         chunk.forEachStatedDeadline { sequence in
@@ -96,6 +108,8 @@ public struct StoredForms: Sendable {
         schedules.remove(range)
         results.remove(range)
         statedDeadlines.remove(range)
+        departing.remove(range)
+        tasks.remove(range)
     }
 }
 
@@ -107,10 +121,12 @@ extension StoredForms {
         schedules = try SequenceRuns(from: &reader)
         results = try SequenceRuns(from: &reader)
         statedDeadlines = try SequenceRuns(from: &reader)
+        departing = try SequenceRuns(from: &reader)
+        tasks = try SequenceRuns(from: &reader)
     }
 
     func encode(into bytes: inout [UInt8]) {
-        for runs in [delayed, dead, schedules, results, statedDeadlines] {
+        for runs in [delayed, dead, schedules, results, statedDeadlines, departing, tasks] {
             runs.encode(into: &bytes)
         }
     }

@@ -181,7 +181,7 @@ extension ArraySlice<ImportedMessage> {
                 time: message.time,
                 digest: rule.digest(of: body, digester),
                 form: rule.jobs == nil ? nil : body.jobForm,
-                statesDeadline: rule.jobs != nil && JobDeadline.isStated(in: body)
+                isMarked: rule.jobs != nil && body.isMarkedJob
             )
             return true
         }

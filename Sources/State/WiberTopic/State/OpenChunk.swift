@@ -43,7 +43,7 @@ struct OpenChunk {
             time: time,
             digest: digest,
             form: isOfQueue ? body.jobForm : nil,
-            statesDeadline: isOfQueue && JobDeadline.isStated(in: body)
+            isMarked: isOfQueue && body.isMarkedJob
         )
         if rollsUpAll { rollup = (next, bodyBytes) }
         lastID.set(body.id, of: next)

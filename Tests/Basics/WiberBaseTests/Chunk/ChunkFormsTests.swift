@@ -24,7 +24,9 @@ struct ChunkFormsTests {
 
     private func listed(_ chunk: Chunk) -> [String] {
         var found: [String] = []
-        chunk.forEachForm { found.append("\($0) \($1) \($2)") }
+        chunk.forEachForm { sequence, form, length, _ in
+            found.append("\(sequence) \(form) \(length)")
+        }
         return found
     }
 

@@ -42,8 +42,10 @@ final class LaggingStandby {
     }
 
     /// Creates the job queue `mail` on the primary.
-    func addQueue(_ settings: [String: String] = [:]) throws {
-        for request in try QueuePlan("mail", settings).requests {
+    func addQueue(_ settings: [String: String] = [:]) throws { try addQueue("mail", settings) }
+
+    func addQueue(_ name: String, _ settings: [String: String]) throws {
+        for request in try QueuePlan(name, settings).requests {
             publish("$JS.API." + request.subject, String(decoding: request.payload, as: UTF8.self))
             harness.run(for: .seconds(1))
         }

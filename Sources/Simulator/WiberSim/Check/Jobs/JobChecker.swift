@@ -70,7 +70,7 @@ final class JobChecker {
             if let info = ScheduleRecord(message.body)?.schedule {
                 schedule.logged(info, in: queue, world)
             }
-            let isJob = ![.schedule, .result].contains(message.body.jobForm)
+            let isJob = ![.schedule, .result, .tasks].contains(message.body.jobForm)
             if !message.body.isRemnant, isJob { add(message, world) }
             return true
         }
@@ -137,7 +137,7 @@ final class JobChecker {
             switch body.jobForm {
             case .delayed: .delayed
             case .dead: .dead
-            case .schedule, .result, nil: .waiting
+            case .schedule, .result, .tasks, nil: .waiting
             }
         JobDeadlineChecker.willStore(job, as: phase, message, world)
         job.timedOutAt = DeadReceipt(headers: body.headers)?.end == .timeout ? job.sequence : nil

@@ -45,21 +45,23 @@ struct QueueForms {
     /// Describes the first form in which a replica's sets differ from the log, if there is one.
     func difference(from derived: StoredForms) -> String? {
         let sets = [
-            (JobForm.delayed, derived.delayed), (.dead, derived.dead),
-            (.schedule, derived.schedules), (.result, derived.results),
+            (JobForm.delayed, [derived.delayed]), (.dead, [derived.dead, derived.departing]),
+            (.schedule, [derived.schedules]), (.result, [derived.results]),
+            (.tasks, [derived.tasks]),
         ]
-        for (form, set) in sets {
+        for (form, parts) in sets {
             let expected = messages.filter { $0.value.form == form }.keys.sorted()
-            let found = set.first(.max, in: .zero..<Sequence(.max))
-            guard found != expected || set.count != UInt64(expected.count) else { continue }
-            return "counts \(set.count) forms of the kind \(form) at \(found), and not \(expected)"
+            let found = parts.flatMap { $0.first(.max, in: .zero..<Sequence(.max)) }.sorted()
+            let count = parts.reduce(0) { $0 + $1.count }
+            guard found != expected || count != UInt64(expected.count) else { continue }
+            return "counts \(count) forms of the kind \(form) at \(found), and not \(expected)"
         }
         return nil
     }
 
     /// Names a job by the number in its payload, so that a copy with another ID counts too.
     private static func name(of body: MessageBody) -> String {
-        if body.jobForm == .schedule {
+        if body.jobForm == .schedule || body.jobForm == .tasks {
             return body.subject.map { String(decoding: $0, as: UTF8.self) } ?? ""
         }
         let number = StandbyChecker.job(in: body.payload).map { "\($0)" }

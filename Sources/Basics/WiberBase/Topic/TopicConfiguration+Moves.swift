@@ -1,0 +1,38 @@
+/// The rules for queues between which jobs move (decision 159).
+extension TopicConfiguration {
+    /// The end of the name of a queue that SQS knows as a FIFO queue.
+    private static let fifoEnd = Array("~fifo".utf8)
+
+    /// Returns why this topic can never take the jobs of a queue, or `nil` if it can.
+    ///
+    /// No edit changes the answer.
+    public func refusal(ofJobsFrom source: TopicConfiguration) -> String? {
+        guard let own = stream.queue, let other = source.stream.queue else {
+            return "Topic \(isJobQueue ? source.name : name) is not a job queue."
+        }
+        guard name != source.name else { return "Queue \(name) cannot move jobs to itself." }
+        guard own.usesUUIDs, other.usesUUIDs else {
+            return "A job keeps its ID when it moves, so the queues \(source.name) and \(name) both"
+                + " need `ids: uuid`. Create them with `wiber queue add NAME --ids uuid`."
+        }
+        guard own.keyToken == other.keyToken, own.keyToken != 1 else {
+            return "The queues \(source.name) and \(name) need the same key, other than subject:1."
+        }
+        guard hasFIFOName == source.hasFIFOName else {
+            return "Of the queues \(source.name) and \(name), either both must be FIFO queues, or"
+                + " neither."
+        }
+        return nil
+    }
+
+    /// The reason why the subjects of this queue do not let its jobs move, or `nil`.
+    public var refusalOfMovedSubjects: String? {
+        guard subjects.allSatisfy({ $0 == name || $0.starts(with: ByteString("\(name).")) }) else {
+            return "A job that moves gets the name of its new queue as its first token, so all"
+                + " subjects of queue \(name) must start with `\(name).`."
+        }
+        return nil
+    }
+
+    private var hasFIFOName: Bool { name.utf8.suffix(Self.fifoEnd.count) == Self.fifoEnd[...] }
+}

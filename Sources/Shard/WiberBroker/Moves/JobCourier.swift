@@ -1,0 +1,422 @@
+package import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberMeta
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Copies the departing jobs of each queue to their destinations, and then deletes them.
+///
+/// All work follows from the queue's log, so any leader finishes it (decision 159).
+package final class JobCourier: TopicComponent {
+    /// The answer to a request that would keep a departing job in its queue.
+    package enum Recall: Equatable {
+        /// The destination does not have the job, and will not get it unless it is sent again.
+        case allowed
+        /// The job is moving, or its fate is about to be known.
+        case later
+        /// The job cannot stay, for this reason.
+        case refused(String)
+    }
+
+    /// The state of one leader of one queue.
+    private final class Queue {
+        /// The routes, in the order of their first jobs.
+        var routes: [MoveRoute] = []
+        /// The earlier departing jobs are in the routes.
+        var firstUnread = Sequence.zero
+        /// The departing jobs of move tasks, of which some may be gone.
+        var taskJobs: [Sequence] = []
+        /// The number of those that have stayed, since ``takeRecalledCount(_:)``.
+        var recalledCount: UInt64 = 0
+        /// Whether this node knows every queue that an earlier leader has known.
+        var isCurrent = false
+        var isConfirming = false
+
+        func route(to name: ByteString) -> MoveRoute? { routes.first { $0.destination == name } }
+    }
+
+    private static let batchMax = (count: 256, bytes: 1 << 20)
+    /// The number of waiting jobs after which a queue without an active task reads no further.
+    private static let waitingMax = 4_096
+
+    private let lower: BrokerDependencies
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let consumerLog: ConsumerLog
+    private let recent: RecentMessages
+    private let retention: Retention
+    private let publisher: InternalPublisher
+    private let mover: JobMover
+    private let tasks: MoveTaskStore
+    private var queues: [GroupSlot: Queue] = [:]
+    private var movedCount: UInt64 = 0
+    private var failureCount: UInt64 = 0
+
+    init(
+        _ lower: BrokerDependencies,
+        _ admission: PublishAdmission,
+        _ retention: Retention,
+        _ publisher: InternalPublisher,
+        _ mover: JobMover,
+        _ tasks: MoveTaskStore
+    ) {
+        self.lower = lower
+        shard = lower.shard
+        groups = lower.replicas.groups
+        consumerLog = admission.consumerLog
+        recent = admission.rewriter.recent
+        self.retention = retention
+        self.publisher = publisher
+        self.mover = mover
+        self.tasks = tasks
+    }
+
+    // MARK: Questions
+
+    /// Returns why departing jobs are waiting, or `nil` if no reason is known.
+    package func problem(_ slot: GroupSlot) -> String? {
+        guard hasJobs(slot) else { return nil }
+        if let text = pause(slot) { return text }
+        let blocked = queues[slot]?.routes.filter { !$0.waiting.isEmpty } ?? []
+        return blocked.compactMap { obstacle(to: $0.destination, slot) ?? $0.problem }.first
+    }
+
+    /// Returns why a queue of this name cannot take the jobs, or `nil` if it can.
+    package func obstacle(to name: ByteString, _ slot: GroupSlot) -> String? {
+        guard let target = groups.slot(named: name.utf8, in: groups[slot].account) else {
+            return "Queue \(name) does not exist. Create it, or choose another destination."
+        }
+        return groups[target].configuration.intended.refusal(
+            ofJobsFrom: groups[slot].configuration.intended
+        )
+    }
+
+    /// Returns whether a dead job may move to another form of its queue in this step.
+    package func recall(_ sequence: Sequence, _ slot: GroupSlot) -> Recall {
+        let (isDeparting, isApplied) = groups.withTopic(slot) {
+            ($0.forms.departing.contains(sequence), sequence < $0.appliedNextSequence)
+        }
+        if JobMutant.moveRecallsCopiedJob.isOn { return .allowed }
+        guard isDeparting || !isApplied else { return .allowed }
+        guard let queue = queues[slot], queue.isCurrent, let job = read(sequence, slot) else {
+            return .later
+        }
+        let name = job.departure.destination
+        if isCertainlyHere(job, queue.route(to: name), slot) { return .allowed }
+        guard let route = queue.route(to: name) else { return .later }
+        let isCopied = route.position.covers(job.arrival)
+        guard isCopied ? route.copied.isHeld : !route.isBusy && route.problem != nil else {
+            return .later
+        }
+        return .refused("it is moving to queue \(name). Retry it there once it has arrived.")
+    }
+
+    /// Returns the number of a task's jobs that are on their way, or `nil` while that is unknown.
+    func taskJobCount(_ slot: GroupSlot) -> Int? {
+        guard hasJobs(slot) else { return 0 }
+        guard let queue = queues[slot], nextUnread(queue, slot) == nil else { return nil }
+        groups.withTopic(slot) { topic in queue.taskJobs.removeAll(where: topic.isRemoved) }
+        return queue.taskJobs.count
+    }
+
+    /// Returns the number of a task's jobs that have stayed in the queue since the last call.
+    func takeRecalledCount(_ slot: GroupSlot) -> UInt64 {
+        defer { queues[slot]?.recalledCount = 0 }
+        return queues[slot]?.recalledCount ?? 0
+    }
+
+    private func hasJobs(_ slot: GroupSlot) -> Bool {
+        groups.withTopic(slot) { $0.forms.departing.count } > 0
+    }
+
+    /// Returns why no job may leave the queue, or `nil`.
+    private func pause(_ slot: GroupSlot) -> String? {
+        let topic = groups[slot].configuration
+        if topic.isInert { return topic.inertText }
+        return topic.keepFrom == nil ? nil : "Queue \(topic.name) has a retention hold."
+    }
+
+    // MARK: Events
+
+    package func sweep(_ slot: GroupSlot) { if isDue(slot) { groups.markDirty(slot) } }
+
+    private func isDue(_ slot: GroupSlot) -> Bool {
+        groups[slot].isLeader && hasJobs(slot) && pause(slot) == nil
+            && !groups[slot].configuration.isRestoring
+    }
+
+    /// Continues the moves as the topic's leader.
+    func advance(_ slot: GroupSlot) {
+        guard isDue(slot), consumerLog.mayAppend(slot), !consumerLog.awaitsJobRepair(slot) else {
+            return
+        }
+        guard knowsQueues(slot), let queue = queues[slot] else { return }
+        assignRoutes(queue, slot)
+        for route in queue.routes {
+            if !route.isBusy { sort(route, queue, slot) }
+            if !route.isBusy, route.retryAt <= shard.now { send(route, queue, slot) }
+            delete(route, queue, slot)
+        }
+        let deadQueue = groups[slot].configuration.stream.queue?.deadQueue
+        queue.routes.removeAll { $0.destination != deadQueue && isIdle($0, slot) }
+        if shard.work.isExhausted { groups.markDirty(slot) }
+    }
+
+    package func stopLeading(_ slot: GroupSlot) { reset(slot) }
+
+    package func reset(_ slot: GroupSlot) { if !queues.isEmpty { queues[slot] = nil } }
+
+    /// Returns whether this leader has confirmed its metadata, and otherwise starts to do so.
+    ///
+    /// A node that lags behind would take a new destination for a deleted one.
+    func knowsQueues(_ slot: GroupSlot) -> Bool {
+        let queue = queues[slot] ?? Queue()
+        queues[slot] = queue
+        guard !queue.isCurrent, !queue.isConfirming else { return queue.isCurrent }
+        queue.isConfirming = true
+        lower.cluster.lookups.lookUp { [unowned self] result in
+            queue.isConfirming = false
+            guard queues[slot] === queue, case .current = result else { return }
+            queue.isCurrent = true
+            groups.markDirty(slot)
+        }
+        return false
+    }
+
+    // MARK: Reading
+
+    private struct Departing {
+        let body: OwnedBody
+        let departure: JobDeparture
+        let arrival: JobArrival
+    }
+
+    /// Returns a committed departing job, or `nil` and marks the topic as dirty later.
+    private func read(_ sequence: Sequence, _ slot: GroupSlot) -> Departing? {
+        shard.work.charge(steps: 16)
+        guard let found = recent.message(sequence, slot),
+            let departure = found.body.withBody({ JobDeparture($0) })
+        else { return nil }
+        let arrival = JobArrival(departure, sequence: sequence, time: found.time)
+        return Departing(body: found.body, departure: departure, arrival: arrival)
+    }
+
+    private func nextUnread(_ queue: Queue, _ slot: GroupSlot) -> Sequence? {
+        groups.withTopic(slot) { $0.forms.departing.first(from: queue.firstUnread) }
+    }
+
+    private func assignRoutes(_ queue: Queue, _ slot: GroupSlot) {
+        var count = queue.routes.reduce(0) { $0 + $1.waiting.count }
+        // A blocked dead-letter queue must not hold up a task.
+        let limit = tasks.list(slot)?.active == nil ? Self.waitingMax : .max
+        while count < limit, !shard.work.isExhausted, let sequence = nextUnread(queue, slot) {
+            guard let job = read(sequence, slot) else {
+                let next = groups.withTopic(slot) {
+                    $0.forms.departing.first(Self.batchMax.count, in: sequence..<Sequence(.max))
+                }
+                return recent.prefetch(next, slot)
+            }
+            let name = job.departure.destination
+            if queue.route(to: name) == nil { queue.routes.append(MoveRoute(to: name)) }
+            queue.route(to: name)?.waiting.append(sequence)
+            if job.departure.isOfTask { queue.taskJobs.append(sequence) }
+            queue.firstUnread = sequence.next
+            count += 1
+        }
+    }
+
+    // MARK: Deciding
+
+    /// Takes the jobs that must not be sent from the front of a route.
+    private func sort(_ route: MoveRoute, _ queue: Queue, _ slot: GroupSlot) {
+        while !shard.work.isExhausted, let sequence = route.waiting.first {
+            if !groups.withTopic(slot, { $0.isRemoved(sequence) }) {
+                guard groups.withTopic(slot, { $0.isLive(sequence) }) else { return }
+                guard let job = read(sequence, slot) else { return prefetch(route, slot) }
+                if !isCopy(job, slot), route.position.covers(job.arrival),
+                    !JobMutant.moveForgetsPosition.isOn
+                {
+                    route.copied.append(sequence)
+                } else {
+                    guard isCertainlyHere(job, route, slot), !isWanted(job, slot),
+                        mover.move(sequence, to: job.departure.isOfTask ? .ready : .staying, slot)
+                            == .moved
+                    else { return }
+                    route.lastRecalled = sequence
+                    if job.departure.isOfTask { queue.recalledCount += 1 }
+                }
+            }
+            route.waiting.popFirst()
+        }
+    }
+
+    /// Returns whether a job belongs to a copy of its queue that was restored under another name.
+    private func isCopy(_ job: Departing, _ slot: GroupSlot) -> Bool {
+        job.departure.source != groups[slot].configuration.name
+    }
+
+    /// Returns whether the destination lacks a job, and no batch that is on its way can change that.
+    private func isCertainlyHere(_ job: Departing, _ route: MoveRoute?, _ slot: GroupSlot) -> Bool {
+        if isCopy(job, slot) { return true }
+        if route?.isBusy == true || route?.position.covers(job.arrival) == true { return false }
+        return route?.isAtRest == true || obstacle(to: job.departure.destination, slot) != nil
+    }
+
+    /// Returns whether a job that cannot move now should wait until it can.
+    private func isWanted(_ job: Departing, _ slot: GroupSlot) -> Bool {
+        let name = job.departure.destination
+        if isCopy(job, slot) { return false }
+        guard job.departure.isOfTask else {
+            return name == groups[slot].configuration.stream.queue?.deadQueue
+        }
+        guard let list = tasks.list(slot) else { return true }
+        return list.active?.state == .running && obstacle(to: name, slot) == nil
+    }
+
+    private func prefetch(_ route: MoveRoute, _ slot: GroupSlot) {
+        let count = min(route.waiting.count, Self.batchMax.count)
+        recent.prefetch((0..<count).map { route.waiting[$0] }, slot)
+    }
+
+    private func isGone(_ sequence: Sequence?, _ slot: GroupSlot) -> Bool {
+        sequence.map { sequence in groups.withTopic(slot) { $0.isRemoved(sequence) } } ?? true
+    }
+
+    private func isIdle(_ route: MoveRoute, _ slot: GroupSlot) -> Bool {
+        !route.isBusy && route.waiting.isEmpty && isGone(route.lastRecalled, slot)
+            && route.copied.isEmpty && isGone(route.copied.last, slot)
+    }
+
+    // MARK: Sending
+
+    /// Collects the first jobs of a route, which all come from one log.
+    ///
+    /// The position will pass for all earlier jobs too. A batch therefore skips a job only if its
+    /// removal is committed.
+    private func batch(of route: MoveRoute, _ slot: GroupSlot) -> BatchEnvelope {
+        var batch = BatchEnvelope(isAtomic: false)
+        var log: UInt64?
+        // A destination that has refused a job need not get a whole batch twice a second.
+        let limit = route.problem == nil ? Self.batchMax.count : 1
+        for index in 0..<min(route.waiting.count, limit) where batch.byteCount < Self.batchMax.bytes
+        {
+            let sequence = route.waiting[index]
+            if isGone(sequence, slot) { continue }
+            guard groups.withTopic(slot, { $0.isLive(sequence) }), let job = read(sequence, slot),
+                !isCopy(job, slot), job.arrival.log == log ?? job.arrival.log
+            else { break }
+            guard !route.position.covers(job.arrival) || JobMutant.moveForgetsPosition.isOn else {
+                break
+            }
+            // A position in another log would no longer show that the earlier jobs are copied.
+            let hasEarlier = !route.copied.isEmpty || !isGone(route.copied.last, slot)
+            if hasEarlier, !route.position.isInLog(of: job.arrival) { break }
+            log = job.arrival.log
+            shard.work.charge(bytes: 2 * job.body.length)
+            job.body.withBody { MovedJob.append($0, job.departure, job.arrival, to: &batch) }
+            if JobMutant.moveDeletesBeforeCopy.isOn { remove(sequence, slot) }
+        }
+        return batch
+    }
+
+    private func send(_ route: MoveRoute, _ queue: Queue, _ slot: GroupSlot) {
+        guard !route.waiting.isEmpty, isGone(route.lastRecalled, slot),
+            obstacle(to: route.destination, slot) == nil,
+            let target = groups.slot(named: route.destination.utf8, in: groups[slot].account)
+        else { return }
+        prefetch(route, slot)
+        let batch = batch(of: route, slot)
+        guard batch.count > 0 else { return }
+        publisher.publish(batch, under: route.beginBatch(), target) { [unowned self] outcome in
+            guard queues[slot] === queue else { return }
+            finish(outcome, route, queue, slot)
+            groups.markDirty(slot)
+        }
+    }
+
+    private func finish(
+        _ outcome: InternalPublisher.MoveOutcome,
+        _ route: MoveRoute,
+        _ queue: Queue,
+        _ slot: GroupSlot
+    ) {
+        switch outcome {
+        case .failed(let code, let text):
+            failureCount += 1
+            let isPassing = code == .unknown || code == .overloaded
+            route.didFail(isPassing ? nil : text, isUnknown: code == .unknown, at: shard.now)
+        case .answered(let reply) where reply.outcome == .outdated:
+            lower.replicas.readIndex.request(slot) { [unowned self] result in
+                guard queues[slot] === queue else { return }
+                switch result {
+                case .applied: route.didLearn(reply.position)
+                case .timedOut: route.didFail(nil, isUnknown: true, at: shard.now)
+                }
+                groups.markDirty(slot)
+            }
+        case .answered(let reply):
+            if reply.outcome != .stored { failureCount += 1 }
+            for sequence in route.didMatch(reply, at: shard.now) {
+                route.copied.append(sequence)
+                recent.forget(sequence, slot)
+            }
+        }
+    }
+
+    // MARK: Deleting
+
+    private func delete(_ route: MoveRoute, _ queue: Queue, _ slot: GroupSlot) {
+        if route.copied.beginAsking() {
+            lower.cluster.lookups.lookUp { [unowned self] result in
+                guard queues[slot] === queue else { return }
+                guard case .current = result else { return route.copied.didAsk(holds: nil) }
+                let all = holds.holds(on: groups[slot].account)
+                route.copied.didAsk(holds: JobMutant.moveIgnoresBackup.isOn ? [] : all)
+                groups.markDirty(slot)
+            }
+        }
+        var count = 0
+        while count < Self.waitingMax, let sequence = route.copied.popFree(holds) {
+            remove(sequence, slot)
+            count += 1
+        }
+        guard count > 0 else { return }
+        shard.work.charge(steps: 4 * count)
+        retention.logRemovals(slot)
+        groups.markDirty(slot)
+    }
+
+    private var holds: BackupHolds { lower.cluster.meta.state.notes.backupHolds }
+
+    private func remove(_ sequence: Sequence, _ slot: GroupSlot) {
+        guard let length = groups.withTopic(slot, { $0.forms.departing.length(of: sequence) })
+        else { return }
+        lower.topics[slot].removeAtOnce(sequence, length: length)
+        movedCount += 1
+    }
+
+    // MARK: Metrics
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_jobs_moved_total",
+                "Jobs that this node has moved to a dead-letter queue, or for a move task.",
+                movedCount
+            ),
+            .counter(
+                "wiber_job_move_failures_total",
+                "Attempts to move jobs to another queue that have failed, and were repeated.",
+                failureCount
+            ),
+            .gauge(
+                "wiber_job_moves_blocked",
+                "Queues that this node leads whose jobs cannot move to another queue.",
+                queues.keys.count { problem($0) != nil }
+            ),
+        ]
+    }
+}

@@ -1,0 +1,47 @@
+import WiberBase
+import WiberJetStream
+
+/// The message that a departing job becomes in its destination.
+enum MovedJob {
+    /// The headers that describe the job's life in the queue that it leaves.
+    private static let dropped: [Header] = [
+        .jobSubject, .deadLetter, .movedJob, .due, .expires, .expiresFrom,
+    ]
+
+    /// Adds the message to a batch.
+    static func append(
+        _ job: MessageBody,
+        _ departure: JobDeparture,
+        _ arrival: JobArrival,
+        to batch: inout BatchEnvelope
+    ) {
+        var fields: [(name: Header, value: [UInt8])] = [(.movedFrom, arrival.value)]
+        if !departure.isOfTask { fields += facts(ofDead: job, in: departure.source) }
+        let old = NATSHeaders.bytes(of: .jobSubject, in: job.headers) ?? []
+        let rewrite = Rewrite(
+            subject: departure.destination.utf8 + old.drop { $0 != UInt8(ascii: ".") },
+            headers: NATSHeaders.rewritten(
+                job.headers,
+                dropping: { $0.isHeader(among: dropped) },
+                adding: fields
+            )
+        )
+        rewrite.apply(to: MessageBody(payload: job.payload)) { batch.append($0) }
+    }
+
+    private static func facts(
+        ofDead job: MessageBody,
+        in source: ByteString
+    ) -> [(name: Header, value: [UInt8])] {
+        func text(_ header: Header) -> String? { NATSHeaders.text(of: header, in: job.headers) }
+        func number(_ header: Header) -> UInt64 { UInt64(text(header).flatMap { UInt32($0) } ?? 0) }
+        let own = DeadReceipt(headers: job.headers)?.deliveries ?? number(.deadDeliveries)
+        let detail = text(.deadDetail).map { JobErrorText.error(inHeader: $0) }
+        let error = detail.map { JobErrorText.summary(of: $0) } ?? text(.deadReason) ?? ""
+        return [
+            (.movedSource, source.utf8),
+            (.movedDeliveries, Array("\(own &+ number(.movedDeliveries))".utf8)),
+            (.movedError, JobErrorText.headerValue(of: error)),
+        ]
+    }
+}

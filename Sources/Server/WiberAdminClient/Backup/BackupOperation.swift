@@ -69,6 +69,13 @@ package struct BackupOperation {
         areOptional: Bool = false
     ) async throws -> [ContentsBlock.Entry] {
         let (all, queues) = (Set(topics), Set(topics.map(\.queue)))
+        let linked = topics.count > 1 ? try await jobQueues(among: topics) : []
+        if linked.count > 1 {
+            let hold = try await BackupHold(client, ofAllAccounts: linked[0].account != nil)
+            try await hold.keep {
+                for queue in linked { try await save(queue, isOptional: areOptional) }
+            }
+        }
         for topic in topics where !queues.contains(topic) && !saved.contains(topic) {
             // Saved after its topic, a queue would lack the messages that became due in between.
             var parts = [topic]
@@ -82,6 +89,19 @@ package struct BackupOperation {
         }
         try target.finish(ContentsBlock(topics: check.topics, usersChecksum: checksum))
         return check.topics
+    }
+
+    /// Returns the queues between which jobs may move, with the sources of dead jobs first.
+    ///
+    /// A move task that is restored then finds the sources. Any queue can get a dead-letter queue
+    /// during the backup, so the others count too.
+    private func jobQueues(among topics: [Topic]) async throws -> [Topic] {
+        let wanted = Set(topics)
+        let queues = try await Self.list(client, ofAllAccounts: topics[0].account != nil).filter {
+            wanted.contains($0.topic) && $0.report.mayMoveJobs == true
+        }
+        let sources = queues.filter { $0.report.queue?.deadQueue != nil }
+        return (sources + queues.filter { $0.report.queue?.deadQueue == nil }).map(\.topic)
     }
 
     private mutating func save(_ topic: Topic, isOptional: Bool) async throws {

@@ -9,7 +9,7 @@ import WiberNIO
 import WiberNode
 import WiberShardContext
 
-/// The routes that tell the doctor about silences and backups.
+/// The routes that tell the cluster about silences and backups.
 struct NoteRoutes: Sendable {
     let host: ShardHost
 
@@ -38,6 +38,31 @@ struct NoteRoutes: Sendable {
             let note = DoctorNote.backup(isAll ? nil : caller.account, at: try await now())
             return try await host.administerForCaller(.note(note)).response()
         }
+        router.respond(to: API.backups.hold) { call in
+            let (hold, change) = try Self.hold(try await call.body())
+            try await host.administerForCaller(.note(.hold(hold, change))).reply()
+            return .json(BackupHoldReply(id: String(hold.id)).json)
+        }
+    }
+
+    private static func hold(
+        _ body: BackupHoldRequest
+    ) throws -> (BackupHolds.Hold, BackupHolds.Change) {
+        let isAll = body.all == true
+        guard !isAll || Caller.current.overseesCluster else {
+            throw APIFailure(
+                .forbidden,
+                "Only a user who oversees the cluster can hold all queues."
+            )
+        }
+        let account = isAll ? nil : Caller.current.account
+        guard body.id != nil || body.end == true else {
+            return (BackupHolds.Hold(id: .random(in: 0...UInt64.max), account: account), .begin)
+        }
+        guard let id = body.id.flatMap({ UInt64($0) }) else {
+            throw APIFailure(.badArguments, "Invalid id: use that of the hold's first reply.")
+        }
+        return (BackupHolds.Hold(id: id, account: account), body.end == true ? .end : .renew)
     }
 
     private func now() async throws -> Timestamp {

@@ -57,6 +57,12 @@ package struct BackupAPI: Sendable {
         "Adds the users in a block of a backup, unless they exist.",
         access: .manageUsers
     )
+    package let hold = Route<BackupHoldRequest, BackupHoldReply>(
+        .post,
+        "/api/backups/holds",
+        "Keeps jobs in the queues that they leave, while a backup reads several queues.",
+        access: .manage
+    )
     package let record = Route<BackupRecord, Done>(
         .post,
         "/api/backups",
@@ -73,4 +79,31 @@ package struct BackupRecord: RequestDocument {
     package let all: Bool?
 
     package init(all: Bool) { self.all = all }
+}
+
+/// Begins, renews or ends the hold of a backup, which ends by itself after a minute of silence.
+///
+/// A renewal after the last queue shows that the hold has lasted.
+package struct BackupHoldRequest: RequestDocument {
+    package static let example = #"{"all":false}"#
+
+    /// The hold to renew or to end; `nil` to begin one.
+    package let id: String?
+    /// Whether the hold is for all accounts.
+    package let all: Bool?
+    /// Whether the hold ends.
+    package let end: Bool?
+
+    package init(id: String?, all: Bool, end: Bool = false) {
+        self.id = id
+        self.all = all
+        self.end = end
+    }
+}
+
+/// The hold of a backup.
+package struct BackupHoldReply: Document {
+    package let id: String
+
+    package init(id: String) { self.id = id }
 }

@@ -10,6 +10,8 @@ package struct DeliveredJob {
     package var receipt: ByteString
     /// The number of the delivery, from 1.
     package var count: UInt64
+    /// The site for the ARN of the queue in which the job has died.
+    package var site: Site?
 
     package init(
         key: [UInt8]?,
@@ -31,6 +33,11 @@ package struct DeliveredJob {
 
     fileprivate func text(of header: Header) -> [UInt8]? {
         value(of: header).flatMap { Escaping.percent.decode($0[...]) }
+    }
+
+    fileprivate var sourceARN: [UInt8]? {
+        let source = value(of: .movedSource).flatMap { QueueName(topic: ByteString(bytes: $0)) }
+        return source.flatMap { site?.arn(of: $0) }.map { Array($0.utf8) }
     }
 
     /// Returns a header that has nanoseconds in milliseconds.
@@ -116,7 +123,9 @@ package struct MessageReader: Sendable {
         }
         add("SenderId", job.text(of: .sqsSender) ?? Array(Site.accountID.utf8))
         add("SentTimestamp", job.milliseconds(of: .jobCreated))
-        add("ApproximateReceiveCount", Array("\(job.count)".utf8))
+        let earlier = job.value(of: .movedDeliveries).flatMap { UInt64($0[...].shown) } ?? 0
+        add("ApproximateReceiveCount", Array("\(job.count &+ earlier)".utf8))
+        add("DeadLetterQueueSourceArn", job.sourceARN)
         add("ApproximateFirstReceiveTimestamp", job.milliseconds(of: .firstDelivery))
         add("AWSTraceHeader", job.text(of: .sqsTrace))
         add(

@@ -113,12 +113,12 @@ package struct QueueChanges: Sendable {
         case .deduplicatesContent, .deduplicationScope, .throughputLimit:
             let text = "Only a FIFO queue has the attribute \(attribute.rawValue)."
             throw Problem(.invalidAttributeName, text)
-        case .redrivePolicy, .redriveAllowPolicy:
-            guard !text.isEmpty else { return }
-            throw attribute.refusal(
-                "redrive policies are not available. A queue keeps its own dead jobs, after"
-                    + " `wiber queue edit NAME --attempts 5`"
-            )
+        case .redrivePolicy:
+            settings.merge(RedrivePolicy.settings(of: try RedrivePolicy(text))) { $1 }
+            values.append((attribute, String(decoding: text, as: UTF8.self)))
+        case .redriveAllowPolicy:
+            settings["dead_sources"] = try RedriveAllowPolicy(text).setting
+            values.append((attribute, String(decoding: text, as: UTF8.self)))
         }
     }
 }

@@ -29,7 +29,24 @@ package struct QueueNotes: Sendable {
 
     /// The settings from which a missing consumer follows, if `CreateQueue` has made the topic.
     package var firstSettings: QueueChanges.Settings? {
-        firstAckWait.map { QueueChanges.standard.merging(["ack_wait": $0]) { $1 } }
+        let policy = try? RedrivePolicy(Array(text(of: .redrivePolicy)?.utf8 ?? "".utf8))
+        let settings = QueueChanges.standard.merging(RedrivePolicy.settings(of: policy)) { $1 }
+        return firstAckWait.map { settings.merging(["ack_wait": $0]) { $1 } }
+    }
+
+    /// Returns a redrive policy as it was last set, which Terraform compares with its own text.
+    package func text(of policy: QueueAttribute) -> String? { metadata[Self.key(of: policy)]?.text }
+
+    /// Keeps the texts of the redrive policies among some changes.
+    package mutating func keepPolicies(of changes: QueueChanges) {
+        for (attribute, text) in changes.values
+        where attribute == .redrivePolicy || attribute == .redriveAllowPolicy {
+            metadata[Self.key(of: attribute)] = text.isEmpty ? nil : ByteString(text)
+        }
+    }
+
+    private static func key(of policy: QueueAttribute) -> ByteString {
+        "sqs.state.\(policy.rawValue)"
     }
 
     /// The tags, sorted by their keys.

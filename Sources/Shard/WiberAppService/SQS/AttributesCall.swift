@@ -83,9 +83,12 @@ struct AttributesCall {
         guard !given.isEmpty else {
             throw Problem(.missingParameter, "The request must have at least one attribute.")
         }
-        let settings = try QueueChanges(given).settings
+        let changes = try QueueChanges(given)
         let now = call.shard.time.wall.rawValue / 1_000_000_000
-        try edit(settings) { $0.modified = now }
+        try edit(changes.settings) { notes in
+            notes.modified = now
+            notes.keepPolicies(of: changes)
+        }
     }
 
     func changeTags() throws(Problem) {

@@ -37,7 +37,7 @@ struct CatalogCall {
         let name = try call.request.queue()
         if !call.mayUse(name) { try call.require(name.subject(.streamInfo)) }
         call.withQueue(name, isCurrent: true) { _ throws(Problem) in
-            try respond(withPage: "queueUrls") { _, _ in false }
+            try respond(withPage: "queueUrls") { $1.stream.queue?.deadQueue == name.topic }
         }
     }
 
@@ -111,29 +111,6 @@ struct CatalogCall {
                 }
                 call.respond()
             }
-        }
-    }
-
-    func answerForMoveTasks() throws(Problem) {
-        guard let source = parameters.bytes("SourceArn") else {
-            throw Problem(.resourceNotFound, "No move task has this TaskHandle.")
-        }
-        _ = try parameters.number("MaxResults", in: 1...10)
-        let missing = Problem(
-            .resourceNotFound,
-            "The SourceArn is not that of a queue of this user."
-        )
-        guard let name = try? QueueName(address: source[...]), call.mayUse(name) else {
-            throw missing
-        }
-        call.whenCurrent { () throws(Problem) in
-            guard call.topic(of: name)?.configuration.isJobQueue == true else { throw missing }
-            guard call.request.operation == .listMessageMoveTasks else {
-                let text =
-                    "Move tasks are not available. Send dead jobs back with `wiber job retry`."
-                throw Problem(.unsupportedOperation, text)
-            }
-            call.respond(["Results": .list([])])
         }
     }
 }

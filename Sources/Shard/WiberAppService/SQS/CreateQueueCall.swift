@@ -34,6 +34,7 @@ final class CreateQueueCall {
         }
         var notes = QueueNotes([:])
         try notes.add(tags: parameters.record("tags"))
+        notes.keepPolicies(of: changes)
         notes.firstAckWait = changes.settingsOfNewQueue["ack_wait"]
         plan.setMetadata(notes.metadata)
         self.plan = plan
@@ -81,7 +82,8 @@ final class CreateQueueCall {
         }
         try call.withConsumer(of: name) { [self] consumer throws(Problem) in
             report.consumer = consumer
-            for (attribute, text) in changes.values where report.text(of: attribute) != text {
+            for (attribute, text) in changes.values
+            where !attribute.isSame(report.text(of: attribute), text) {
                 throw difference(attribute.rawValue, "SetQueueAttributes")
             }
             respond()

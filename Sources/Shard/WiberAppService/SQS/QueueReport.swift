@@ -12,6 +12,7 @@ struct QueueReport {
     private static let second: UInt64 = 1_000_000_000
 
     private let arn: String
+    private let site: Site
     private let created: UInt64
     private let topic: TopicConfiguration
     /// JetStream's `config` of the queue's consumer, if it was read.
@@ -20,7 +21,8 @@ struct QueueReport {
     var info: QueueInfo?
 
     init(_ name: QueueName, _ queue: Group, _ call: SQSCall) {
-        arn = call.site.arn(of: name)
+        site = call.site
+        arn = site.arn(of: name)
         topic = queue.configuration
         let time = call.exchange.context.meta.state.topic(queue.id)?.created ?? .zero
         created = time.rawValue / Self.second
@@ -28,7 +30,7 @@ struct QueueReport {
 
     /// Whether an attribute needs ``consumer``.
     static func needsConsumer(_ attribute: QueueAttribute) -> Bool {
-        attribute == .visibilityTimeout
+        attribute == .visibilityTimeout || attribute == .redrivePolicy
     }
 
     /// Returns the value of an attribute; `nil` if the queue does not have it.
@@ -38,8 +40,29 @@ struct QueueReport {
         switch attribute {
         case .arn: arn
         case .isEncrypted: "false"
+        case .redrivePolicy: asSet(attribute, redrivePolicy?.text(at: site))
+        case .redriveAllowPolicy:
+            asSet(attribute, RedriveAllowPolicy(sources: deadSources).text(at: site))
         case _: number(of: attribute).map { "\($0)" }
         }
+    }
+
+    /// The policy that is in effect, which needs both a dead-letter queue and a limit on attempts.
+    private var redrivePolicy: RedrivePolicy? {
+        guard let target = topic.stream.queue?.deadQueue.flatMap(QueueName.init(topic:)),
+            let count = consumer?.number("max_deliver"), count > 0
+        else { return nil }
+        return RedrivePolicy(target: target, receiveCount: count)
+    }
+
+    private var deadSources: [QueueName]? {
+        topic.stream.queue?.deadSources?.compactMap(QueueName.init(topic:))
+    }
+
+    /// Returns the client's own text of a policy, unless the settings have changed since.
+    private func asSet(_ policy: QueueAttribute, _ current: String?) -> String? {
+        let given = QueueNotes(topic.stream.metadata).text(of: policy)
+        return given.flatMap { policy.isSame(current, $0) ? $0 : nil } ?? current
     }
 
     private func number(of attribute: QueueAttribute) -> UInt64? {

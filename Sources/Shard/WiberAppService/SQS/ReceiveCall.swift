@@ -61,13 +61,14 @@ final class ReceiveCall {
 
     private func message(of reply: JetStreamReply, _ receipt: Receipt, keyToken: Int) -> Datum {
         let tokens = reply.subject.split(separator: UInt8(ascii: "."))
-        let job = DeliveredJob(
+        var job = DeliveredJob(
             key: tokens.indices.contains(keyToken - 1) ? Array(tokens[keyToken - 1]) : nil,
             headers: reply.headers,
             payload: reply.payload,
             receipt: receipt.text,
             count: receipt.delivery.count
         )
+        job.site = call.site
         call.exchange.heldBytes += reply.byteCount
         call.shard.work.charge(bytes: 12 * reply.payload.count + 4_096)
         return .record(reader.message(of: job, call.shard.hashes))

@@ -58,8 +58,9 @@ final class SQSCall {
         case .purgeQueue: try CatalogCall(call: self).purge()
         case .deleteQueue: try CatalogCall(call: self).delete()
         case .listDeadLetterSourceQueues: try CatalogCall(call: self).listSources()
-        case .listMessageMoveTasks, .startMessageMoveTask, .cancelMessageMoveTask:
-            try CatalogCall(call: self).answerForMoveTasks()
+        case .startMessageMoveTask: try MoveTaskCall(call: self).start()
+        case .listMessageMoveTasks: try MoveTaskCall(call: self).list()
+        case .cancelMessageMoveTask: try MoveTaskCall(call: self).cancel()
         case .addPermission, .removePermission:
             let text = "Wiber has no policies. Give each user its permissions with `wiber user`."
             throw Problem(.unsupportedOperation, text)

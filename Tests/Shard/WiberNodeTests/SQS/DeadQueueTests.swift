@@ -1,0 +1,169 @@
+import Testing
+import WiberAuth
+import WiberBase
+import WiberJSON
+import WiberJetStream
+import WiberMeta
+import WiberShardContext
+
+@Suite("Dead jobs move to a dead-letter queue (decision 159)")
+struct DeadQueueTests {
+    private typealias Desk = DeadQueueDesk
+
+    private let desk = Desk()
+    private var sqs: SQSClient { desk.sqs }
+    private var harness: NodeHarness { desk.harness }
+
+    private func hold(_ change: BackupHolds.Change) -> AdminOutcome? {
+        harness.administer(at: 2, .note(.hold(BackupHolds.Hold(id: 7, account: .global), change)))
+    }
+
+    @Test func `a message keeps its ID, its group, its attributes and its count of receives`() {
+        let more =
+            #""MessageGroupId":"a.b","MessageAttributes":{"k":{"DataType":"String","StringValue":"v"}}"#
+        let id = sqs.send("one", more).json.text("MessageId")
+        let all = #""VisibilityTimeout":0,"AttributeNames":["All"],"MessageAttributeNames":["All"]"#
+        let before = sqs.receive(all).messages.first?.object("Attributes")
+        harness.run(for: .seconds(2))
+        #expect(desk.counts == [0, 1] && sqs.receive().bodies.isEmpty)
+        let moved = sqs.receive(all, queue: "dlq").messages.first
+        let after = moved?.object("Attributes")
+        #expect(moved?.text("MessageId") == id && after?.text("MessageGroupId") == "a.b")
+        #expect(moved?.object("MessageAttributes")?.object("k")?.text("StringValue") == "v")
+        #expect(after?.text("ApproximateReceiveCount") == "2")
+        #expect(after?.text("SentTimestamp") == before?.text("SentTimestamp"))
+        #expect(after?.text("DeadLetterQueueSourceArn") == Desk.arn("q"))
+    }
+
+    @Test func `a policy reads back as it was set, and names its sources`() {
+        let text = #"{ "maxReceiveCount": "3", "deadLetterTargetArn": "arn:aws:sqs:eu-1:0:dlq" }"#
+        #expect(
+            sqs.call("SetQueueAttributes", Desk.attribute("RedrivePolicy", text)).outcome == "OK"
+        )
+        #expect(sqs.attributes().text("RedrivePolicy") == text)
+        #expect(sqs.call("CreateQueue", Desk.policy("dlq", 3)).outcome == "OK")
+        #expect(sqs.call("CreateQueue", Desk.policy("dlq", 4)).outcome == "QueueNameExists")
+        let sources = sqs.call("ListDeadLetterSourceQueues", queue: "dlq").json.texts("queueUrls")
+        #expect(sources == ["http://localhost/123456789012/q"])
+        #expect(sqs.call("SetQueueAttributes", Desk.attribute("RedrivePolicy", "")).outcome == "OK")
+        #expect(sqs.attributes()["RedrivePolicy"] == nil)
+        desk.kill(["stays"])
+        #expect(desk.counts == [0, 0] && sqs.counts == ["1", "0", "0"])
+    }
+
+    @Test(arguments: [
+        ("q", "missing", "does not exist"), ("q", "q", "itself"), ("dlq", "q", "lead back"),
+        ("q", "mail", "ids: uuid"), ("q", "closed", "RedriveAllowPolicy"),
+    ])
+    func `a target that does not fit is refused`(source: String, target: String, reason: String) {
+        let denial = Desk.attribute("RedriveAllowPolicy", #"{"redrivePermission":"denyAll"}"#)
+        #expect(sqs.call("CreateQueue", denial, queue: "closed").outcome == "OK")
+        let reply = sqs.call("SetQueueAttributes", Desk.policy(target, 5), queue: source)
+        #expect(reply.outcome == "InvalidParameterValue")
+        #expect(reply.json.text("message")?.contains(reason) == true)
+    }
+
+    @Test func `a user cannot send dead jobs where it may not publish`() {
+        let rules = SubjectRules(allow: ["$JS.API.>", "own.>"].compactMap { SubjectRule($0) })
+        harness.restrict(Permissions(publish: rules), anonymous: "bob")
+        let bob = SQSClient(harness)
+        #expect(bob.call("CreateQueue", Desk.policy("dlq"), queue: "own").outcome == "AccessDenied")
+        #expect(bob.call("CreateQueue", queue: "own").outcome == "OK")
+        let edit = bob.call("SetQueueAttributes", Desk.policy("dlq"), queue: "own")
+        let task = bob.call("StartMessageMoveTask", #""SourceArn":"dlq""#)
+        #expect(edit.outcome == "AccessDenied" && task.outcome == "AccessDenied")
+    }
+
+    @Test func `a missing target blocks the jobs, beyond dead_max_age`() throws {
+        try desk.edit("q", ["dead_max_age": "1s"])
+        sqs.call("DeleteQueue", queue: "dlq")
+        desk.kill(["a", "b"])
+        harness.run(for: .seconds(5))
+        #expect(desk.info("q").moving == 2 && desk.info("q").moveProblem.contains("not exist"))
+        sqs.call("CreateQueue", queue: "dlq")
+        harness.run(for: .seconds(2))
+        #expect(desk.counts == [0, 2] && sqs.receive(queue: "dlq").bodies == ["a", "b"])
+    }
+
+    @Test func `a full target blocks the jobs, which can be retried or sent elsewhere`() throws {
+        try desk.edit("dlq", ["quota_messages": "1"])
+        desk.kill(["a", "b", "c"])
+        #expect(desk.counts == [2, 1] && desk.info("q").moveProblem.contains("is full"))
+        #expect(desk.desk.text("JOB.RETRY.q", #"{"state":"dead"}"#).number(of: "changed") == 2)
+        #expect(
+            sqs.receive(#""MaxNumberOfMessages":2,"VisibilityTimeout":0"#).bodies == ["b", "c"]
+        )
+        sqs.call("CreateQueue", queue: "other")
+        harness.run(for: .seconds(2))
+        #expect(sqs.call("SetQueueAttributes", Desk.policy("other")).outcome == "OK")
+        harness.run(for: .seconds(3))
+        #expect(desk.counts == [0, 1] && sqs.receive(queue: "other").bodies == ["b", "c"])
+    }
+
+    @Test func `earlier dead jobs follow a new setting, and expired ones stay`() throws {
+        try desk.edit("q", ["dead_queue": "none", "expire_after": "5s"])
+        desk.kill(["failed"])
+        sqs.send("expired")
+        harness.run(for: .seconds(6))
+        #expect(desk.counts == [2, 0])
+        try desk.edit("q", ["dead_queue": "dlq"])
+        sqs.send("expired too")
+        harness.run(for: .seconds(6))
+        #expect(desk.counts == [2, 1] && sqs.receive(queue: "dlq").bodies == ["failed"])
+    }
+
+    @Test func `a new leader does not repeat a job that has ended long ago in the target`() throws {
+        try desk.edit("dlq", ["dedup_window": "1s"])
+        desk.lead("q", on: 0)
+        #expect(hold(.begin) == .done)
+        desk.kill(["a"])
+        #expect(desk.counts == [1, 1])
+        #expect(desk.desk.text("JOB.RETRY.q", #"{"state":"dead"}"#).contains("moving to queue dlq"))
+        sqs.call("DeleteMessage", sqs.receive(queue: "dlq").receipt, queue: "dlq")
+        harness.run(for: .seconds(10))
+        harness.kill(0)
+        harness.run(for: .seconds(5))
+        #expect(desk.counts == [1, 0] && hold(.end) == .done)
+        harness.run(for: .seconds(2))
+        #expect(desk.counts == [0, 0])
+    }
+
+    @Test func `the hold of a silent backup ends, which the backup then learns`() {
+        #expect(hold(.begin) == .done)
+        desk.kill(["a"])
+        harness.run(for: .seconds(45))
+        #expect(hold(.renew) == .done)
+        harness.run(for: .seconds(45))
+        #expect(desk.counts == [1, 1])
+        harness.run(for: .seconds(20))
+        #expect(desk.counts == [0, 1] && hold(.renew)?.refusal?.contains("Run it again") == true)
+    }
+
+    @Test(arguments: [["dlq", "q"], ["q", "dlq"]])
+    func `a job that dies between two captures is restored once`(order: [String]) throws {
+        #expect(hold(.begin) == .done)
+        desk.kill(["before"])
+        let first = harness.backUp(order[0], at: 1)
+        desk.kill(["between"])
+        let second = harness.backUp(order[1], at: 1)
+        for name in order { sqs.call("DeleteQueue", queue: name) }
+        #expect(hold(.end) == .done)
+        for (name, blocks) in zip(order, [first, second]) {
+            try harness.restore(blocks, as: name, at: 0, keepsSubjects: true)
+        }
+        harness.run(for: .seconds(3))
+        #expect(
+            desk.counts == [0, 2] && sqs.receive(queue: "dlq").bodies == ["before", "between"]
+        )
+    }
+
+    @Test func `a copy under another name sends nothing to the original's queue`() throws {
+        try desk.edit("dlq", ["quota_messages": "1"])
+        desk.kill(["a", "b"])
+        try harness.restore(harness.backUp("q", at: 0), as: "drill", at: 0)
+        try desk.edit("dlq", ["quota_messages": "none"])
+        harness.run(for: .seconds(2))
+        #expect(desk.counts == [0, 2])
+        #expect(desk.info("drill").jobs.dead == 1 && desk.info("drill").moving == 0)
+    }
+}

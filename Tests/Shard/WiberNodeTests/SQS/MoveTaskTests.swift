@@ -1,0 +1,120 @@
+import Testing
+import WiberBase
+import WiberJSON
+import WiberJetStream
+
+@Suite("Move tasks (decision 159)")
+struct MoveTaskTests {
+    private typealias Desk = DeadQueueDesk
+
+    private let desk = Desk()
+    private var sqs: SQSClient { desk.sqs }
+    private var harness: NodeHarness { desk.harness }
+    private var status: String? { desk.task.text("Status") }
+
+    private func cancel(_ start: SQSClient.Reply) -> SQSClient.Reply {
+        sqs.call(
+            "CancelMessageMoveTask",
+            #""TaskHandle":"\#(start.json.text("TaskHandle") ?? "")""#
+        )
+    }
+
+    @Test func `each job returns to its own source, as a new one`() {
+        sqs.call("CreateQueue", Desk.policy("dlq"), queue: "second")
+        desk.kill(["a", "b"])
+        desk.kill(["c"], in: "second")
+        #expect(sqs.receive(#""VisibilityTimeout":0"#, queue: "dlq").bodies == ["a"])
+        let start = desk.startTask()
+        harness.run(for: .seconds(2))
+        let task = desk.task
+        #expect(task.text("Status") == "COMPLETED" && task["TaskHandle"] == nil)
+        #expect(
+            ["Moved", "ToMove"].map { task.number("ApproximateNumberOfMessages\($0)") } == [3, 3]
+        )
+        #expect(
+            desk.info("dlq").jobs == JobCounts() && sqs.receive(queue: "second").bodies == ["c"]
+        )
+        let back = sqs.receive(#""MaxNumberOfMessages":10,"AttributeNames":["All"]"#)
+        let attributes = back.messages.first?.object("Attributes")
+        #expect(back.bodies == ["a", "b"] && attributes?["DeadLetterQueueSourceArn"] == nil)
+        #expect(attributes?.text("ApproximateReceiveCount") == "1")
+        #expect(cancel(start).outcome == "InvalidParameterValue")
+    }
+
+    @Test func `a task keeps its rate through a failover, and leaves later jobs`() {
+        desk.kill((1...20).map { "\($0)" })
+        desk.lead("dlq", on: 0)
+        sqs.call("CreateQueue", queue: "third")
+        desk.startTask(#","DestinationArn":"third","MaxNumberOfMessagesPerSecond":2"#)
+        #expect(desk.startTask().json.text("message")?.contains("already has") == true)
+        sqs.send("later", queue: "dlq")
+        harness.run(for: .seconds(3))
+        #expect((5...8).contains(desk.info("third").jobs.waiting))
+        harness.kill(0)
+        harness.run(for: .seconds(15))
+        #expect(status == "COMPLETED" && desk.task.number("ApproximateNumberOfMessagesMoved") == 20)
+        #expect(desk.info("third").jobs.waiting == 20)
+        #expect(sqs.receive(queue: "dlq").bodies == ["later"])
+    }
+
+    @Test func `a task waits for a job that a worker has`() {
+        desk.kill(["held", "free"])
+        #expect(sqs.receive(#""VisibilityTimeout":5"#, queue: "dlq").bodies == ["held"])
+        desk.startTask()
+        harness.run(for: .seconds(2))
+        #expect(status == "RUNNING" && sqs.receive().bodies == ["free"])
+        harness.run(for: .seconds(5))
+        #expect(status == "COMPLETED" && sqs.receive().bodies == ["held"])
+    }
+
+    @Test func `a cancel returns the jobs that a full destination has refused`() throws {
+        desk.kill(["a", "b", "c"])
+        try desk.edit("q", ["quota_messages": "1"])
+        let start = desk.startTask()
+        harness.run(for: .seconds(2))
+        #expect(status == "RUNNING" && desk.task.text("FailureReason")?.contains("full") == true)
+        #expect(cancel(start).outcome == "OK" && cancel(start).outcome == "OK")
+        harness.run(for: .seconds(2))
+        #expect(status == "CANCELLED" && desk.task.number("ApproximateNumberOfMessagesMoved") == 1)
+        #expect(sqs.receive().bodies == ["a"] && sqs.receive(queue: "dlq").bodies == ["b", "c"])
+    }
+
+    @Test func `a job without a source stays, and fails the task`() {
+        sqs.send("direct", queue: "dlq")
+        desk.kill(["a"])
+        desk.startTask()
+        harness.run(for: .seconds(2))
+        #expect(
+            status == "FAILED" && desk.task.text("FailureReason")?.contains("no source") == true
+        )
+        #expect(sqs.receive().bodies == ["a"] && sqs.receive(queue: "dlq").bodies == ["direct"])
+    }
+
+    @Test(arguments: [
+        (#""SourceArn":"q""#, "InvalidParameterValue"),
+        (#""SourceArn":"missing""#, "ResourceNotFoundException"),
+        (#""SourceArn":"dlq","DestinationArn":"missing""#, "ResourceNotFoundException"),
+        (#""SourceArn":"dlq","DestinationArn":"dlq""#, "InvalidParameterValue"),
+        (#""SourceArn":"dlq","DestinationArn":"mail""#, "InvalidParameterValue"),
+        (#""SourceArn":"dlq","MaxNumberOfMessagesPerSecond":501"#, "InvalidParameterValue"),
+    ])
+    func `an impossible task is refused`(members: String, error: String) {
+        #expect(sqs.call("StartMessageMoveTask", members).outcome == error)
+        #expect(status == nil)
+    }
+
+    @Test func `a repeated request starts one task, and a purge leaves the list`() {
+        var client = sqs
+        client.lines = "amz-sdk-invocation-id: one\r\n"
+        let handles = (1...2).map { _ in
+            defer { harness.run(for: .seconds(1)) }
+            return client.call("StartMessageMoveTask", #""SourceArn":"dlq""#).json.text(
+                "TaskHandle"
+            )
+        }
+        #expect(handles[0] != nil && handles[0] == handles[1])
+        #expect(sqs.call("PurgeQueue", queue: "dlq").outcome == "OK")
+        let all = sqs.call("ListMessageMoveTasks", #""SourceArn":"dlq","MaxResults":10"#).json
+        #expect(all.objects("Results").count == 1 && desk.info("dlq").jobs == JobCounts())
+    }
+}

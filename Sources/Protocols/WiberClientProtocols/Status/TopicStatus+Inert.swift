@@ -50,6 +50,7 @@ extension TopicStatus {
         func list(_ names: [ByteString]) -> String { names.map(\.text).joined(separator: ", ") }
         let copying = topic.stream.copying
         let limits = limits(of: topic)
+        let deadQueue = topic.stream.queue?.deadQueue
         let all: [(applies: Bool, text: String)] = [
             (!topic.subjects.isEmpty, "captures \(list(topic.subjects))"),
             (
@@ -58,6 +59,7 @@ extension TopicStatus {
             ),
             (copying.hasOrigins, "copies from \(list(copying.origins.map(\.name)))"),
             (topic.stream.allowsSchedules, "runs its schedules"),
+            (deadQueue != nil, "moves its dead jobs to queue \(deadQueue ?? "")"),
             (!limits.isEmpty, "deletes the messages beyond its limits (\(list(limits)))"),
             (topic.stream.retentionPolicy != .limits, "deletes the messages that are consumed"),
             (topic.deleteAfterIdle != nil, "is deleted when it is idle"),

@@ -49,10 +49,11 @@ package struct BackupOperation {
     /// - Throws: ``ClientError``, also if the node cannot confirm the list within 10 seconds.
     package static func list(
         _ client: ManagementClient,
-        ofAllAccounts: Bool
+        ofAllAccounts: Bool,
+        retrying retry: ManagementClient.Retry = .untilConfirmed
     ) async throws -> [(topic: Topic, report: TopicReport)] {
         let query: [String: String?] = ["account": ofAllAccounts ? "*" : nil]
-        let list = try await client.call(API.topics.list, query: query, retrying: .untilConfirmed)
+        let list = try await client.call(API.topics.list, query: query, retrying: retry)
         return try list.value.map {
             (Topic($0.name, in: ofAllAccounts ? $0.qualifiedName.account : nil), $0)
         }
@@ -97,9 +98,13 @@ package struct BackupOperation {
     /// during the backup, so the others count too.
     private func jobQueues(among topics: [Topic]) async throws -> [Topic] {
         let wanted = Set(topics)
-        let queues = try await Self.list(client, ofAllAccounts: topics[0].account != nil).filter {
-            wanted.contains($0.topic) && $0.report.mayMoveJobs == true
+        let isAll = topics[0].account != nil
+        // Other topics can be backed up while the meta log has no leader.
+        var listed = try await Self.list(client, ofAllAccounts: isAll, retrying: .never)
+        if !wanted.isSubset(of: listed.map(\.topic)) {
+            listed = try await Self.list(client, ofAllAccounts: isAll)
         }
+        let queues = listed.filter { wanted.contains($0.topic) && $0.report.mayMoveJobs == true }
         let sources = queues.filter { $0.report.queue?.deadQueue != nil }
         return (sources + queues.filter { $0.report.queue?.deadQueue == nil }).map(\.topic)
     }

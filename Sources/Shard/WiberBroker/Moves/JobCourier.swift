@@ -11,7 +11,7 @@ import WiberTopic
 ///
 /// All work follows from the queue's log, so any leader finishes it (decision 159).
 package final class JobCourier: TopicComponent {
-    /// The answer to a request that would keep a departing job in its queue.
+    /// The answer to a request that would keep a departing job from its destination.
     package enum Recall: Equatable {
         /// The destination does not have the job, and will not get it unless it is sent again.
         case allowed
@@ -94,13 +94,12 @@ package final class JobCourier: TopicComponent {
         )
     }
 
-    /// Returns whether a dead job may move to another form of its queue in this step.
+    /// Returns whether a committed job may be retried or canceled in this step.
     package func recall(_ sequence: Sequence, _ slot: GroupSlot) -> Recall {
-        let (isDeparting, isApplied) = groups.withTopic(slot) {
-            ($0.forms.departing.contains(sequence), sequence < $0.appliedNextSequence)
-        }
         if JobMutant.moveRecallsCopiedJob.isOn { return .allowed }
-        guard isDeparting || !isApplied else { return .allowed }
+        guard groups.withTopic(slot, { $0.forms.departing.contains(sequence) }) else {
+            return .allowed
+        }
         guard let queue = queues[slot], queue.isCurrent, let job = read(sequence, slot) else {
             return .later
         }
@@ -111,7 +110,7 @@ package final class JobCourier: TopicComponent {
         guard isCopied ? route.copied.isHeld : !route.isBusy && route.problem != nil else {
             return .later
         }
-        return .refused("it is moving to queue \(name). Retry it there once it has arrived.")
+        return .refused("it is moving to queue \(name). Look for it there in a moment.")
     }
 
     /// Returns the number of a task's jobs that are on their way, or `nil` while that is unknown.

@@ -77,16 +77,7 @@ struct JobActions {
     private func move(_ job: StoredJob, to target: JobMover.Target) -> Outcome {
         let (mover, slot) = (task.broker.jobs.mover, task.slot)
         if let text = mover.obstacle(isDeath: false, slot) { return .refused(.noSpaceForJob(text)) }
-        let courier = task.broker.jobs.courier
-        switch job.form == .dead ? courier.recall(job.sequence, slot) : .allowed {
-        case .allowed: break
-        case .refused(let text): return .refused(.cannot("retry", text))
-        case .later:
-            let topic = StoredJobs(task: task)
-            return .blocked {
-                !topic.isLive(job.sequence) || courier.recall(job.sequence, slot) != .later
-            }
-        }
+        if let outcome = departure(of: job, verb: "retry") { return outcome }
         var needsID = job.form == .dead
         if JobMutant.deadJobRetakesID.isOn { needsID = false }
         if needsID {
@@ -105,6 +96,36 @@ struct JobActions {
         case .gone: return .unchanged
         case .later: return .blocked { mover.isReady(job.sequence, slot) }
         }
+    }
+
+    /// Returns why a job must stay as it is, if another queue may have its copy.
+    private func departure(of job: StoredJob, verb: String) -> Outcome? {
+        let (courier, slot) = (task.broker.jobs.courier, task.slot)
+        switch courier.recall(job.sequence, slot) {
+        case .allowed: return nil
+        case .refused(let text): return .refused(.cannot(verb, text))
+        case .later:
+            let topic = StoredJobs(task: task)
+            return .blocked {
+                !topic.isLive(job.sequence) || courier.recall(job.sequence, slot) != .later
+            }
+        }
+    }
+
+    /// Returns whether jobs may be canceled in this step, and otherwise fails or runs `retry` later.
+    func mayCancel(
+        _ jobs: some Collection<StoredJob>,
+        orElse retry: @escaping QueueTask.Step
+    ) -> Bool {
+        let topic = StoredJobs(task: task)
+        let moving = jobs.filter { !$0.status.movingTo.isEmpty && topic.isLive($0.sequence) }
+        task.broker.jobs.mover.prefetch(moving.map(\.sequence), task.slot)
+        switch moving.lazy.compactMap({ departure(of: $0, verb: "cancel") }).first {
+        case .refused(let error): task.fail(error)
+        case .blocked(let condition): task.wait(until: condition, then: retry)
+        case _: return true
+        }
+        return false
     }
 
     /// Runs a step once the jobs that were removed or moved are gone from the committed log.

@@ -127,6 +127,7 @@ final class JobBatch {
     }
 
     private func cancel(_ jobs: ArraySlice<StoredJob>, _ earlier: [Sequence]) {
+        guard actions.mayCancel(jobs, orElse: { [self] in change(jobs, earlier) }) else { return }
         var idle: [StoredJob] = []
         for job in jobs {
             guard let state = state(of: job) else { continue }

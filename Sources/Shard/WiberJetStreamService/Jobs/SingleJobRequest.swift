@@ -139,6 +139,7 @@ final class SingleJobRequest {
     /// Removes the jobs that no worker has, and makes the attempts of the others their last ones.
     func cancel() {
         find(limit: .max) { [self] found in
+            guard actions.mayCancel(found.matches.map(\.job), orElse: cancel) else { return }
             var running = found.matches.filter(\.status.state.isRunning)
             for index in running.indices {
                 task.workers?.cancel(running: running[index].job.sequence)

@@ -118,7 +118,9 @@ struct DeadQueueTests {
         #expect(hold(.begin) == .done)
         desk.kill(["a"])
         #expect(desk.counts == [1, 1])
-        #expect(desk.desk.text("JOB.RETRY.q", #"{"state":"dead"}"#).contains("moving to queue dlq"))
+        for verb in ["RETRY", "CANCEL"] {
+            #expect(desk.desk.text("JOB.\(verb).q", #"{"state":"dead"}"#).contains("to queue dlq"))
+        }
         sqs.call("DeleteMessage", sqs.receive(queue: "dlq").receipt, queue: "dlq")
         harness.run(for: .seconds(10))
         harness.kill(0)

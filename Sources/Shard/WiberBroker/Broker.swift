@@ -88,15 +88,7 @@ package final class Broker {
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, consumerLog)
         subjectCaches = SubjectCacheSweeper(lower)
-        jobs = JobKeeper(
-            lower,
-            consumerLog,
-            admission,
-            retention,
-            backups.finishedJobs,
-            purger,
-            internalPublisher
-        )
+        jobs = JobKeeper(lower, admission, retention, backups, purger, internalPublisher)
         timers = TimerWriter(
             lower,
             commits,

@@ -197,6 +197,8 @@ extension Header {
         "The queue that has sent the job, and the job's place in its log.")
     package static let movedSource = Self("Wiber-Moved-Source", .server,
         "In a dead-letter queue, the queue in which the job has died.")
+    package static let movedEarlier = Self("Wiber-Moved-Earlier", .server,
+        "The queues in which the job has died before that, newest first, with spaces.")
     package static let movedDeliveries = Self("Wiber-Moved-Deliveries", .server,
         "The number of deliveries before that death.")
     package static let movedError = Self("Wiber-Moved-Error", .server,
@@ -208,7 +210,8 @@ extension Header {
         [
             .deadLetter, .deadReason, .deadDetail, .deadDeliveries, .deadTopic, .deadConsumer,
             .deadSequence, .deadSubject, .deadTime, .deadOriginal, .deadReceipt, .redriveCount,
-            .deadDestination, .movedJob, .movedFrom, .movedSource, .movedDeliveries, .movedError,
+            .deadDestination, .movedJob, .movedFrom, .movedSource, .movedEarlier, .movedDeliveries,
+            .movedError,
         ])
 
     // MARK: Direct gets and copies

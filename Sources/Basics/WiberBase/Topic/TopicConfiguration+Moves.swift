@@ -25,13 +25,18 @@ extension TopicConfiguration {
         return nil
     }
 
-    /// The reason why the subjects of this queue do not let its jobs move, or `nil`.
+    /// The pattern of the subjects that the jobs of another queue can have in this one.
+    public var movedSubjects: ByteString {
+        let keyToken = Int(stream.queue?.keyToken ?? 0)
+        return "\(name).\(String(repeating: "*.", count: max(0, keyToken - 2)))>"
+    }
+
+    /// The reason why the subjects of this queue do not let jobs move in or out, or `nil`.
     public var refusalOfMovedSubjects: String? {
-        guard subjects.allSatisfy({ $0 == name || $0.starts(with: ByteString("\(name).")) }) else {
-            return "A job that moves gets the name of its new queue as its first token, so all"
-                + " subjects of queue \(name) must start with `\(name).`."
-        }
-        return nil
+        guard subjects.filter({ $0 != name }) != [movedSubjects] else { return nil }
+        return
+            "A job that moves gets the name of its new queue as its first token, so queue \(name)"
+            + " needs its default subjects, \(movedSubjects)."
     }
 
     private var hasFIFOName: Bool { name.utf8.suffix(Self.fifoEnd.count) == Self.fifoEnd[...] }

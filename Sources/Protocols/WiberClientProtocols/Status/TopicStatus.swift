@@ -77,6 +77,27 @@ public struct TopicStatus: Sendable {
     /// Creates the status of an empty topic.
     public init(configuration: TopicConfiguration) { self.configuration = configuration }
 
+    private func writeQueue(into json: inout JSONWriter) {
+        if configuration.isJobQueue, let queue = configuration.stream.queue {
+            json.object("queue") { json in
+                json.field("key_token", UInt64(queue.keyToken))
+                json.field("dead_max_age_ms", queue.deadMaxAge / 1_000_000)
+                json.field("expire_after_ms", queue.expireAfter / 1_000_000)
+                json.field("ids", queue.usesUUIDs ? "uuid" : "publisher")
+                json.field("dedup_scope", queue.dedupScope.rawValue)
+                json.field("delay_ms", queue.delay / 1_000_000)
+                if let wait = queue.pollWait { json.field("poll_wait_ms", wait / 1_000_000) }
+                if let name = queue.deadQueue { json.field("dead_queue", name) }
+                if let names = queue.deadSources {
+                    json.array("dead_sources", names) { $0.string($1) }
+                }
+            }
+        }
+        if JobReader(configuration)?.queue.usesUUIDs == true {
+            json.field("may_move_jobs", true)
+        }
+    }
+
     /// Writes the topic as a value.
     public func write(into json: inout JSONWriter) {
         json.object { json in
@@ -102,24 +123,7 @@ public struct TopicStatus: Sendable {
             if configuration.isRestoring { json.field("restoring", true) }
             if configuration.isInternal { json.field("internal", true) }
             if let owner = configuration.owner { json.field("part_of", owner) }
-            if configuration.isJobQueue, let queue = configuration.stream.queue {
-                json.object("queue") { json in
-                    json.field("key_token", UInt64(queue.keyToken))
-                    json.field("dead_max_age_ms", queue.deadMaxAge / 1_000_000)
-                    json.field("expire_after_ms", queue.expireAfter / 1_000_000)
-                    json.field("ids", queue.usesUUIDs ? "uuid" : "publisher")
-                    json.field("dedup_scope", queue.dedupScope.rawValue)
-                    json.field("delay_ms", queue.delay / 1_000_000)
-                    if let wait = queue.pollWait { json.field("poll_wait_ms", wait / 1_000_000) }
-                    if let name = queue.deadQueue { json.field("dead_queue", name) }
-                    if let names = queue.deadSources {
-                        json.array("dead_sources", names) { $0.string($1) }
-                    }
-                }
-            }
-            if JobReader(configuration)?.queue.usesUUIDs == true {
-                json.field("may_move_jobs", true)
-            }
+            writeQueue(into: &json)
             writeInertness(into: &json)
             if configuration.isSupervised { json.field("supervised", true) }
             if !configuration.borrowed.folders.isEmpty {

@@ -61,9 +61,9 @@ public struct MoveTask: Equatable, Sendable {
     public var before: UInt64 = 0
     /// The number of jobs that the queue had at the start, without delayed and dead ones.
     public var total: UInt64 = 0
-    /// The number of jobs that have moved or are on their way.
+    /// The number of jobs that have moved; in the log, it includes those on their way.
     public var moved: UInt64 = 0
-    /// The reason why the task has failed, or why an active one is blocked; empty for none.
+    /// The reason why the task has failed, is blocked or has left jobs behind; empty for none.
     public var problem = ""
 
     /// The fields in JSON.

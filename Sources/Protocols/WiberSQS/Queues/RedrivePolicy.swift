@@ -122,7 +122,12 @@ extension QueueAttribute {
     }
 
     fileprivate func queue(_ arn: String, in field: String) throws(Problem) -> QueueName {
-        guard arn.utf8.starts(with: "arn:".utf8),
+        let parts = Array(arn.utf8).split(
+            separator: UInt8(ascii: ":"),
+            omittingEmptySubsequences: false
+        )
+        guard parts.count == 6, parts[0].elementsEqual("arn".utf8),
+            parts[2].elementsEqual("sqs".utf8),
             let name = try? QueueName(address: Array(arn.utf8)[...])
         else { throw invalid("\(field) needs the ARN of a queue") }
         guard name.topic != "none", name.topic != "all" else {

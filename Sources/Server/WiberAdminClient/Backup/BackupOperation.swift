@@ -92,9 +92,9 @@ package struct BackupOperation {
         return check.topics
     }
 
-    /// Returns the queues between which jobs may move, with the sources of dead jobs first.
+    /// Returns the queues between which jobs may move, with the dead-letter queues last.
     ///
-    /// A move task that is restored then finds the sources. Any queue can get a dead-letter queue
+    /// A move task that is restored then finds its destinations. Any queue can get a dead-letter queue
     /// during the backup, so the others count too.
     private func jobQueues(among topics: [Topic]) async throws -> [Topic] {
         let wanted = Set(topics)
@@ -105,8 +105,19 @@ package struct BackupOperation {
             listed = try await Self.list(client, ofAllAccounts: isAll)
         }
         let queues = listed.filter { wanted.contains($0.topic) && $0.report.mayMoveJobs == true }
-        let sources = queues.filter { $0.report.queue?.deadQueue != nil }
-        return (sources + queues.filter { $0.report.queue?.deadQueue == nil }).map(\.topic)
+        var deadQueues: [Topic: Topic] = [:]
+        for (topic, report) in queues {
+            deadQueues[topic] = report.queue?.deadQueue.map { Topic($0, in: topic.account) }
+        }
+        // A restore can leave a cycle, so the length of a chain has a limit.
+        var depths: [Topic: Int] = [:]
+        for source in deadQueues.keys {
+            let chain = sequence(first: source) { deadQueues[$0] }.prefix(64)
+            for (depth, queue) in chain.enumerated() {
+                depths[queue] = max(depth, depths[queue] ?? 0)
+            }
+        }
+        return queues.map(\.topic).sorted { depths[$0] ?? 0 < depths[$1] ?? 0 }
     }
 
     private mutating func save(_ topic: Topic, isOptional: Bool) async throws {

@@ -18,15 +18,15 @@ package struct JobKeeper {
 
     init(
         _ lower: BrokerDependencies,
-        _ consumerLog: ConsumerLog,
         _ admission: PublishAdmission,
         _ retention: Retention,
-        _ finishedJobs: FinishedJobs,
+        _ backups: Backups,
         _ purger: Purger,
         _ publisher: InternalPublisher
     ) {
+        let consumerLog = admission.consumerLog
         groups = lower.replicas.groups
-        store = JobStore(lower, admission, consumerLog, retention, finishedJobs)
+        store = JobStore(lower, admission, consumerLog, retention, backups.finishedJobs)
         mover = JobMover(lower, consumerLog, admission, purger)
         resultExpiry = ResultExpiry(lower.replicas.groups, store)
         unfinished = admission.rewriter.unfinishedJobs

@@ -27,15 +27,18 @@ package final class JobCourier: TopicComponent {
         var routes: [MoveRoute] = []
         /// The earlier departing jobs are in the routes.
         var firstUnread = Sequence.zero
-        /// The departing jobs of move tasks, of which some may be gone.
-        var taskJobs: [Sequence] = []
-        /// The number of those that have stayed, since ``takeRecalledCount(_:)``.
-        var recalledCount: UInt64 = 0
+        /// The departing jobs of move tasks that are not known to be copied; some may be gone.
+        var taskJobs: Set<Sequence> = []
         /// Whether this node knows every queue that an earlier leader has known.
         var isCurrent = false
         var isConfirming = false
 
         func route(to name: ByteString) -> MoveRoute? { routes.first { $0.destination == name } }
+
+        func didCopy(_ sequence: Sequence, _ route: MoveRoute) {
+            route.copied.append(sequence)
+            taskJobs.remove(sequence)
+        }
     }
 
     private static let batchMax = (count: 256, bytes: 1 << 20)
@@ -113,18 +116,17 @@ package final class JobCourier: TopicComponent {
         return .refused("it is moving to queue \(name). Look for it there in a moment.")
     }
 
-    /// Returns the number of a task's jobs that are on their way, or `nil` while that is unknown.
-    func taskJobCount(_ slot: GroupSlot) -> Int? {
-        guard hasJobs(slot) else { return 0 }
+    /// Returns the number of a task's jobs that wait for their copies, or `nil` while that is unknown.
+    package func taskJobCount(_ slot: GroupSlot) -> Int? {
         guard let queue = queues[slot], nextUnread(queue, slot) == nil else { return nil }
-        groups.withTopic(slot) { topic in queue.taskJobs.removeAll(where: topic.isRemoved) }
         return queue.taskJobs.count
     }
 
-    /// Returns the number of a task's jobs that have stayed in the queue since the last call.
-    func takeRecalledCount(_ slot: GroupSlot) -> UInt64 {
-        defer { queues[slot]?.recalledCount = 0 }
-        return queues[slot]?.recalledCount ?? 0
+    /// Returns the number of a task's jobs that have gone without a copy since the last call.
+    func takeRecalledCount(_ slot: GroupSlot) -> Int {
+        let gone = queues[slot]?.taskJobs.filter { isGone($0, slot) } ?? []
+        queues[slot]?.taskJobs.subtract(gone)
+        return gone.count
     }
 
     private func hasJobs(_ slot: GroupSlot) -> Bool {
@@ -221,7 +223,7 @@ package final class JobCourier: TopicComponent {
             let name = job.departure.destination
             if queue.route(to: name) == nil { queue.routes.append(MoveRoute(to: name)) }
             queue.route(to: name)?.waiting.append(sequence)
-            if job.departure.isOfTask { queue.taskJobs.append(sequence) }
+            if job.departure.isOfTask { queue.taskJobs.insert(sequence) }
             queue.firstUnread = sequence.next
             count += 1
         }
@@ -235,21 +237,23 @@ package final class JobCourier: TopicComponent {
             if !groups.withTopic(slot, { $0.isRemoved(sequence) }) {
                 guard groups.withTopic(slot, { $0.isLive(sequence) }) else { return }
                 guard let job = read(sequence, slot) else { return prefetch(route, slot) }
-                if !isCopy(job, slot), route.position.covers(job.arrival),
-                    !JobMutant.moveForgetsPosition.isOn
-                {
-                    route.copied.append(sequence)
+                if !isCopy(job, slot), isCopied(job, route) {
+                    queue.didCopy(sequence, route)
                 } else {
                     guard isCertainlyHere(job, route, slot), !isWanted(job, slot),
                         mover.move(sequence, to: job.departure.isOfTask ? .ready : .staying, slot)
                             == .moved
                     else { return }
                     route.lastRecalled = sequence
-                    if job.departure.isOfTask { queue.recalledCount += 1 }
                 }
             }
             route.waiting.popFirst()
         }
+    }
+
+    private func isCopied(_ job: Departing, _ route: MoveRoute) -> Bool {
+        if JobMutant.moveForgetsPosition.isOn { return false }
+        return route.position.covers(job.arrival)
     }
 
     /// Returns whether a job belongs to a copy of its queue that was restored under another name.
@@ -307,9 +311,7 @@ package final class JobCourier: TopicComponent {
             guard groups.withTopic(slot, { $0.isLive(sequence) }), let job = read(sequence, slot),
                 !isCopy(job, slot), job.arrival.log == log ?? job.arrival.log
             else { break }
-            guard !route.position.covers(job.arrival) || JobMutant.moveForgetsPosition.isOn else {
-                break
-            }
+            guard !isCopied(job, route) else { break }
             // A position in another log would no longer show that the earlier jobs are copied.
             let hasEarlier = !route.copied.isEmpty || !isGone(route.copied.last, slot)
             if hasEarlier, !route.position.isInLog(of: job.arrival) { break }
@@ -359,7 +361,7 @@ package final class JobCourier: TopicComponent {
         case .answered(let reply):
             if reply.outcome != .stored { failureCount += 1 }
             for sequence in route.didMatch(reply, at: shard.now) {
-                route.copied.append(sequence)
+                queue.didCopy(sequence, route)
                 recent.forget(sequence, slot)
             }
         }
@@ -372,8 +374,9 @@ package final class JobCourier: TopicComponent {
             lower.cluster.lookups.lookUp { [unowned self] result in
                 guard queues[slot] === queue else { return }
                 guard case .current = result else { return route.copied.didAsk(holds: nil) }
-                let all = holds.holds(on: groups[slot].account)
-                route.copied.didAsk(holds: JobMutant.moveIgnoresBackup.isOn ? [] : all)
+                var all = holds.holds(on: groups[slot].account)
+                if JobMutant.moveIgnoresBackup.isOn { all = [] }
+                route.copied.didAsk(holds: all)
                 groups.markDirty(slot)
             }
         }

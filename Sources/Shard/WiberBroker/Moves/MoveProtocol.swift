@@ -77,9 +77,9 @@ struct MoveReply {
 
     /// Reads the ``text`` of a reply.
     init?(_ text: String) {
-        let words = text.split(separator: " ")
+        let words = text.utf8.split(separator: 0x20).map { String(decoding: $0, as: UTF8.self) }
         let numbers = words.dropFirst().compactMap { UInt64($0) }
-        guard numbers.count == 3, let outcome = Outcome(rawValue: String(words[0])) else {
+        guard numbers.count == 3, let outcome = Outcome(rawValue: words[0]) else {
             return nil
         }
         self.outcome = outcome

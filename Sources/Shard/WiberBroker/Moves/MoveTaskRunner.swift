@@ -43,6 +43,10 @@ package final class MoveTaskRunner: TopicComponent {
     private static let slack = Instant.Span.milliseconds(200)
     private static let passPause = Instant.Span.milliseconds(500)
 
+    private static let recallText =
+        "Some jobs have not moved: they were retried, canceled or purged on their way, or their"
+        + " destination was deleted."
+
     /// Tells what the consumer is doing with a job.
     package var claim: (Sequence, GroupSlot) -> Claim = { _, _ in .heldInOrder }
 
@@ -83,32 +87,39 @@ package final class MoveTaskRunner: TopicComponent {
     /// Continues the active task as the topic's leader.
     func advance(_ slot: GroupSlot) {
         guard var task = activeTask(slot), mover.mayWrite(slot), courier.knowsQueues(slot),
-            store.isCommitted(slot), let count = courier.taskJobCount(slot)
+            store.isCommitted(slot)
         else { return }
         if walks[slot]?.id != task.id { walks[slot] = Walk(of: task.id, at: shard.now) }
         guard let walk = walks[slot] else { return }
         let recalled = courier.takeRecalledCount(slot)
         walk.movedCount -= Int64(clamping: recalled)
-        if recalled > 0 { walk.problem = "Some jobs stay, because their destination was deleted." }
+        if recalled > 0 { walk.problem = Self.recallText }
+        guard let count = courier.taskJobCount(slot) else { return }
         let isOver = task.state == .canceling || take(Self.windowMax - count, of: task, walk, slot)
         // A reservation of a moved job then follows the move in the log, so it is never sent.
         commits.finishChunk(slot)
         let hasEnded = isOver && count == 0 && walk.movedCount <= 0
         guard hasEnded || walk.movedCount != 0 else { return }
         task.moved = UInt64(max(0, Int64(clamping: task.moved) &+ walk.movedCount))
-        if hasEnded { end(&task, problem: walk.problem) }
+        if hasEnded { end(&task, problem: walk.problem, slot) }
         guard store.store(task, slot) else { return }
         walk.movedCount = 0
         if hasEnded { walks[slot] = nil }
     }
 
-    private func end(_ task: inout MoveTask, problem: String?) {
+    private func end(_ task: inout MoveTask, problem: String?, _ slot: GroupSlot) {
         guard task.state == .running else {
             task.state = .canceled
             return
         }
         task.state = problem == nil ? .completed : .failed
-        task.problem = problem ?? ""
+        let (delayed, dead) = groups.withTopic(slot) {
+            ($0.forms.delayed.count, $0.forms.dead.count)
+        }
+        let note =
+            "A task moves no delayed or dead jobs, and the queue has \(delayed + dead). Make them due"
+            + " with `wiber job retry`, and start another task."
+        task.problem = problem ?? (delayed + dead > 0 ? note : "")
     }
 
     /// Lets up to `limit` jobs depart, and returns whether none is left.

@@ -8,6 +8,9 @@ enum MovedJob {
         .jobSubject, .deadLetter, .movedJob, .due, .expires, .expiresFrom,
     ]
 
+    /// The number of queues through which move tasks can send a job back.
+    private static let sourcesMax = 8
+
     /// Adds the message to a batch.
     static func append(
         _ job: MessageBody,
@@ -16,7 +19,12 @@ enum MovedJob {
         to batch: inout BatchEnvelope
     ) {
         var fields: [(name: Header, value: [UInt8])] = [(.movedFrom, arrival.value)]
-        if !departure.isOfTask { fields += facts(ofDead: job, in: departure.source) }
+        let sources = sources(of: job, after: departure)
+        if let last = sources.first { fields.append((.movedSource, last)) }
+        if sources.count > 1 {
+            fields.append((.movedEarlier, Array(sources.dropFirst().joined(separator: [0x20]))))
+        }
+        if !departure.isOfTask { fields += facts(ofDead: job) }
         let old = NATSHeaders.bytes(of: .jobSubject, in: job.headers) ?? []
         let rewrite = Rewrite(
             subject: departure.destination.utf8 + old.drop { $0 != UInt8(ascii: ".") },
@@ -29,17 +37,25 @@ enum MovedJob {
         rewrite.apply(to: MessageBody(payload: job.payload)) { batch.append($0) }
     }
 
-    private static func facts(
-        ofDead job: MessageBody,
-        in source: ByteString
-    ) -> [(name: Header, value: [UInt8])] {
+    /// Returns the queues to which tasks can send the job back, newest first.
+    private static func sources(of job: MessageBody, after departure: JobDeparture) -> [[UInt8]] {
+        let old = [Header.movedSource, .movedEarlier].flatMap { header in
+            NATSHeaders.bytes(of: header, in: job.headers)?.split(separator: 0x20).map { Array($0) }
+                ?? []
+        }
+        guard departure.isOfTask else {
+            return [departure.source.utf8] + old.prefix(sourcesMax - 1)
+        }
+        return old.first == departure.destination.utf8 ? Array(old.dropFirst()) : []
+    }
+
+    private static func facts(ofDead job: MessageBody) -> [(name: Header, value: [UInt8])] {
         func text(_ header: Header) -> String? { NATSHeaders.text(of: header, in: job.headers) }
         func number(_ header: Header) -> UInt64 { UInt64(text(header).flatMap { UInt32($0) } ?? 0) }
         let own = DeadReceipt(headers: job.headers)?.deliveries ?? number(.deadDeliveries)
         let detail = text(.deadDetail).map { JobErrorText.error(inHeader: $0) }
         let error = detail.map { JobErrorText.summary(of: $0) } ?? text(.deadReason) ?? ""
         return [
-            (.movedSource, source.utf8),
             (.movedDeliveries, Array("\(own &+ number(.movedDeliveries))".utf8)),
             (.movedError, JobErrorText.headerValue(of: error)),
         ]

@@ -316,8 +316,7 @@ package struct TopicAccess {
             }
             names = sources.map(\.configuration.name)
         }
-        // The preset `publisher` names a queue's own subjects, and the queue may not exist yet.
-        let patterns = names.flatMap { configuration(of: $0)?.intended.subjects ?? ["\($0).>"] }
+        let patterns = names.map { configuration(of: $0)?.intended.movedSubjects ?? "\($0).>" }
         try checkPublish(toAll: patterns.map(\.utf8))
     }
 

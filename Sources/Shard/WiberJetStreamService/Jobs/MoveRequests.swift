@@ -22,11 +22,19 @@ struct MoveRequests {
         withList { stored in
             var list = stored
             list.queue = task.name
-            if list.active != nil {
-                list.tasks[0].problem = task.broker.jobs.courier.problem(task.slot) ?? ""
-            }
+            list.tasks = list.tasks.map(described)
             respond(list)
         }
+    }
+
+    /// Adds to an active task what only the leader knows.
+    private func described(_ stored: MoveTask) -> MoveTask {
+        guard stored.isActive else { return stored }
+        let courier = task.broker.jobs.courier
+        var current = stored
+        current.moved -= min(stored.moved, UInt64(courier.taskJobCount(task.slot) ?? 0))
+        current.problem = courier.problem(task.slot) ?? ""
+        return current
     }
 
     func start(_ request: MoveRequest, then respond: @escaping (MoveTask) -> Void) {
@@ -61,7 +69,8 @@ struct MoveRequests {
     private func refusal(of request: MoveRequest, besides list: MoveTasks) -> APIError? {
         let state = task.services.lower.cluster.meta.state
         task.shard.work.charge(steps: state.topicCount)
-        guard !state.deadSources(of: TopicName(task.name, in: task.account)).isEmpty else {
+        guard !DeadQueueLinks(state).sources(of: TopicName(task.name, in: task.account)).isEmpty
+        else {
             return .badJobRequest(
                 "Queue \(task.name) is not the dead-letter queue of any queue. Send a queue's own"
                     + " dead jobs back with `wiber job retry`."
@@ -84,9 +93,9 @@ struct MoveRequests {
             guard var found = request.id.isEmpty ? list.active : named else {
                 return task.fail(.noMoveTask(in: task.name))
             }
-            guard found.state == .running else { return respond(found) }
+            guard found.state == .running else { return respond(described(found)) }
             found.state = .canceling
-            guard !store.store(found, task.slot) else { return respond(found) }
+            guard !store.store(found, task.slot) else { return respond(described(found)) }
             wait { cancel(request, then: respond) }
         }
     }

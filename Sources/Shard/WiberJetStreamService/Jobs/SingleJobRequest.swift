@@ -260,7 +260,7 @@ final class SingleJobRequest {
             places.append("the copies of an MQTT publish in \(names)")
         }
         task.shard.work.charge(steps: 2 * task.groups.count)
-        let sources = task.services.lower.cluster.meta.state.deadSources(
+        let sources = DeadQueueLinks(task.services.lower.cluster.meta.state).sources(
             of: TopicName(task.name, in: task.account)
         )
         let linked = (task.reader.queue.deadQueue.map { [$0] } ?? []) + sources

@@ -122,6 +122,7 @@ struct StreamPlanner {
             throw .subjectsOverlap
         }
         if let text = meta.state.refusal(byQueuesOf: topic) { throw .invalidStream(text) }
+        if let text = DeadQueueLinks(meta.state).refusal(of: topic) { throw .invalidStream(text) }
         try checkPlacement(of: topic)
         guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil else {
             throw .tooManyStreams

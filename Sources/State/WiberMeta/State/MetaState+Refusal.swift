@@ -57,7 +57,7 @@ extension MetaState {
         }
         if let text = topic.retentionRefusal { return .invalid(text) }
         if let text = refusal(byQueuesOf: topic) { return .badState(text) }
-        if let text = refusal(ofDeadQueueOf: topic) { return .invalid(text) }
+        if let text = DeadQueueLinks(self).refusal(of: topic) { return .invalid(text) }
         if let text = refusal(ofPlacing: topic.replicas, topic.placement) {
             return .placement(text)
         }
@@ -156,7 +156,9 @@ extension MetaState {
         }
         if let text = Self.refusal(ofStandby: before, changedTo: topic) { return .badState(text) }
         if let text = Self.refusal(ofQueue: before, changedTo: topic) { return .invalid(text) }
-        if let text = refusal(ofDeadQueueOf: topic, after: before) { return .invalid(text) }
+        if let text = DeadQueueLinks(self).refusal(of: topic, after: before) {
+            return .invalid(text)
+        }
         if let refusal = Self.refusal(ofProtected: before, changedTo: topic) { return refusal }
         if let text = Self.refusal(ofDelays: before, changedTo: topic) { return .badState(text) }
         if let refusal = Self.refusal(ofPolicy: before, changedTo: topic) { return refusal }

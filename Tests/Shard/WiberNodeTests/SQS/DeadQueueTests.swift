@@ -54,13 +54,18 @@ struct DeadQueueTests {
     @Test(arguments: [
         ("q", "missing", "does not exist"), ("q", "q", "itself"), ("dlq", "q", "lead back"),
         ("q", "mail", "ids: uuid"), ("q", "closed", "RedriveAllowPolicy"),
+        ("q", "narrow", "default subjects"),
     ])
     func `a target that does not fit is refused`(source: String, target: String, reason: String) {
         let denial = Desk.attribute("RedriveAllowPolicy", #"{"redrivePermission":"denyAll"}"#)
         #expect(sqs.call("CreateQueue", denial, queue: "closed").outcome == "OK")
+        harness.addQueue("narrow", ["key": "subject:2", "ids": "uuid", "subjects": "narrow.a"])
         let reply = sqs.call("SetQueueAttributes", Desk.policy(target, 5), queue: source)
         #expect(reply.outcome == "InvalidParameterValue")
         #expect(reply.json.text("message")?.contains(reason) == true)
+        guard source != target, source != "dlq" else { return }
+        let creation = sqs.call("CreateQueue", Desk.policy(target, 5), queue: "new")
+        #expect(creation.outcome == "InvalidParameterValue")
     }
 
     @Test func `a user cannot send dead jobs where it may not publish`() {

@@ -79,6 +79,37 @@ struct MoveTaskTests {
         #expect(sqs.receive().bodies == ["a"] && sqs.receive(queue: "dlq").bodies == ["b", "c"])
     }
 
+    @Test func `a task does not count the jobs that a retry has taken back`() throws {
+        desk.kill(["a", "b", "c"])
+        try desk.edit("q", ["quota_messages": "1"])
+        desk.startTask()
+        harness.run(for: .seconds(2))
+        #expect(desk.task.number("ApproximateNumberOfMessagesMoved") == 1)
+        #expect(desk.desk.text("JOB.RETRY.dlq", #"{"state":"dead"}"#).number(of: "changed") == 2)
+        harness.run(for: .seconds(2))
+        #expect(status == "FAILED" && desk.task.number("ApproximateNumberOfMessagesMoved") == 1)
+    }
+
+    @Test func `tasks send a job back along a chain`() {
+        sqs.call("CreateQueue", queue: "last")
+        #expect(sqs.call("SetQueueAttributes", Desk.policy("last"), queue: "dlq").outcome == "OK")
+        desk.kill(["a"])
+        #expect(sqs.receive(#""VisibilityTimeout":0"#, queue: "dlq").bodies == ["a"])
+        for source in ["last", "dlq"] {
+            harness.run(for: .seconds(2))
+            #expect(sqs.call("StartMessageMoveTask", #""SourceArn":"\#(source)""#).outcome == "OK")
+        }
+        harness.run(for: .seconds(2))
+        #expect(status == "COMPLETED" && sqs.receive().bodies == ["a"])
+    }
+
+    @Test func `a task names the delayed jobs that it has left`() {
+        sqs.send("later", #""DelaySeconds":600"#, queue: "dlq")
+        desk.startTask()
+        harness.run(for: .seconds(2))
+        #expect(status == "COMPLETED" && desk.task.text("FailureReason")?.contains("has 1") == true)
+    }
+
     @Test func `a job without a source stays, and fails the task`() {
         sqs.send("direct", queue: "dlq")
         desk.kill(["a"])

@@ -1,13 +1,18 @@
 public import WiberBase
 
 /// The links from job queues to their dead-letter queues (decision 159).
-extension MetaState {
+public struct DeadQueueLinks {
     /// The most queues that a dead job can pass through.
     private static let chainMax = 64
 
+    private let state: MetaState
+
+    /// Creates a view of the links in the metadata.
+    public init(_ state: MetaState) { self.state = state }
+
     /// Returns the names of the queues that have a queue as their `dead_queue`, oldest first.
-    public func deadSources(of queue: TopicName) -> [ByteString] {
-        let sources = unsortedTopics.filter {
+    public func sources(of queue: TopicName) -> [ByteString] {
+        let sources = state.unsortedTopics.filter {
             $0.configuration.account == queue.account
                 && $0.configuration.stream.queue?.deadQueue == queue.name
         }
@@ -18,7 +23,7 @@ extension MetaState {
     ///
     /// A restore and a standby bring the queues one at a time, so their links are not checked.
     public func refusal(
-        ofDeadQueueOf source: TopicConfiguration,
+        of source: TopicConfiguration,
         after old: TopicConfiguration? = nil
     ) -> String? {
         guard let name = source.stream.queue?.deadQueue, !source.isRestoring,
@@ -30,7 +35,7 @@ extension MetaState {
         func settings(of name: ByteString) -> TopicConfiguration? {
             name == source.name
                 ? source
-                : record(named: TopicName(name, in: source.account))?.configuration.intended
+                : state.record(named: TopicName(name, in: source.account))?.configuration.intended
         }
         guard let target = settings(of: name) else {
             return "The dead-letter queue \(name) does not exist. Create it first."

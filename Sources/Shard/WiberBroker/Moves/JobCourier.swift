@@ -28,7 +28,7 @@ package final class JobCourier: TopicComponent {
         /// The earlier departing jobs are in the routes.
         var firstUnread = Sequence.zero
         /// The departing jobs of move tasks that are not known to be copied; some may be gone.
-        var taskJobs: Set<Sequence> = []
+        var taskJobs: [Sequence: MoveRoute] = [:]
         /// Whether this node knows every queue that an earlier leader has known.
         var isCurrent = false
         var isConfirming = false
@@ -37,7 +37,7 @@ package final class JobCourier: TopicComponent {
 
         func didCopy(_ sequence: Sequence, _ route: MoveRoute) {
             route.copied.append(sequence)
-            taskJobs.remove(sequence)
+            taskJobs[sequence] = nil
         }
     }
 
@@ -122,10 +122,16 @@ package final class JobCourier: TopicComponent {
         return queue.taskJobs.count
     }
 
+    /// Returns the queues that refuse a task's jobs now, and the number of those jobs.
+    func blockedTaskJobs(_ slot: GroupSlot) -> (destinations: Set<ByteString>, count: Int) {
+        let routes = queues[slot]?.taskJobs.values.filter { $0.problem != nil } ?? []
+        return (Set(routes.map(\.destination)), routes.count)
+    }
+
     /// Returns the number of a task's jobs that have gone without a copy since the last call.
     func takeRecalledCount(_ slot: GroupSlot) -> Int {
-        let gone = queues[slot]?.taskJobs.filter { isGone($0, slot) } ?? []
-        queues[slot]?.taskJobs.subtract(gone)
+        let gone = queues[slot]?.taskJobs.keys.filter { isGone($0, slot) } ?? []
+        for sequence in gone { queues[slot]?.taskJobs[sequence] = nil }
         return gone.count
     }
 
@@ -223,7 +229,7 @@ package final class JobCourier: TopicComponent {
             let name = job.departure.destination
             if queue.route(to: name) == nil { queue.routes.append(MoveRoute(to: name)) }
             queue.route(to: name)?.waiting.append(sequence)
-            if job.departure.isOfTask { queue.taskJobs.insert(sequence) }
+            if job.departure.isOfTask { queue.taskJobs[sequence] = queue.route(to: name) }
             queue.firstUnread = sequence.next
             count += 1
         }

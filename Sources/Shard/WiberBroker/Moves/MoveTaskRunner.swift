@@ -24,6 +24,10 @@ package final class MoveTaskRunner: TopicComponent {
         var next = Sequence.zero
         /// The first job of this pass that must be looked at again.
         var firstHeld: Sequence?
+        /// The queues whose jobs this pass leaves out, so that a full one holds up no other.
+        var blocked: Set<ByteString> = []
+        /// The number of jobs that this pass has read and left.
+        var skippedCount: UInt64 = 0
         /// The time of the next move, or of the next pass.
         var dueAt: Instant
         /// The reason why a job stays, if one does.
@@ -37,7 +41,7 @@ package final class MoveTaskRunner: TopicComponent {
         }
     }
 
-    /// The most jobs on their way, which a cancel can no longer stop.
+    /// The most jobs on their way to queues that take them, which a cancel can no longer stop.
     private static let windowMax = 256
     /// The time for which a task with a rate makes up for a delay.
     private static let slack = Instant.Span.milliseconds(200)
@@ -95,7 +99,11 @@ package final class MoveTaskRunner: TopicComponent {
         walk.movedCount -= Int64(clamping: recalled)
         if recalled > 0 { walk.problem = Self.recallText }
         guard let count = courier.taskJobCount(slot) else { return }
-        let isOver = task.state == .canceling || take(Self.windowMax - count, of: task, walk, slot)
+        let blocked = courier.blockedTaskJobs(slot)
+        walk.blocked.formUnion(blocked.destinations)
+        // With one destination, nothing can pass the jobs that it refuses.
+        let space = Self.windowMax - count + (task.destination.isEmpty ? blocked.count : 0)
+        let isOver = task.state == .canceling || take(space, of: task, walk, slot)
         // A reservation of a moved job then follows the move in the log, so it is never sent.
         commits.finishChunk(slot)
         let hasEnded = isOver && count == 0 && walk.movedCount <= 0
@@ -143,13 +151,16 @@ package final class MoveTaskRunner: TopicComponent {
             case .held: walk.firstHeld = walk.firstHeld ?? sequence
             case .none:
                 guard move(sequence, of: task, walk, slot) else { return false }
-                count += 1
+                if !groups.withTopic(slot, { $0.isLive(sequence) }) { count += 1 }
             }
             walk.next = sequence.next
         }
         guard let first = walk.firstHeld.take() else { return true }
         walk.next = first
-        walk.dueAt = shard.now + Self.passPause
+        // The pause limits how often a long backlog is read again.
+        walk.dueAt = shard.now + Self.passPause + .milliseconds(min(walk.skippedCount / 10, 30_000))
+        walk.blocked = []
+        walk.skippedCount = 0
         return false
     }
 
@@ -181,8 +192,11 @@ package final class MoveTaskRunner: TopicComponent {
         if name.isEmpty {
             let source = found.body.withBody { NATSHeaders.bytes(of: .movedSource, in: $0.headers) }
             name = ByteString(bytes: source ?? [])
-            if let text = refusal(ofSource: name, slot) {
-                walk.problem = "\(text) Start a task with a destination."
+            let refusal = refusal(ofSource: name, slot)
+            if let refusal { walk.problem = "\(refusal) Start a task with a destination." }
+            if walk.blocked.contains(name) { walk.firstHeld = walk.firstHeld ?? sequence }
+            guard refusal == nil, !walk.blocked.contains(name) else {
+                walk.skippedCount += 1
                 recent.forget(sequence, slot)
                 return true
             }

@@ -90,6 +90,19 @@ struct MoveTaskTests {
         #expect(status == "FAILED" && desk.task.number("ApproximateNumberOfMessagesMoved") == 1)
     }
 
+    @Test func `a full source holds up no other, and gets its jobs in order`() throws {
+        sqs.call("CreateQueue", Desk.policy("dlq"), queue: "second")
+        desk.kill((1...300).map { "\($0)" })
+        desk.kill(["other"], in: "second")
+        try desk.edit("q", ["quota_messages": "1"])
+        desk.startTask()
+        harness.run(for: .seconds(3))
+        #expect(status == "RUNNING" && sqs.receive(queue: "second").bodies == ["other"])
+        try desk.edit("q", ["quota_messages": "none"])
+        #expect(status == "COMPLETED")
+        #expect((1...30).flatMap { _ in sqs.receive().bodies } == (1...300).map { "\($0)" })
+    }
+
     @Test func `tasks send a job back along a chain`() {
         sqs.call("CreateQueue", queue: "last")
         #expect(sqs.call("SetQueueAttributes", Desk.policy("last"), queue: "dlq").outcome == "OK")

@@ -20,17 +20,26 @@ extension JobQueue {
         case deadQueue = "dead_queue"
         /// The setting for ``JobQueue/deadSources``.
         case deadSources = "dead_sources"
+        /// The setting for ``JobQueue/isFIFO``.
+        case fifo
+        /// The setting for ``JobQueue/deduplicatesContent``.
+        case dedupContent = "dedup_content"
+        /// The setting for ``JobQueue/throughputLimit``.
+        case throughputLimit = "throughput_limit"
 
-        /// The settings that an existing queue can change.
+        /// The settings that an existing queue can change, of which the last three need `fifo`.
         public static let editable: [Self] = [
-            .deadMaxAge, .expireAfter, .delay, .pollWait, .deadQueue, .deadSources,
+            .deadMaxAge, .expireAfter, .delay, .pollWait, .deadQueue, .deadSources, .dedupScope,
+            .dedupContent,
+            .throughputLimit,
         ]
 
         /// The valid values, as a phrase that follows "use".
         public var syntax: String {
             switch self {
             case .ids: "publisher or uuid"
-            case .dedupScope: "key or queue"
+            case .dedupScope, .throughputLimit: "key or queue"
+            case .fifo, .dedupContent: "true or false"
             case .deadMaxAge, .expireAfter: "a duration from 1s on, or none"
             case .delay: "a duration such as 30s, from 1ms to 100 years, or none"
             case .pollWait: "a duration such as 20s, in whole milliseconds up to 2m, or none"
@@ -55,6 +64,9 @@ extension JobQueue {
         case .deadQueue: deadQueue?.text ?? "none"
         case .deadSources:
             deadSources == [] ? "none" : deadSources?.map(\.text).joined(separator: ",") ?? "all"
+        case .fifo: "\(isFIFO)"
+        case .dedupContent: "\(deduplicatesContent)"
+        case .throughputLimit: throughputLimit.rawValue
         }
     }
 
@@ -89,6 +101,15 @@ extension JobQueue {
                 names.allSatisfy({ TopicConfiguration.isValidName($0.utf8) })
             else { return false }
             deadSources = text == "all" ? nil : text == "none" ? [] : names
+        case .fifo:
+            guard let flag = Bool(text) else { return false }
+            isFIFO = flag
+        case .dedupContent:
+            guard let flag = Bool(text) else { return false }
+            deduplicatesContent = flag
+        case .throughputLimit:
+            guard let limit = ThroughputLimit(rawValue: text) else { return false }
+            throughputLimit = limit
         }
         return true
     }

@@ -33,6 +33,8 @@ extension JobMutant {
         case .sqsDelayedCountedVisible: "invariant: SQS counts"
         case .sqsKnownKeyTrusted, .sqsDroppedKeyKept: "invariant: SQS signatures"
         case .sqsRequestNotRepeated: "invariant: SQS elections"
+        case .sqsGroupShared, .sqsLateDeleteAccepted, .sqsGroupSentBackward, .sqsDedupIDIgnored:
+            "invariant: SQS groups"
         }
     }
 

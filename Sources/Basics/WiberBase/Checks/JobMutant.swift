@@ -86,6 +86,14 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case sqsDroppedKeyKept
     /// A node passes a temporary failure on to the SDK, and does not repeat the request.
     case sqsRequestNotRepeated
+    /// A FIFO queue repeats a job while another pull holds an earlier job of its key.
+    case sqsGroupShared
+    /// A FIFO queue accepts a delete after the end of its lease.
+    case sqsLateDeleteAccepted
+    /// A batch stores the last message of a group first.
+    case sqsGroupSentBackward
+    /// A FIFO queue recognizes only an SDK's retries, and not a repeated deduplication ID.
+    case sqsDedupIDIgnored
 }
 
 extension JobMutant {

@@ -151,6 +151,9 @@ extension Header {
     package static let firstDelivery = Self("Wiber-First-Delivery", .server,
         "For a pull with wiber_times, the time of the job's first delivery, in Unix nanoseconds.",
         [.refusedInJob])
+    package static let follows = Self("Wiber-Follows", .server,
+        "For a pull with wiber_key_batches, the sequence of the key's previous job in that pull.",
+        [.refusedInJob])
 
     private static let scheduleSection = Section(
         "Schedules and jobs",
@@ -160,7 +163,7 @@ extension Header {
             .schedules, .schedule, .scheduleTarget, .scheduleSource, .scheduleTimeToLive,
             .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .uniqueID, .jobID,
             .jobSubject, .attempt, .jobSchedule, .expires, .expiresFrom, .jobCreated,
-            .firstDelivery,
+            .firstDelivery, .follows,
         ])
 
     // MARK: Dead letters
@@ -329,6 +332,8 @@ extension Header {
         "A message attribute: its type and its value.")
     package static let sqsGroup = Self("Wiber-Group", .client,
         "A message group that is too long for a key.")
+    package static let sqsDedupID = Self("Wiber-Dedup-Id", .client,
+        "The MessageDeduplicationId in a FIFO queue. Only Nats-Msg-Id finds duplicates.")
     package static let sqsSender = Self("Wiber-Sender", .client,
         "The sender's name. Any publisher can write it, so it proves nothing.")
     package static let sqsTrace = Self("Wiber-AWS-Trace", .client,
@@ -339,7 +344,7 @@ extension Header {
     private static let sqsSection = Section(
         "SQS",
         "These headers carry the parts of an [SQS message](sqs.md).",
-        [.sqsAttribute, .sqsGroup, .sqsSender, .sqsTrace, .sqsEncoding])
+        [.sqsAttribute, .sqsGroup, .sqsDedupID, .sqsSender, .sqsTrace, .sqsEncoding])
 
     // MARK: HTTP
 

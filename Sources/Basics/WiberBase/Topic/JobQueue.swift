@@ -8,6 +8,14 @@ public struct JobQueue: Equatable, Sendable {
         case queue
     }
 
+    /// The values of SQS's attribute `FifoThroughputLimit`.
+    public enum ThroughputLimit: String, Sendable {
+        /// `perQueue`
+        case queue
+        /// `perMessageGroupId`, which needs ``DedupScope/key``.
+        case key
+    }
+
     /// The longest ``delay``, which is a hundred years, in nanoseconds.
     public static let delayMax: UInt64 = 100 * 31_557_600 * 1_000_000_000
     /// The longest ``pollWait``, in nanoseconds.
@@ -39,6 +47,12 @@ public struct JobQueue: Equatable, Sendable {
     public var deadQueue: ByteString?
     /// The only queues that may name this one as their ``deadQueue``; `nil` for all.
     public var deadSources: [ByteString]?
+    /// Whether the queue has the rules of a FIFO queue of SQS (decision 158).
+    public var isFIFO = false
+    /// Whether an SQS send without a deduplication ID gets the SHA-256 of its body as that ID.
+    public var deduplicatesContent = false
+    /// The value that a FIFO queue reports to SQS clients, which limits nothing.
+    public var throughputLimit = ThroughputLimit.queue
 
     /// Creates the settings of a queue.
     public init(keyToken: UInt8 = 0) { self.keyToken = keyToken }
@@ -55,9 +69,28 @@ public struct JobQueue: Equatable, Sendable {
             return "The setting ids cannot be changed, because the reply to a duplicate would name"
                 + " the wrong job. Create a new queue instead."
         }
-        guard new.dedupScope != dedupScope else { return nil }
+        if new.isFIFO != isFIFO {
+            return "The setting fifo cannot be changed. Create a new queue instead."
+        }
+        // Only a FIFO queue looks for each ID in both scopes.
+        guard new.dedupScope != dedupScope, !isFIFO else { return nil }
         return "The setting dedup_scope cannot be changed, because the queue would not recognize"
             + " the IDs that it has stored. Create a new queue instead."
+    }
+
+    /// The settings that do not fit together, as a phrase that follows "cannot have", or `nil`.
+    public var conflict: String? {
+        if dedupScope == .queue, !usesUUIDs {
+            return "dedup_scope queue without ids uuid, because a job's ID belongs to its key."
+        }
+        if isFIFO, keyToken != 2 || !usesUUIDs {
+            return "fifo without key subject:2 and ids uuid. Set both."
+        }
+        if !isFIFO, deduplicatesContent || throughputLimit != .queue {
+            return "dedup_content or throughput_limit without fifo. Create a FIFO queue instead."
+        }
+        guard throughputLimit == .key, dedupScope != .key else { return nil }
+        return "throughput_limit key without dedup_scope key. Change both together."
     }
 
     /// Returns disjoint patterns for the subjects to which the jobs of a valid key are published.

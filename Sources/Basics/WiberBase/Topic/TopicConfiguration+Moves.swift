@@ -1,8 +1,5 @@
 /// The rules for queues between which jobs move (decision 159).
 extension TopicConfiguration {
-    /// The end of the name of a queue that SQS knows as a FIFO queue.
-    private static let fifoEnd = Array("~fifo".utf8)
-
     /// Returns why this topic can never take the jobs of a queue, or `nil` if it can.
     ///
     /// No edit changes the answer.
@@ -18,7 +15,7 @@ extension TopicConfiguration {
         guard own.keyToken == other.keyToken, own.keyToken != 1 else {
             return "The queues \(source.name) and \(name) need the same key, other than subject:1."
         }
-        guard hasFIFOName == source.hasFIFOName else {
+        guard own.isFIFO == other.isFIFO else {
             return "Of the queues \(source.name) and \(name), either both must be FIFO queues, or"
                 + " neither."
         }
@@ -38,6 +35,4 @@ extension TopicConfiguration {
             "A job that moves gets the name of its new queue as its first token, so queue \(name)"
             + " needs its default subjects, \(movedSubjects)."
     }
-
-    private var hasFIFOName: Bool { name.utf8.suffix(Self.fifoEnd.count) == Self.fifoEnd[...] }
 }

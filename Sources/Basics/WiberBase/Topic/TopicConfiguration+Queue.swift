@@ -16,9 +16,7 @@ extension TopicConfiguration {
         if subjects.contains(where: { JobForm.isReserved($0.utf8) }) {
             return "subjects that start with `\(JobForm.subjectRoot)`. Choose other subjects."
         }
-        if stream.queue?.dedupScope == .queue, stream.queue?.usesUUIDs == false {
-            return "dedup_scope queue without ids uuid, because a job's ID belongs to its key."
-        }
+        if let conflict = stream.queue?.conflict { return conflict }
         if stream.allowsSchedules { return "the schedules of NATS. Use `wiber schedule add`." }
         if stream.retentionPolicy != .workQueue { return "any retention but work-queue." }
         if retention != Retention() || deleteAfterIdle != nil {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import WiberBase
 import WiberJetStream
 import WiberManagementAPI
 import WiberOperations
@@ -43,10 +44,12 @@ struct QueueCommand: ParsableCommand {
                   wiber queue add mail --key subject:2 --key-rate 10/s
                   wiber queue add billing --key subject:2 --ordered --retry 1m..1h
                   wiber queue add celery --sqs --ack-wait 30m
+                  wiber queue add orders.fifo --sqs --dedup-content
                 """,
             aliases: ["create", "new"]
         )
-        @Argument(help: "The queue's name.", transform: ConsumerNames.name) var queue: String
+        @Argument(help: "The queue's name. With --sqs, NAME.fifo creates the FIFO queue NAME~fifo.")
+        var queue: String
         @Flag(help: "Start from the settings that CreateQueue of the SQS API gives a queue.")
         var sqs = false
         @OptionGroup var options: QueueOptions
@@ -54,9 +57,18 @@ struct QueueCommand: ParsableCommand {
 
         private var settings: [String: String] {
             var standard = sqs ? QueueChanges.standard : [:]
+            if sqs, fifoName != nil || options.settings["fifo"] == "true" {
+                standard = QueueChanges.fifo
+            }
             // The two settings stand for the same limit.
             if options.settings["ordered"] == "true" { standard["key_in_flight"] = nil }
             return standard.merging(options.settings) { $1 }
+        }
+
+        /// The topic for a name that ends with `.fifo`.
+        private var fifoName: String? {
+            guard sqs, let name = QueueName(queue.utf8), name.isFIFO else { return nil }
+            return name.topic.text
         }
 
         func validate() throws { _ = try plan() }
@@ -73,7 +85,8 @@ struct QueueCommand: ParsableCommand {
         }
 
         private func plan() throws -> QueuePlan {
-            do { return try QueuePlan(queue, settings) } catch {
+            let name = try fifoName ?? ConsumerNames.name(queue)
+            do { return try QueuePlan(name, settings) } catch {
                 throw ValidationError(error.text)
             }
         }

@@ -91,6 +91,10 @@ public struct TopicStatus: Sendable {
                 if let names = queue.deadSources {
                     json.array("dead_sources", names) { $0.string($1) }
                 }
+                guard queue.isFIFO else { return }
+                json.field("fifo", true)
+                json.field("dedup_content", queue.deduplicatesContent)
+                json.field("throughput_limit", queue.throughputLimit.rawValue)
             }
         }
         if JobReader(configuration)?.queue.usesUUIDs == true {

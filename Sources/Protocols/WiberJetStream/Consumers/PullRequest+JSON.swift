@@ -60,6 +60,7 @@ extension PullRequest {
             if let lease { json.field("wiber_lease", lease) }
             if !id.isEmpty { json.field("wiber_id", id) }
             if wantsTimes { json.field("wiber_times", true) }
+            if takesKeyBatches { json.field("wiber_key_batches", true) }
         }
         return json.bytes
     }
@@ -116,6 +117,8 @@ private struct PullFields {
             request.lease = try json.unsigned()
         } else if name.isWord("wiber_times") {
             request.wantsTimes = try json.flag() ?? false
+        } else if name.isWord("wiber_key_batches") {
+            request.takesKeyBatches = try json.flag() ?? false
         } else if name.isWord("wiber_id") {
             request.id = try json.byteString() ?? ""
         } else {

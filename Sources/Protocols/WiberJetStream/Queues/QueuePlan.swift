@@ -66,7 +66,7 @@ package struct QueuePlan: Sendable {
         try fixed.setMetadata(ConsumerConfiguration.deadLetterKey, to: topic.name)
         if queue.keyToken > 0 {
             try fixed.setMetadata(KeySource.metadataKey, to: ByteString(queue.keyText))
-            defaults["ordered"] = "false"
+            defaults["ordered"] = "\(queue.isFIFO)"
         }
         consumer = fixed.creating(JobQueue.consumerName.text)
         try change(defaults)
@@ -206,6 +206,8 @@ package struct QueuePlan: Sendable {
         }
         consumer = changes.applied(to: consumer)
         if let text = topic.retentionRefusal { throw Invalid(text: text) }
+        guard queue.isFIFO, !isOrdered else { return }
+        throw Invalid(text: "A FIFO queue must stay ordered. Create a standard queue instead.")
     }
 
     /// Replaces the keys and values that the queue keeps for applications.

@@ -138,6 +138,9 @@ package struct QueueRules {
                     + " `wiber queue add`, or change it with `wiber queue edit`"
             )
         }
+        guard !queue.isFIFO || settings.scheduling.keepsKeyOrder else {
+            throw refusal("is a FIFO queue, and must stay ordered. Create a new queue instead")
+        }
         guard settings.isDurable, !settings.isPush, settings.filters.isEmpty,
             settings.inactiveThreshold == 0, settings.reorderWindow == 0
         else {

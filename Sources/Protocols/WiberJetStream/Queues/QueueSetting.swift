@@ -28,6 +28,7 @@ package struct QueueSetting: Sendable {
             "Serve the values of this subject token in turn, such as tenants."
         ),
         Self("ordered", nil, "Run the jobs of each key one at a time, in their order."),
+        Self("fifo", nil, "Give an ordered queue with UUIDs the rules of a FIFO queue of SQS."),
         Self("replicas", "n", "The number of replicas. (default: up to 3)"),
         Self("subjects", "subjects", "The subjects of jobs. (default: NAME.>)", topic: "subjects"),
         Self("description", "text", "A description of the queue.", topic: "description"),
@@ -115,6 +116,16 @@ package struct QueueSetting: Sendable {
             "dedup_scope",
             "key|queue",
             "Find duplicates within a key, or with UUIDs in the whole queue. (default: key)"
+        ),
+        Self(
+            "dedup_content",
+            nil,
+            "In a FIFO queue, deduplicate an SQS message that has no ID by its body."
+        ),
+        Self(
+            "throughput_limit",
+            "queue|key",
+            "The FifoThroughputLimit of a FIFO queue, which limits nothing. (default: queue)"
         ),
         Self(
             "dedup_window",

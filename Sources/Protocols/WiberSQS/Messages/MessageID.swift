@@ -14,6 +14,11 @@ package enum MessageID {
         return text
     }
 
+    /// Returns the `SequenceNumber` of a job with a UUID, which is its first timestamp.
+    package static func sequenceNumber(ofJob id: [UInt8]) -> [UInt8]? {
+        JobUUID(text: id).map { Array("\($0.created.rawValue)".utf8) }
+    }
+
     /// Whether a job's ID can be that of a message.
     static func isUUID(_ id: [UInt8]) -> Bool {
         id.count == 36

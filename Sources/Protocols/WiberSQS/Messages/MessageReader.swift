@@ -12,6 +12,8 @@ package struct DeliveredJob {
     package var count: UInt64
     /// The site for the ARN of the queue in which the job has died.
     package var site: Site?
+    /// Whether the job is from a FIFO queue.
+    package var isFIFO = false
 
     package init(
         key: [UInt8]?,
@@ -26,6 +28,9 @@ package struct DeliveredJob {
         self.receipt = receipt
         self.count = count
     }
+
+    /// The job that the leader has sent before this one, with the same key and to the same pull.
+    package var predecessor: UInt64? { value(of: .follows).flatMap { UInt64($0[...].shown) } }
 
     fileprivate func value(of header: Header) -> [UInt8]? {
         headers.withUnsafeBytes { NATSHeaders.bytes(of: header, in: $0) }
@@ -133,6 +138,9 @@ package struct MessageReader: Sendable {
             MessageGroup.needsHeader(key: job.key)
                 ? job.value(of: .sqsGroup) : job.key.flatMap(MessageGroup.group)
         )
+        guard job.isFIFO else { return record }
+        add("SequenceNumber", job.value(of: .jobCreated))
+        add("MessageDeduplicationId", job.value(of: .sqsDedupID).map(XMLText.repaired))
         return record
     }
 

@@ -19,6 +19,9 @@ package struct NewMessage: Sendable {
     /// The checksums, which are a part of the result.
     package let checksums: Record
     private let group: [UInt8]?
+    private let givenID: [UInt8]?
+    /// The message's own delay in seconds.
+    private let delay: UInt64?
     /// The header lines that do not depend on the queue, each after a line end.
     private var lines: [UInt8] = []
 
@@ -27,9 +30,9 @@ package struct NewMessage: Sendable {
     /// - Throws: An error of SQS that is about this message alone.
     package init(_ entry: Record, _ hashes: Hashes) throws(Problem) {
         body = try Self.body(in: entry)
-        guard entry["MessageDeduplicationId"] == nil else {
-            throw .invalid("Only a FIFO queue takes a MessageDeduplicationId. Leave it out.")
-        }
+        givenID = entry.bytes("MessageDeduplicationId")
+        if let givenID { try MessageGroup.check(givenID, of: "MessageDeduplicationId") }
+        delay = try entry.number("DelaySeconds", in: QueueAttribute.delayRange)
         group = entry.bytes("MessageGroupId")
         if let group { try MessageGroup.check(group, of: "MessageGroupId") }
         key = group.map { MessageGroup.key(of: $0, hashes) } ?? MessageGroup.noKey
@@ -57,10 +60,33 @@ package struct NewMessage: Sendable {
                     + " the body."
             )
         }
-        if let delay = try entry.number("DelaySeconds", in: QueueAttribute.delayRange) {
-            lines.startLine(of: .delay)
-            lines += "\(delay)s".utf8
+    }
+
+    /// Returns the message's deduplication ID in a FIFO queue, or `nil` in any other queue.
+    ///
+    /// - Throws: An error of SQS if the message does not fit a queue of that kind.
+    package func deduplicationID(in queue: JobQueue, _ hashes: Hashes) throws(Problem) -> [UInt8]? {
+        guard queue.isFIFO else {
+            guard givenID != nil else { return nil }
+            throw .invalid("Only a FIFO queue takes a MessageDeduplicationId. Leave it out.")
         }
+        guard group != nil else {
+            throw Problem(.missingParameter, "A message for a FIFO queue needs a MessageGroupId.")
+        }
+        guard delay ?? 0 == 0 else {
+            throw .invalid(
+                "A message for a FIFO queue cannot have DelaySeconds, because later ones would"
+                    + " overtake it. Set the queue's DelaySeconds instead."
+            )
+        }
+        if let givenID { return givenID }
+        guard queue.deduplicatesContent else {
+            throw .invalid(
+                "A message for a FIFO queue needs a MessageDeduplicationId. Add one, or turn on"
+                    + " the queue's ContentBasedDeduplication."
+            )
+        }
+        return Hexadecimal.encode(body.withUnsafeBytes(hashes.sha256))
     }
 
     /// Returns the size of the bodies and the attributes of some entries, even of invalid ones.
@@ -75,7 +101,16 @@ package struct NewMessage: Sendable {
     }
 
     /// The bytes that tell this message from a different one.
-    package var fingerprint: [UInt8] { key + lines + (checksums.bytes("MD5OfMessageBody") ?? []) }
+    package var fingerprint: [UInt8] {
+        key + lines + delayLine + (checksums.bytes("MD5OfMessageBody") ?? [])
+    }
+
+    private var delayLine: [UInt8] {
+        guard let delay else { return [] }
+        var line: [UInt8] = []
+        line.startLine(of: .delay)
+        return line + "\(delay)s".utf8
+    }
 
     /// Returns the job's header block.
     ///
@@ -83,11 +118,21 @@ package struct NewMessage: Sendable {
     ///   - id: The ID by which the queue recognizes a repetition.
     ///   - sender: The user's name.
     ///   - hasKey: Whether the queue gives its jobs a key.
+    ///   - isFIFO: Whether the queue is a FIFO queue, whose own delay a message cannot replace.
     /// - Returns: A block that starts with `NATS/1.0`.
-    package func headers(id: [UInt8], sender: ByteString?, hasKey: Bool) -> [UInt8] {
+    package func headers(
+        id: [UInt8],
+        sender: ByteString?,
+        hasKey: Bool,
+        isFIFO: Bool = false
+    ) -> [UInt8] {
         var block = Array("NATS/1.0".utf8)
         block.startLine(of: .id)
         block += id
+        if isFIFO {
+            block.startLine(of: .sqsDedupID)
+            block += id
+        }
         if let sender {
             block.startLine(of: .sqsSender)
             block += MessageAttribute.escaped(Array(sender.utf8.prefix(256)))
@@ -96,7 +141,9 @@ package struct NewMessage: Sendable {
             block.startLine(of: .sqsGroup)
             block += group
         }
-        return block + lines + "\r\n\r\n".utf8
+        block += lines
+        if !isFIFO { block += delayLine }
+        return block + "\r\n\r\n".utf8
     }
 
     private static func body(in entry: Record) throws(Problem) -> [UInt8] {

@@ -58,7 +58,13 @@ package struct QueueChanges: Sendable {
         "key": "subject:2", "ids": "uuid", "key_in_flight": "unlimited", "max_running": "120000",
         "attempts": "none", "retry": "0s", "ack_wait": "30s", "expire_after": "96h",
     ]
+    /// The same for a FIFO queue.
+    package static let fifo = standard.merging(
+        ["fifo": "true", "key_in_flight": "1", "dedup_scope": "queue", "dedup_window": "5m"]
+    ) { $1 }
 
+    /// Whether `FifoQueue` is true; `nil` if the request does not have it.
+    package private(set) var isFIFO: Bool?
     package private(set) var settings: Settings = [:]
     /// The values as the queue will report them, without those that every queue has.
     package private(set) var values: [(attribute: QueueAttribute, text: String)] = []
@@ -73,7 +79,40 @@ package struct QueueChanges: Sendable {
     }
 
     /// All settings with which a queue is created.
-    package var settingsOfNewQueue: Settings { Self.standard.merging(settings) { $1 } }
+    package var settingsOfNewQueue: Settings {
+        (isFIFO == true ? Self.fifo : Self.standard).merging(settings) { $1 }
+    }
+
+    /// Refuses the attributes that a queue of this kind cannot have.
+    package func check(forFIFO isQueueFIFO: Bool) throws(Problem) {
+        if let isFIFO, isFIFO != isQueueFIFO {
+            throw QueueAttribute.isFIFO.refusal("it cannot be changed. Create a new queue instead")
+        }
+        guard !isQueueFIFO, let given = values.first(where: \.attribute.needsFIFO) else { return }
+        let text = "Only a FIFO queue has the attribute \(given.attribute.rawValue)."
+        throw Problem(.invalidAttributeName, text)
+    }
+
+    /// Refuses the settings of a FIFO queue that AWS does not allow together.
+    package static func checkThroughput(limit: String?, scope: String?) throws(Problem) {
+        guard limit == "key", scope != "key" else { return }
+        throw QueueAttribute.throughputLimit
+            .refusal("perMessageGroupId needs the DeduplicationScope messageGroup. Set both")
+    }
+
+    /// Reads an attribute that has one of two values, which its setting calls `queue` and `key`.
+    private mutating func choose(
+        _ attribute: QueueAttribute,
+        _ text: [UInt8],
+        setting: String
+    ) throws(Problem) {
+        let names = [false, true].map { attribute.text(isPerGroup: $0) }
+        guard let index = names.firstIndex(where: { $0.utf8.elementsEqual(text) }) else {
+            throw attribute.refusal("use \(names[0]) or \(names[1])")
+        }
+        settings[setting] = index == 0 ? "queue" : "key"
+        values.append((attribute, names[index]))
+    }
 
     private mutating func set(_ attribute: QueueAttribute, to text: [UInt8]) throws(Problem) {
         func number(_ setting: String, _ range: ClosedRange<UInt64>, unit: String) throws(Problem) {
@@ -105,14 +144,13 @@ package struct QueueChanges: Sendable {
             guard attribute == .isEncrypted ? !isOff : !text.isEmpty else { return }
             throw attribute.refusal("Wiber does not encrypt queues. Encrypt the volume instead")
         case .isFIFO:
-            guard !isOff else { return }
-            throw attribute.refusal(
-                "FIFO queues are not available. For order within each group, create the queue"
-                    + " with `wiber queue add NAME --sqs --ordered`"
-            )
-        case .deduplicatesContent, .deduplicationScope, .throughputLimit:
-            let text = "Only a FIFO queue has the attribute \(attribute.rawValue)."
-            throw Problem(.invalidAttributeName, text)
+            isFIFO = try attribute.flag(in: text)
+        case .deduplicatesContent:
+            let flag = "\(try attribute.flag(in: text))"
+            settings["dedup_content"] = flag
+            values.append((attribute, flag))
+        case .deduplicationScope: try choose(attribute, text, setting: "dedup_scope")
+        case .throughputLimit: try choose(attribute, text, setting: "throughput_limit")
         case .redrivePolicy:
             settings.merge(RedrivePolicy.settings(of: try RedrivePolicy(text))) { $1 }
             values.append((attribute, String(decoding: text, as: UTF8.self)))
@@ -124,6 +162,24 @@ package struct QueueChanges: Sendable {
 }
 
 extension QueueAttribute {
+    /// Returns a value of `DeduplicationScope` or of `FifoThroughputLimit`.
+    package func text(isPerGroup: Bool) -> String {
+        guard self == .throughputLimit else { return isPerGroup ? "messageGroup" : "queue" }
+        return isPerGroup ? "perMessageGroupId" : "perQueue"
+    }
+
+    fileprivate var needsFIFO: Bool {
+        [.deduplicatesContent, .deduplicationScope, .throughputLimit].contains(self)
+    }
+
+    fileprivate func flag(in text: [UInt8]) throws(Problem) -> Bool {
+        if text[...].isSpelling(of: "true") { return true }
+        guard text.isEmpty || text[...].isSpelling(of: "false") else {
+            throw refusal("use true or false")
+        }
+        return false
+    }
+
     fileprivate func refusal(_ reason: String) -> Problem {
         Problem(.invalidAttributeValue, "Invalid \(rawValue): \(reason).")
     }

@@ -28,10 +28,14 @@ package struct QueueNotes: Sendable {
     }
 
     /// The settings from which a missing consumer follows, if `CreateQueue` has made the topic.
-    package var firstSettings: QueueChanges.Settings? {
-        let policy = try? RedrivePolicy(Array(text(of: .redrivePolicy)?.utf8 ?? "".utf8))
-        let settings = QueueChanges.standard.merging(RedrivePolicy.settings(of: policy)) { $1 }
-        return firstAckWait.map { settings.merging(["ack_wait": $0]) { $1 } }
+    package static func firstSettings(of topic: TopicConfiguration) -> QueueChanges.Settings? {
+        let notes = QueueNotes(topic.stream.metadata)
+        guard let ackWait = notes.firstAckWait else { return nil }
+        var settings =
+            topic.stream.queue?.isFIFO == true ? QueueChanges.fifo : QueueChanges.standard
+        settings["ack_wait"] = ackWait
+        let policy = try? RedrivePolicy(Array(notes.text(of: .redrivePolicy)?.utf8 ?? "".utf8))
+        return settings.merging(RedrivePolicy.settings(of: policy)) { $1 }
     }
 
     /// Returns a redrive policy as it was last set, which Terraform compares with its own text.

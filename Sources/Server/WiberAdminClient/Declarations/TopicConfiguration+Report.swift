@@ -27,6 +27,9 @@ extension TopicConfiguration {
             }
             stream.queue?.usesUUIDs = queue.text("ids") == "uuid"
             if queue.text("dedup_scope") == "queue" { stream.queue?.dedupScope = .queue }
+            stream.queue?.isFIFO = queue.flag("fifo") == true
+            stream.queue?.deduplicatesContent = queue.flag("dedup_content") == true
+            if queue.text("throughput_limit") == "key" { stream.queue?.throughputLimit = .key }
         }
         for setting in TopicSetting.all {
             let block = setting.block.map(report.object) ?? report

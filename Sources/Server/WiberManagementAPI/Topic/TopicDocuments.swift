@@ -129,4 +129,10 @@ package struct TopicQueueSettings: Document {
     package let deadQueue: String?
     /// The only queues that may name this one as their `dead_queue`; `nil` for all.
     package let deadSources: [String]?
+    /// `true` for a FIFO queue of SQS, which alone has the next two fields.
+    package let fifo: Bool?
+    /// Whether an SQS message without an ID is deduplicated by its body.
+    package let dedupContent: Bool?
+    /// `queue` or `key`.
+    package let throughputLimit: String?
 }

@@ -10,7 +10,7 @@ package struct TopicCreation: Document, CustomSchema {
             "NewOrigin",
             .object((Schema(SourceRequest.self).fields ?? []) + [transforms])
         )
-        let fixed = ["key", "ids", "dedup_scope"].map { Schema.Field($0, .text) }
+        let fixed = ["key", "ids", "fifo"].map { Schema.Field($0, .text) }
         let own = [
             Schema.Field("name", .text, isRequired: true), Schema.Field("replicas", .unsigned),
             Schema.Field("mirror", origin), Schema.Field("sources", .list(origin)),

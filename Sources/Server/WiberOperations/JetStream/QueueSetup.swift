@@ -62,8 +62,9 @@ package struct QueueSetup: Sendable {
         var plan: QueuePlan
         do {
             let key = topic.stream.queue.flatMap { $0.keyToken == 0 ? nil : ["key": $0.keyText] }
-            let first = QueueNotes(topic.stream.metadata).firstSettings
-            let defaults = try QueuePlan(name, first ?? key ?? [:])
+            let first = QueueNotes.firstSettings(of: topic)
+            let fifo = topic.stream.queue?.isFIFO == true ? QueueChanges.fifo : nil
+            let defaults = try QueuePlan(name, first ?? fifo ?? key ?? [:])
             if needsSubjects { topic.subjects = defaults.topic.subjects }
             plan = QueuePlan(topic: topic, consumer: defaults.consumer)
             try plan.change(given)
@@ -85,12 +86,14 @@ package struct QueueSetup: Sendable {
 
     /// Says how an existing queue differs from the wanted one, and what to do.
     private static func advice(_ current: QueuePlan, _ wanted: QueuePlan) -> String {
+        let isFIFO = current.topic.stream.queue?.isFIFO == true
+        let fixed = ["key", "ids", "fifo"] + (isFIFO ? [] : ["dedup_scope"])
         var differences = ""
         for setting in QueueSetting.all {
             let old = current.text(of: setting)
             let new = wanted.text(of: setting)
             guard old != new, !new.isEmpty else { continue }
-            guard !["key", "ids", "dedup_scope"].contains(setting.name) else {
+            guard !fixed.contains(setting.name) else {
                 let subject = setting.name == "key" ? "key" : "setting \(setting.name)"
                 return "Its \(subject) is \(old), not \(new), and cannot be changed. Choose another"
                     + " name."

@@ -2,6 +2,7 @@ import WiberAppProtocol
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberReplica
 import WiberSQS
 
 /// Performs `DeleteMessage`, `ChangeMessageVisibility` and their batches, as a worker's answers.
@@ -18,6 +19,7 @@ final class AnswerCall {
     private var outcomes: [Batch.Outcome]
     private var entries: [Entry] = []
     private var missingCount = 0
+    private var isFIFO = false
     private weak var requests: RepeatedRequests?
 
     init(_ call: SQSCall) throws(Problem) {
@@ -39,8 +41,9 @@ final class AnswerCall {
 
     func start() throws(Problem) {
         guard !entries.isEmpty || call.mayUse(name) else { return try respond() }
-        call.withQueue(name) { [self] _ throws(Problem) in
+        call.withQueue(name) { [self] queue throws(Problem) in
             guard !entries.isEmpty else { return try respond() }
+            isFIFO = queue.configuration.stream.queue?.isFIFO == true
             missingCount = entries.count
             call.setDeadline(respond)
             let list = entries.map {
@@ -104,12 +107,19 @@ final class AnswerCall {
         do { return try AnswerOutcome(payload: reply.payload) } catch { throw Problem(error) }
     }
 
-    /// Refuses a change of the visibility that has had no effect; any delete counts as a success.
+    /// Refuses an answer that has had no effect, unless it is a delete in a standard queue.
     private func check(_ outcome: AnswerOutcome, of answer: JobAnswer) throws(Problem) {
+        if isFIFO, case .done = answer, outcome == .stale {
+            throw .invalid(
+                "The ReceiptHandle has expired, so the message is not deleted. In a FIFO queue,"
+                    + " delete a message before its visibility timeout ends, or extend that."
+            )
+        }
         guard case .extend(let lease, _) = answer, outcome != .applied else { return }
         // The first copy of the answer may have ended the lease, and thereby the receipt.
         if outcome == .stale, lease == 0, requests?.hasRepeated == true { return }
-        let cause = outcome == .stale ? "is deleted, or was received again" : "is canceled"
+        let again = isFIFO ? "has become visible again" : "was received again"
+        let cause = outcome == .stale ? "is deleted, or \(again)" : "is canceled"
         throw .invalid("The ReceiptHandle has expired: its message \(cause). Stop working on it.")
     }
 

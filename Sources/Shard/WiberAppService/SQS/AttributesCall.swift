@@ -85,7 +85,7 @@ struct AttributesCall {
         }
         let changes = try QueueChanges(given)
         let now = call.shard.time.wall.rawValue / 1_000_000_000
-        try edit(changes.settings) { notes in
+        try edit(changes) { notes in
             notes.modified = now
             notes.keepPolicies(of: changes)
         }
@@ -97,32 +97,41 @@ struct AttributesCall {
         guard !added.isEmpty || !removed.isEmpty else {
             throw Problem(.missingParameter, "The request must have at least one tag.")
         }
-        try edit([:]) { notes throws(Problem) in
+        try edit(try QueueChanges([:])) { notes throws(Problem) in
             for key in removed { notes.remove(tag: key) }
             try notes.add(tags: added)
         }
     }
 
     private func edit(
-        _ settings: QueueChanges.Settings,
+        _ changes: QueueChanges,
         _ annotate: @escaping (inout QueueNotes) throws(Problem) -> Void
     ) throws(Problem) {
         try call.require(name.subject(.streamUpdate))
-        let again = { () throws(Problem) in try edit(settings, annotate) }
+        let again = { () throws(Problem) in try edit(changes, annotate) }
         call.withQueue(name, isCurrent: true) { queue throws(Problem) in
             let topic = queue.configuration
+            try check(changes, of: topic.stream.queue ?? JobQueue())
             try call.withConsumer(of: name) { consumer throws(Problem) in
                 let old = QueuePlan(topic: topic, consumer: consumer)
                 var new = old
                 var notes = QueueNotes(topic.stream.metadata)
                 try annotate(&notes)
                 new.setMetadata(notes.metadata)
-                do throws(QueuePlan.Invalid) { try new.change(settings) } catch {
+                do throws(QueuePlan.Invalid) { try new.change(changes.settings) } catch {
                     throw Problem(.invalidAttributeValue, error.text)
                 }
                 try apply(new, after: old, again: again)
             }
         }
+    }
+
+    private func check(_ changes: QueueChanges, of queue: JobQueue) throws(Problem) {
+        try changes.check(forFIFO: queue.isFIFO)
+        try QueueChanges.checkThroughput(
+            limit: changes.settings["throughput_limit"] ?? queue.throughputLimit.rawValue,
+            scope: changes.settings["dedup_scope"] ?? queue.dedupScope.rawValue
+        )
     }
 
     private func apply(

@@ -21,21 +21,33 @@ final class CreateQueueCall {
         self.call = call
         let parameters = call.request.parameters
         guard let name = QueueName(parameters.bytes("QueueName") ?? []) else {
-            throw .invalid("Invalid QueueName: use 1 to 80 letters, digits, - or _.")
+            throw .invalid(
+                "Invalid QueueName: use 1 to 80 letters, digits, - or _, and for a FIFO"
+                    + " queue the ending .fifo."
+            )
         }
         self.name = name
         changes = try QueueChanges(parameters.record("Attributes"))
-        guard !name.isFIFO else {
-            throw .invalid("Only the name of a FIFO queue ends with .fifo.")
+        guard name.isFIFO == (changes.isFIFO == true) else {
+            throw .invalid(
+                "A FIFO queue needs a name that ends with .fifo, and the attribute FifoQueue with"
+                    + " true. Give both, or neither."
+            )
         }
+        try changes.check(forFIFO: name.isFIFO)
+        let settings = changes.settingsOfNewQueue
+        try QueueChanges.checkThroughput(
+            limit: settings["throughput_limit"],
+            scope: settings["dedup_scope"]
+        )
         var plan: QueuePlan
-        do { plan = try QueuePlan(name.topic.text, changes.settingsOfNewQueue) } catch {
+        do { plan = try QueuePlan(name.topic.text, settings) } catch {
             throw Problem(.invalidAttributeValue, error.text)
         }
         var notes = QueueNotes([:])
         try notes.add(tags: parameters.record("tags"))
         notes.keepPolicies(of: changes)
-        notes.firstAckWait = changes.settingsOfNewQueue["ack_wait"]
+        notes.firstAckWait = settings["ack_wait"]
         plan.setMetadata(notes.metadata)
         self.plan = plan
     }
@@ -75,6 +87,10 @@ final class CreateQueueCall {
     }
 
     private func compare(with queue: Group) throws(Problem) {
+        if name.isFIFO, queue.configuration.stream.queue?.isFIFO != true {
+            let text = "Queue \(name) exists, and is not a FIFO queue. Choose another name."
+            throw Problem(.queueNameExists, text)
+        }
         var report = QueueReport(name, queue, call)
         let tags = QueueNotes(queue.configuration.stream.metadata).tags.entries
         guard call.request.parameters.record("tags").entries.allSatisfy(tags.contains) else {

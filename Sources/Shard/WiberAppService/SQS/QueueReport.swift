@@ -43,6 +43,10 @@ struct QueueReport {
         case .redrivePolicy: asSet(attribute, redrivePolicy?.text(at: site))
         case .redriveAllowPolicy:
             asSet(attribute, RedriveAllowPolicy(sources: deadSources).text(at: site))
+        case .isFIFO: fifo.map { _ in "true" }
+        case .deduplicatesContent: fifo.map { "\($0.deduplicatesContent)" }
+        case .deduplicationScope: fifo.map { attribute.text(isPerGroup: $0.dedupScope == .key) }
+        case .throughputLimit: fifo.map { attribute.text(isPerGroup: $0.throughputLimit == .key) }
         case _: number(of: attribute).map { "\($0)" }
         }
     }
@@ -64,6 +68,9 @@ struct QueueReport {
         let given = QueueNotes(topic.stream.metadata).text(of: policy)
         return given.flatMap { policy.isSame(current, $0) ? $0 : nil } ?? current
     }
+
+    /// The settings of a FIFO queue; `nil` for any other queue.
+    private var fifo: JobQueue? { topic.stream.queue.flatMap { $0.isFIFO ? $0 : nil } }
 
     private func number(of attribute: QueueAttribute) -> UInt64? {
         let queue = topic.stream.queue ?? JobQueue()
@@ -120,8 +127,8 @@ extension SQSCall {
         _ body: @escaping (JSONObject) throws(Problem) -> Void
     ) throws(Problem) {
         let again = { [self] () throws(Problem) in try withConsumer(of: name, body) }
-        let notes = QueueNotes(topic(of: name)?.configuration.stream.metadata ?? [:])
-        guard let settings = notes.firstSettings,
+        guard let queue = topic(of: name),
+            let settings = QueueNotes.firstSettings(of: queue.configuration),
             let step = try? QueuePlan(name.topic.text, settings).requests.last
         else { return recover(from: .incomplete(name), with: again) }
         let request = RepeatedRequests.Request(

@@ -19,6 +19,8 @@ final class ReceiveCall {
     private let reader: MessageReader
     private var request = PullRequest()
     private var endOfWait: Instant?
+    /// The sequences of the jobs that the response has so far, in a FIFO queue.
+    private var sequences: [UInt64] = []
 
     init(_ call: SQSCall) throws(Problem) {
         self.call = call
@@ -48,6 +50,7 @@ final class ReceiveCall {
         endOfWait = end
         call.end = max(call.end, end + Self.extraTime)
         let keyToken = Int(settings?.keyToken ?? 0)
+        request.takesKeyBatches = settings?.isFIFO == true
         let poll = LongPoll(
             request,
             from: (name.topic.utf8, JobQueue.consumerName.utf8),
@@ -59,7 +62,8 @@ final class ReceiveCall {
         try poll.start(until: end, isQueue: true)
     }
 
-    private func message(of reply: JetStreamReply, _ receipt: Receipt, keyToken: Int) -> Datum {
+    /// Returns `nil` for a job that would break the order, for example because its predecessor was lost.
+    private func message(of reply: JetStreamReply, _ receipt: Receipt, keyToken: Int) -> Datum? {
         let tokens = reply.subject.split(separator: UInt8(ascii: "."))
         var job = DeliveredJob(
             key: tokens.indices.contains(keyToken - 1) ? Array(tokens[keyToken - 1]) : nil,
@@ -69,14 +73,22 @@ final class ReceiveCall {
             count: receipt.delivery.count
         )
         job.site = call.site
+        job.isFIFO = request.takesKeyBatches
+        if job.isFIFO {
+            if let predecessor = job.predecessor, !sequences.contains(predecessor) { return nil }
+            // A very short lease can end before the batch is complete.
+            guard !sequences.contains(receipt.delivery.sequence.rawValue) else { return nil }
+            sequences.append(receipt.delivery.sequence.rawValue)
+        }
         call.exchange.heldBytes += reply.byteCount
         call.shard.work.charge(bytes: 12 * reply.payload.count + 4_096)
         return .record(reader.message(of: job, call.shard.hashes))
     }
 
-    private func finish(_ result: Result<[Datum], Problem>) {
+    private func finish(_ result: Result<[Datum?], Problem>) {
         switch result {
-        case .success(let messages):
+        case .success(let items):
+            let messages = items.compactMap(\.self)
             call.respond(["Messages": messages.isEmpty ? nil : .list(messages)])
         case .failure(let problem):
             call.exchange.abandonRequest()

@@ -9,18 +9,25 @@ import WiberSQS
 import WiberShardContext
 
 /// Performs `SendMessage` and its batch, as publishes that share a commit.
+///
+/// In a FIFO queue, a message is published only after the previous one of its group is confirmed.
+/// A failure or a repetition can then not change their order.
 final class SendCall {
     private struct Entry {
         let index: Int
         let message: NewMessage
         let subject: [UInt8]
         /// The deduplication ID, which is the same in each repetition.
-        let id: [UInt8]
+        var id: [UInt8]
         var mayBeStored = false
     }
 
     private static let unknown = Problem.unavailable(
         "The queue's leader has not confirmed the message, which may or may not be stored."
+    )
+
+    private static let blocked = Problem.unavailable(
+        "The message is not stored, because an earlier one of its group has failed. Send both again."
     )
 
     private let call: SQSCall
@@ -29,7 +36,13 @@ final class SendCall {
     private var outcomes: [Batch.Outcome]
     /// The messages that are not stored yet, but may be with another attempt.
     private var unsent: [Entry] = []
+    /// The messages that wait for an earlier one of their group, in order.
+    private var held: [Entry] = []
     private var inFlightCount = 0
+    /// Whether the present attempt has let a held message go, so that the next one needs no pause.
+    private var hasReleased = false
+    /// The queue's settings at the first attempt.
+    private var settings: JobQueue?
 
     init(_ call: SQSCall) throws(Problem) {
         self.call = call
@@ -60,6 +73,8 @@ final class SendCall {
         call.withQueue(name, store)
     }
 
+    private var isFIFO: Bool { settings?.isFIFO == true }
+
     private var sender: ByteString? { call.exchange.client.session.identity?.user?.name }
 
     /// Returns a value that only a repetition of the same request has too.
@@ -88,15 +103,14 @@ final class SendCall {
                 + " subject:2 or none. Publish to queue \(name) with NATS or with /v1/publish."
             throw Problem(.unsupportedOperation, text)
         }
+        if settings == nil { prepare(for: queue) }
         let entries = unsent
-        let sizeMax = min(queue.configuration.sqsMessageSizeMax, call.exchange.client.payloadMax)
         unsent = []
         // The last step must not begin before all publishes are under way.
         inFlightCount = entries.count + 1
         for entry in entries {
             outcomes[entry.index] = .failure(Self.unknown)
             do throws(Problem) {
-                guard entry.message.size <= sizeMax else { throw .messageTooLarge(limit: sizeMax) }
                 try store(entry, in: queue.id, hasKey: keyToken > 0)
             } catch {
                 didStore(entry, .failure(error))
@@ -106,8 +120,37 @@ final class SendCall {
         didFinishPublish()
     }
 
+    /// Drops the messages that are invalid for a queue, and holds those that must wait.
+    private func prepare(for queue: Group) {
+        let settings = queue.configuration.stream.queue ?? JobQueue()
+        let sizeMax = min(queue.configuration.sqsMessageSizeMax, call.exchange.client.payloadMax)
+        self.settings = settings
+        var entries = exchange(&unsent, with: [])
+        if JobMutant.sqsGroupSentBackward.isOn, settings.isFIFO { entries.reverse() }
+        for var entry in entries {
+            do throws(Problem) {
+                guard entry.message.size <= sizeMax else { throw .messageTooLarge(limit: sizeMax) }
+                let id = try entry.message.deduplicationID(in: settings, call.shard.hashes)
+                if let id { entry.id = id }
+                if JobMutant.sqsDedupIDIgnored.isOn {
+                    entry.id = MessageID.uuid(digest(of: entry.message, at: entry.index))
+                }
+            } catch {
+                outcomes[entry.index] = .failure(error)
+                continue
+            }
+            if isFIFO, unsent.contains(where: { $0.subject == entry.subject }) {
+                outcomes[entry.index] = .failure(Self.blocked)
+                held.append(entry)
+            } else {
+                unsent.append(entry)
+            }
+        }
+    }
+
     private func store(_ entry: Entry, in queue: GroupID, hasKey: Bool) throws(Problem) {
-        let headers = entry.message.headers(id: entry.id, sender: sender, hasKey: hasKey)
+        let headers =
+            entry.message.headers(id: entry.id, sender: sender, hasKey: hasKey, isFIFO: isFIFO)
         let outcome = entry.message.body.withUnsafeBytes { payload in
             Result { () throws(Problem) in
                 try call.exchange.store(
@@ -130,7 +173,12 @@ final class SendCall {
         case .success(let stored):
             var record = entry.message.checksums
             record.add("MessageId", .bytes(stored.jobID ?? entry.id))
+            if isFIFO {
+                let number = stored.jobID.flatMap(MessageID.sequenceNumber)
+                record.add("SequenceNumber", number.map(Datum.bytes))
+            }
             outcomes[entry.index] = .success(record)
+            release(after: entry)
         case .failure(var problem):
             // The next attempt finds out whether the queue is gone, or has only been replaced.
             if Fault(problem) == .queueDoesNotExist { problem = .unavailable(problem.detail) }
@@ -140,14 +188,29 @@ final class SendCall {
             if entry.mayBeStored, Fault(problem) == .serviceUnavailable { problem = Self.unknown }
             outcomes[entry.index] = .failure(problem)
             if call.mayRepeat(after: problem) { unsent.append(entry) }
+            if Fault(problem) == .invalidParameterValue, !entry.mayBeStored {
+                release(after: entry)
+            }
         }
         didFinishPublish()
+    }
+
+    /// Lets the next message of a group go with the next attempt.
+    private func release(after entry: Entry) {
+        guard let index = held.firstIndex(where: { $0.subject == entry.subject }) else { return }
+        let next = held.remove(at: index)
+        outcomes[next.index] = .failure(Exchange.silence)
+        unsent.append(next)
+        hasReleased = true
     }
 
     private func didFinishPublish() {
         inFlightCount -= 1
         guard inFlightCount == 0 else { return }
         unsent.sort { $0.index < $1.index }
+        if exchange(&hasReleased, with: false), call.shard.now < call.end {
+            return call.exchange.later { [self] in call.exchange.attempt(start) }
+        }
         guard let first = unsent.first, case .failure(let problem) = outcomes[first.index],
             call.mayRepeat(after: problem)
         else { return call.exchange.attempt(respond) }

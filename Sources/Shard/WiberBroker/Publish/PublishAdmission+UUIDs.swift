@@ -32,6 +32,43 @@ extension PublishAdmission {
         }
     }
 
+    /// Gives each publish to a FIFO queue the key under which the queue has last stored its ID.
+    ///
+    /// The setting `dedup_scope` can change, and each ID keeps the scope that it was stored in
+    /// (decision 158).
+    ///
+    /// - Returns: `false` if IDs must first be read from disk.
+    func findKeysInBothScopes(
+        _ run: inout PublishRun,
+        _ context: Context,
+        _ digester: Digester,
+        find: (Digest128) -> PublishRun.Key
+    ) -> Bool {
+        var isKnown = true
+        for index in run.keys.indices {
+            let body = run.publishes[index].body
+            guard let own = run.keys[index].digest.map(find),
+                let other = context.rules.dedup.digestInOtherScope(of: body, digester).map(find)
+            else { continue }
+            guard let ownTime = timeOfOriginal(own, context),
+                let otherTime = timeOfOriginal(other, context)
+            else {
+                run.keys[index].older = .unknown
+                isKnown = false
+                continue
+            }
+            run.keys[index] = otherTime > ownTime ? other : own
+        }
+        return isKnown
+    }
+
+    /// Returns the time of the job that has a key; zero if none has, and `nil` if that is unknown.
+    private func timeOfOriginal(_ key: PublishRun.Key, _ context: Context) -> Timestamp? {
+        guard case .known(let earlier) = key.older else { return nil }
+        let record = topics[context.slot].ids.original(of: key.digest, earlier, at: context.now)
+        return record?.time ?? .zero
+    }
+
     /// Returns the UUID of the job that a publish has stored or repeats, if its queue gives those.
     @inline(__always)
     func uuid(after admission: Admission?, _ key: PublishRun.Key, _ context: Context) -> JobUUID? {

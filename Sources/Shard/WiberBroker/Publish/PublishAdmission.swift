@@ -253,6 +253,12 @@ final class PublishAdmission: TopicComponent {
                 run.keys.append(PublishRun.Key(digest: digest))
             }
         }
+        if rule.jobs?.queue.isFIFO == true, hasSpace {
+            let isKnown = findKeysInBothScopes(&run, context, digester) {
+                PublishRun.Key(digest: $0, older: older?.match($0) ?? .known(nil))
+            }
+            return isKnown || !mayWait
+        }
         guard older != nil || !hasSpace else { return true }
         var isKnown = true
         for index in run.keys.indices {

@@ -197,7 +197,8 @@ final class JobAnswers: Job {
         let step = JobMachine.step(
             JobMachine.State(deadAfter: receipt.end),
             sent.answer.event,
-            isCurrent: sent.delivery.count >= receipt.deliveries
+            isCurrent: sent.delivery.count >= receipt.deliveries,
+            isFIFO: consumer.host.isFIFOQueue
         )
         if JobMutant.lateSuccessIgnored.isOn { return (step.outcome, nil) }
         guard step.effect == .finish else { return (step.outcome, nil) }

@@ -19,6 +19,7 @@ final class RunnerHost: DispatchHost {
     private let isVolatile: Bool
     let isJobQueue: Bool
     let logsFirstDeliveries: Bool
+    let isFIFOQueue: Bool
     private let ownSubject: [UInt8]
     private let ackPrefixLength: Int
     /// `nil` until the dispatcher asks for a key.
@@ -59,6 +60,7 @@ final class RunnerHost: DispatchHost {
         name = configuration.name
         isVolatile = configuration.isVolatile
         isJobQueue = groups[slot].configuration.isJobQueue
+        isFIFOQueue = groups[slot].configuration.stream.queue?.isFIFO == true
         logsFirstDeliveries = groups[slot].configuration.stream.queue?.usesUUIDs == true
         takesAcks = [.explicit, .all].contains(configuration.ackPolicy)
         let isRestored = groups.withSettings(slot) { $0.restoredFrom != nil && $0.fork == nil }
@@ -346,6 +348,10 @@ final class RunnerHost: DispatchHost {
             headers.appendDecimal((body.jobCreated ?? message.time).rawValue)
             headers.startLine(of: .firstDelivery)
             headers.appendDecimal(first.rawValue)
+        }
+        if let previous = notes.follows {
+            headers.startLine(of: .follows)
+            headers.appendDecimal(previous.rawValue)
         }
         if sendsHeadersOnly {
             headers.startLine(of: .payloadSize)

@@ -16,6 +16,8 @@ public protocol DispatchHost: AnyObject {
     var hasSpareMemory: Bool { get }
     /// Whether the topic is a job queue.
     var isJobQueue: Bool { get }
+    /// Whether the topic is a FIFO queue (decision 158).
+    var isFIFOQueue: Bool { get }
     /// Whether the queue logs the time of each job's first delivery, also if no pull asks for it.
     var logsFirstDeliveries: Bool { get }
     /// Draws a number from the shard's seeded generator.

@@ -42,9 +42,11 @@ extension Dispatcher {
         _ pass: inout DeliveryPass,
         _ host: any DispatchHost
     ) -> DeliveryStep {
-        guard let step = keys.nextStep(tracker.progress, obstacle: obstacle, now: pass.now) else {
-            return .stop(catchUp(pass))
-        }
+        let now = pass.now
+        guard
+            let step = jobs?.continueBatch(self, obstacle: obstacle, now: now)
+                ?? keys.nextStep(tracker.progress, obstacle: obstacle, now: now)
+        else { return .stop(catchUp(pass)) }
         if keys.postpones(step, &tracker, host) { return .none }
         guard pass.demand > 0, pacer == nil, case .deliver(let sequence) = step else { return step }
         // The message is read only once, when it is sent.

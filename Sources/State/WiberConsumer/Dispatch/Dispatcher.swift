@@ -69,7 +69,7 @@ public struct Dispatcher {
         jobs = host.isJobQueue ? JobLeases(stored.progress, host) : nil
         isStarted = origin != .created
         isDefinitionLogged = origin == .failover || origin == .handover
-        redelivery = Redelivery(RetryPolicy(configuration, isOfQueue: host.isJobQueue))
+        redelivery = Redelivery(RetryPolicy(configuration, host))
         inactivity = InactivityTimer(threshold: configuration.inactiveThreshold, now: host.now)
         push = configuration.isPush ? PushTarget(configuration) : nil
         pacer = Pacer(configuration, end: host.nextSequence, now: host.now)
@@ -136,7 +136,7 @@ public struct Dispatcher {
             tracker.counter.restart()
             settleOutcomes(host)
         }
-        redelivery.update(RetryPolicy(new, isOfQueue: jobs != nil), &tracker, host)
+        redelivery.update(RetryPolicy(new, host), &tracker, host)
         if new.push != old.push { push = new.isPush ? PushTarget(new) : nil }
         if new.push.subject != old.push.subject { redelivery.abandonLeases(&tracker, host) }
         if new.push.rateMax != old.push.rateMax || new.scheduling.rate != old.scheduling.rate {

@@ -25,6 +25,12 @@ struct PullQueue {
         var isWithdrawn = false
         /// The time since which a reserved job has waited for a full connection.
         var congestedSince: Instant?
+        /// The ``Recipient/number`` of the first job that was reserved for the request.
+        var firstNumber: UInt64?
+        /// The last job that was reserved for the request, if the next one of its key may follow.
+        var batchEnd: Sequence?
+        /// The last jobs of a FIFO queue that were sent for the request.
+        var sentJobs: [Sequence] = []
 
         /// Whether the request has received a message.
         var isServed: Bool { remainder.messages < request.batch }

@@ -9,6 +9,8 @@ struct RetryPolicy {
     let isOfQueue: Bool
     let tracksFailures: Bool
     /// Whether a failed message gives up its place, which would break an order by `max_ack_pending`.
+    ///
+    /// A job of a FIFO queue keeps its place too, so that it stays in its ``KeyBatches``.
     let usesRetryTable: Bool
     let delays: RetryDelays?
     /// The ack wait of each delivery in nanoseconds, of which the last one repeats.
@@ -16,12 +18,13 @@ struct RetryPolicy {
     private let backoffSteps: Int
     private let deliveriesMax: UInt64
 
-    init(_ settings: ConsumerConfiguration, isOfQueue: Bool = false) {
+    init(_ settings: ConsumerConfiguration, isOfQueue: Bool = false, isFIFO: Bool = false) {
         self.isOfQueue = isOfQueue
         delays = settings.retryDelays
         tracksFailures = settings.tracksFailures
         usesRetryTable =
             settings.tracksFailures && (settings.ackPendingMax != 1 || settings.keySource != nil)
+            && !isFIFO
         logsFirst =
             settings.ackPolicy != .none
             && (settings.scheduling.hasLimits || settings.ackPendingMax == 1
@@ -30,6 +33,10 @@ struct RetryPolicy {
         backoffSteps = settings.backoff.count
         waits = (1...UInt64(max(1, backoffSteps))).map { settings.ackWait(afterDelivery: $0) }
         deliveriesMax = settings.deliveriesMax
+    }
+
+    init(_ settings: ConsumerConfiguration, _ host: any DispatchHost) {
+        self.init(settings, isOfQueue: host.isJobQueue, isFIFO: host.isFIFOQueue)
     }
 
     /// Returns the ack wait of the delivery with this count, in nanoseconds; 0 means no limit.

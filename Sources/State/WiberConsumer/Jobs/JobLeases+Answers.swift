@@ -22,7 +22,13 @@ extension JobLeases {
         // A standby can have fewer deliveries than its primary has made.
         let isCurrent =
             delivery.count >= job.deliveries && (job.stage != .reserved || job.terms.isRepeat)
-        let step = JobMachine.step(JobMachine.State(job), answer.event, isCurrent: isCurrent)
+        let state = JobMachine.State(job)
+        let step = JobMachine.step(
+            state,
+            answer.event,
+            isCurrent: isCurrent,
+            isFIFO: host.isFIFOQueue
+        )
         queue.jobs?.workers
             .noteAnswer(to: sequence, step.effect, isCurrent: isCurrent, from: worker, at: host.now)
         queue.jobs?.workers.noteEffect(step.effect, of: answer, to: sequence, at: host.now)

@@ -29,12 +29,14 @@ final class JobLeases {
     private var lastSent: [ChannelID: UInt64] = [:]
     private var named: NamedPulls
     private let logsFirstDeliveries: Bool
+    private let isFIFO: Bool
     let workers: WorkerRoster
 
     init(_ progress: ConsumerProgress, _ host: any DispatchHost) {
         lastNumber = host.random() >> 2
         named = NamedPulls(progress.open)
         logsFirstDeliveries = host.logsFirstDeliveries
+        isFIFO = host.isFIFOQueue
         workers = WorkerRoster(at: host.now)
     }
 
@@ -65,6 +67,7 @@ final class JobLeases {
             delivery.consumerSequence &+= queue.reservations.count
             var notes = DeliveryNotes(for: open, pin: pin(of: queue, at: pass.time))
             if queue.pulls.current.request.wantsTimes { notes.firstDelivery = pass.time }
+            notes.follows = queue.pulls.current.batchEnd
             size = host.size(of: job, delivery, notes: notes)
             pass.budget -= 256 + (job.body.headers?.count ?? 0)
             guard size <= queue.pulls.bytesLeft else { return queue.pulls.refuseForSize(host) }
@@ -91,6 +94,10 @@ final class JobLeases {
         queue.reserve(sequence, storedFrom: time, at: position, claim: claim, &pass)
         assign(sequence, to: claim, &queue)
         noteFirstDelivery(of: sequence, claim.pull, at: pass.time, &queue)
+        if isFIFO, claim.pull.request.takesKeyBatches, !claim.pull.request.id.isEmpty {
+            claim.pull.batchEnd = sequence
+            return queue.pulls.didDeliver(size: size, keepsTurn: true, at: pass.now, host)
+        }
         // Consecutive jobs for one worker cost less, if the others get theirs in any case.
         let demand = queue.pulls.demand
         let most = queue.definition.configuration.ackPendingMax
@@ -108,6 +115,7 @@ final class JobLeases {
     private func claim(_ pull: PullQueue.Pull, size: Int, pin: UInt64?) -> Claim {
         lastNumber += 1
         pull.reservedCount += 1
+        if pull.firstNumber == nil { pull.firstNumber = lastNumber }
         return Claim(pull: pull, number: lastNumber, size: size, pin: pin)
     }
 
@@ -186,6 +194,9 @@ final class JobLeases {
                 return .yielded  // The scheduler of keys learns of those jobs in the next run.
             }
             guard queue.tokenTime(after: pass.now) == nil else { break }
+            if isFIFO, let stop = checkOrder(of: entry.sequence, claim.pull, &queue, host) {
+                return stop
+            }
             reached = claim.pull
             stop = .reading
             _ = host.withMessage(at: entry.sequence, readsAhead: readsAhead(position, queue)) {
@@ -199,15 +210,19 @@ final class JobLeases {
         pull.isWithdrawn ? .none : host.reach(of: pull.inbox, .anyone)
     }
 
-    /// Undoes the reservations of all pulls that cannot take their jobs.
+    /// Undoes the reservations of all pulls that cannot take their jobs, and those of `refused`.
     ///
     /// The others wait for another commit. The next job on a channel tells its node that no earlier
     /// one is missing, which must still be true if this leader fails.
-    private func undoUnreachable(_ queue: inout Dispatcher, _ host: any DispatchHost) {
+    private func undoUnreachable(
+        and refused: PullQueue.Pull? = nil,
+        _ queue: inout Dispatcher,
+        _ host: any DispatchHost
+    ) {
         var unsent: [Reservations.Entry] = []
         let entries = queue.reservations.removeAll()
         for entry in entries {
-            if let pull = entry.claim?.pull, reach(of: pull, host) == .open {
+            if let pull = entry.claim?.pull, pull !== refused, reach(of: pull, host) == .open {
                 queue.reservations.append(entry, at: host.now)
             } else {
                 unsent.append(entry)
@@ -260,6 +275,12 @@ final class JobLeases {
         if claim.pull.request.wantsTimes {
             notes.firstDelivery = queue.tracker.progress.open.firstDeliveries[job.sequence]
         }
+        if isFIFO, claim.pull.request.takesKeyBatches {
+            notes.follows = unfinishedJobs(before: job.sequence, queue).last {
+                claim.pull.sentJobs.contains($0)
+            }
+            claim.pull.sentJobs = claim.pull.sentJobs.suffix(KeyBatches.lengthMax) + [job.sequence]
+        }
         notes.position = claim.pull.request.origin.channel.map { advance($0, to: claim.number) }
         let size = host.send(job, delivery, notes: notes, to: claim.pull.inbox)
         queue.record(delivery, length: UInt32(clamping: job.length), at: position, &pass)
@@ -276,6 +297,73 @@ final class JobLeases {
         if lastSent.count > Self.channelsMax { lastSent = [:] }
         let previous = lastSent.updateValue(number, forKey: channel) ?? number - 1
         return ChannelPosition(channel, previous: previous, number: number)
+    }
+
+    // MARK: Batches of one key
+
+    /// Returns the step that gives the current pull the next job of its last key, if it may have it.
+    func continueBatch(
+        _ queue: borrowing Dispatcher,
+        obstacle: DeliveryStop?,
+        now: Instant
+    ) -> DeliveryStep? {
+        guard isFIFO, let last = queue.pulls.current.batchEnd, let keys = queue.keys,
+            keys.knowsOpenKeys, holds(last, queue.pulls.current, queue),
+            holdsJobs(before: last, queue.pulls.current, queue)
+        else { return nil }
+        return keys.nextStep(after: last, queue.tracker.progress, obstacle: obstacle, now: now)
+    }
+
+    /// Returns why a job of a FIFO queue must not be sent now, or `nil` if it may.
+    ///
+    /// A new leader repeats a pull before it knows the keys. The lease of an earlier job may have
+    /// ended since it was sent, but any other pull gets that job only after this one.
+    private func checkOrder(
+        of sequence: Sequence,
+        _ pull: PullQueue.Pull,
+        _ queue: inout Dispatcher,
+        _ host: any DispatchHost
+    ) -> DeliveryStop? {
+        guard let keys = queue.keys else { return nil }
+        guard keys.knowsOpenKeys else { return keys.stopForKeys }
+        if JobMutant.sqsGroupShared.isOn { return nil }
+        let earlier = unfinishedJobs(before: sequence, queue)
+        guard !earlier.allSatisfy(pull.sentJobs.contains) else { return nil }
+        undoUnreachable(and: pull, &queue, host)
+        return .yielded
+    }
+
+    /// Returns whether a pull has all known jobs that precede one in its key.
+    private func holdsJobs(
+        before sequence: Sequence,
+        _ pull: PullQueue.Pull,
+        _ queue: borrowing Dispatcher
+    ) -> Bool {
+        for earlier in unfinishedJobs(before: sequence, queue) where !holds(earlier, pull, queue) {
+            return false
+        }
+        return true
+    }
+
+    /// Returns the jobs in flight that precede one in its key, without the dead ones.
+    private func unfinishedJobs(before job: Sequence, _ queue: borrowing Dispatcher) -> [Sequence] {
+        let open = queue.tracker.progress.open
+        return (queue.keys?.scheduler.batch(with: job) ?? []).filter { earlier in
+            earlier < job && open.position(of: earlier).map { open[$0].stage != .dead } == true
+        }
+    }
+
+    /// Returns whether a job is reserved for a pull or was sent to it, and is untouched since.
+    private func holds(
+        _ sequence: Sequence,
+        _ pull: PullQueue.Pull,
+        _ queue: borrowing Dispatcher
+    ) -> Bool {
+        guard let recipient = queue.tracker.progress.open.recipient(of: sequence),
+            let first = pull.firstNumber
+        else { return false }
+        return (first...lastNumber).contains(recipient.number)
+            && recipient.pull == pull.request.digest
     }
 
     // MARK: Repeated pulls
@@ -320,7 +408,8 @@ final class JobLeases {
             guard pull.remainder.messages > 0,
                 let position = queue.tracker.progress.open.position(of: sequence),
                 case let open = queue.tracker.progress.open[position],
-                isRepeatable(open, queue.redelivery.policy, at: host.now)
+                isRepeatable(open, queue.redelivery.policy, at: host.now),
+                !isFIFO || holdsJobs(before: sequence, pull, queue)
             else {
                 named.add(sequence, to: digest)
                 continue

@@ -93,6 +93,17 @@ public enum JobMachine {
         return isCurrent ? current(state, event) : stale
     }
 
+    /// Returns the step in a queue that may be a FIFO queue, where the end of a lease is final.
+    ///
+    /// A late success would start the key's next job while another worker runs this one. A revived
+    /// lease would let two workers hold jobs of one key.
+    public static func step(_ state: State, _ event: Event, isCurrent: Bool, isFIFO: Bool) -> Step {
+        let usual = step(state, event, isCurrent: isCurrent)
+        guard isFIFO, usual.effect == .finish || usual.effect == .renew else { return usual }
+        if JobMutant.sqsLateDeleteAccepted.isOn { return usual }
+        return isCurrent && (state == .running || state == .canceling) ? usual : stale
+    }
+
     /// A success counts for any delivery, because the work is done.
     private static func succeed(_ state: State) -> Step {
         switch state {

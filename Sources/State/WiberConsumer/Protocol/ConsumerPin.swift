@@ -27,9 +27,13 @@ public struct DeliveryNotes: Equatable, Sendable {
     public var attempt: UInt64?
     /// The time of a job's first delivery, if its pull has ``PullRequest/wantsTimes``.
     public var firstDelivery: Timestamp?
+    /// The previous job of the same key that has gone to the same pull (`Wiber-Follows`).
+    public var follows: Sequence?
     /// The place of a job in the channel to its worker's node, which is no header.
     public var position: ChannelPosition?
 
     /// Whether no header is added.
-    public var isEmpty: Bool { !isLate && pin == nil && attempt == nil && firstDelivery == nil }
+    public var isEmpty: Bool {
+        !isLate && pin == nil && attempt == nil && firstDelivery == nil && follows == nil
+    }
 }

@@ -85,6 +85,7 @@ extension FairScheduler {
     }
 
     func isFull(_ slot: Int) -> Bool {
+        if batches != nil { return keys[slot].inFlight > 0 }
         guard var most = limits(of: slot).inFlightMax(in: settings), keys[slot].hasLimits else {
             return false
         }

@@ -11,12 +11,14 @@ struct FairScheduler {
     struct Turn {
         let sequence: Sequence
         let isRetry: Bool
-        fileprivate let slot: Int
-        fileprivate let level: Int
+        let slot: Int
+        let level: Int
         /// The line in which the key stood; `nil` if only redeliveries were allowed.
-        fileprivate let line: Int?
+        let line: Int?
         /// Whether the message is a due entry of the ``RetryTable``, which must first be opened.
         var isFromTable = false
+        /// Whether the job follows the previous one of its key into a pull, and stood in no line.
+        var continuesBatch = false
     }
 
     /// A message that has had a turn, and is not finished.
@@ -53,6 +55,8 @@ struct FairScheduler {
     private(set) var queues = KeyQueues()
     private var taken: [Sequence: Taken] = [:]
     private var takenRoom = CapacityEstimate()
+    /// `nil` unless this is a FIFO queue.
+    private(set) var batches: KeyBatches?
     /// The messages in flight that are due again, and some that no longer are.
     private(set) var retries: RetryLists
     /// The due entries of the ``RetryTable``, which need a place.
@@ -66,8 +70,9 @@ struct FairScheduler {
     /// The key that ``prune(steps:isWaiting:now:)`` examines next.
     private var pruneSlot = 0
 
-    init(_ settings: Scheduling, isJobQueue: Bool) {
+    init(_ settings: Scheduling, isJobQueue: Bool, isFIFO: Bool = false) {
         self.settings = settings
+        batches = isFIFO ? KeyBatches() : nil
         levelCount = settings.hasPriorities ? MessagePriority.allCases.count : 1
         retries = RetryLists(levelCount: isJobQueue ? levelCount : 1)
         due = retries
@@ -90,7 +95,7 @@ struct FairScheduler {
         CapacityEstimate().slots(for: keys.count) * MemoryLayout<Key>.stride + slots.memoryBytes
             + takenRoom.slots(for: taken.count) * 32 + timers.count * MemoryLayout<Timer>.stride
             + queues.memoryBytes + retries.memoryBytes + due.memoryBytes + ready.memoryBytes
-            + retrying.memoryBytes
+            + retrying.memoryBytes + (batches?.memoryBytes ?? 0)
     }
 
     /// Applies other limits, while the key and the use of priorities stay the same.
@@ -138,6 +143,7 @@ struct FairScheduler {
         let slot = makeSlot(for: key)
         taken[sequence] = Taken(slot: Int32(slot), level: UInt8(level(of: key)))
         keys[slot].inFlight += 1
+        batches?.add(sequence, to: slot)
         update(slot, now)
     }
 
@@ -146,9 +152,10 @@ struct FairScheduler {
         guard var message = taken[sequence], !message.isListedAsRetry else { return }
         let slot = Int(message.slot)
         if message.isUnsent { keys[slot].unsent -= 1 }
-        (message.isUnsent, message.isListedAsRetry) = (false, true)
+        message.isUnsent = false
+        message.isListedAsRetry = batches?.holdsBack(sequence, of: slot) != true
         taken[sequence] = message
-        retries.append(sequence, to: slot, level: Int(message.level))
+        if message.isListedAsRetry { retries.append(sequence, to: slot, level: Int(message.level)) }
         update(slot, now)
     }
 
@@ -159,6 +166,7 @@ struct FairScheduler {
         if taken.isEmpty, takenRoom.slots(for: 0) > 4_096 { (taken, takenRoom) = ([:], .init()) }
         let slot = Int(message.slot)
         keys[slot].inFlight -= 1
+        batches?.remove(sequence, from: slot)
         if message.isUnsent { keys[slot].unsent -= 1 }
         let level = Int(message.level)
         while let first = retries.first(of: slot, level: level), taken[first] == nil {
@@ -167,15 +175,19 @@ struct FairScheduler {
         update(slot, now)
     }
 
+    func slot(ofInFlight sequence: Sequence) -> Int? { taken[sequence].map { Int($0.slot) } }
+
     /// Returns whether a message in flight keeps others of its key waiting.
     func isBlocking(_ sequence: Sequence) -> Bool {
-        guard let slot = taken[sequence].map({ Int($0.slot) }) else { return false }
+        guard let slot = slot(ofInFlight: sequence) else { return false }
         return isFull(slot) && waitingLevels(of: slot) != 0
     }
 
     /// Returns whether the key of a message in flight has more of them than its limit allows.
     func exceedsLimit(_ sequence: Sequence) -> Bool {
-        guard let slot = taken[sequence].map({ Int($0.slot) }), isFull(slot) else { return false }
+        guard batches == nil, let slot = slot(ofInFlight: sequence), isFull(slot) else {
+            return false
+        }
         return keys[slot].inFlight > limits(of: slot).inFlightMax(in: settings) ?? .max
     }
 
@@ -254,7 +266,7 @@ struct FairScheduler {
         message.before = (seconds, share, keys[slot].share)
         message.usedTurnsBefore = keys[slot].usedTurns
         if let line = turn.line { share.didChoose(line, among: ready.occupied) }
-        if !turn.isRetry || ranksRetries {
+        if !turn.isRetry || ranksRetries, !turn.continuesBatch {
             keys[slot].share.didChoose(turn.level, among: competingLevels(of: slot))
         }
         if keys[slot].hasRecord {
@@ -262,11 +274,12 @@ struct FairScheduler {
             if JobMutant.keyWeightIgnored.isOn { keys[slot].usedTurns = 0 }
         }
         if turn.isRetry {
-            removeRetry(of: turn)
+            if !turn.continuesBatch { removeRetry(of: turn) }
             message = taken[turn.sequence] ?? message
         } else {
             queues.removeFirst(of: slot * levelCount + turn.level)
             keys[slot].inFlight += 1
+            batches?.add(turn.sequence, to: slot)
         }
         message.isUnsent = rate(of: slot) != nil
         if message.isUnsent { keys[slot].unsent += 1 }
@@ -311,7 +324,7 @@ struct FairScheduler {
 
     /// Returns the time from which the key of a reserved message has a token, if it needs one.
     func tokenTime(of sequence: Sequence) -> Instant? {
-        guard hasRates, let slot = taken[sequence].map({ Int($0.slot) }) else { return nil }
+        guard hasRates, let slot = slot(ofInFlight: sequence) else { return nil }
         return rate(of: slot).map { keys[slot].limiter.earliest(at: $0, after: 0) }
     }
 
@@ -467,6 +480,7 @@ extension FairScheduler {
             invariant(key.isUsed || !retrying.contains(slot), "the free slot \(slot) has a turn")
             invariant(key.isUsed || isIdle, "the free slot \(slot) has messages")
         }
+        if let batches { checkCount("jobs in batches", kept: batches.count, found: taken.count) }
         retries.checkConsistency()
         due.checkConsistency()
         checkCount("keys", kept: keyCount, found: keys.count(where: \.isUsed))

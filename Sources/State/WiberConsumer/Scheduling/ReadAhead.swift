@@ -52,7 +52,7 @@ final class ReadAhead {
 
     init(_ settings: Scheduling, _ tracker: borrowing ProgressTracker, _ host: any DispatchHost) {
         let now = host.now
-        scheduler = FairScheduler(settings, isJobQueue: host.isJobQueue)
+        scheduler = FairScheduler(settings, isJobQueue: host.isJobQueue, isFIFO: host.isFIFOQueue)
         prunedCount = tracker.deletedWaitingCount
         for record in tracker.progress.keyRecords.all {
             if JobMutant.keyRecordsForgotten.isOn { break }
@@ -63,6 +63,10 @@ final class ReadAhead {
 
     /// Whether a disk read must finish before further messages can have a turn.
     private var isReading: Bool { state == .reading || isSweepReading }
+    /// Whether the scheduler has the keys of all messages in flight.
+    var knowsOpenKeys: Bool { openFrom == nil }
+    /// The reason to stop while a step needs keys that are still unknown.
+    var stopForKeys: DeliveryStop { isReading ? .reading : .yielded }
     /// Whether another run would find something to read.
     var hasWork: Bool { state == .unfinished || scheduler.isSweeping && !isSweepReading }
     var deadline: Instant { min(scheduler.deadline, retryAt, headStartEnd ?? .distantFuture) }
@@ -117,7 +121,15 @@ final class ReadAhead {
                 now: now
             )
         }
-        for sequence in tracker.takeClosed() { scheduler.close(sequence, now: now) }
+        for sequence in tracker.takeClosed() {
+            let next = scheduler.batch(with: sequence).first { $0 > sequence }
+            scheduler.close(sequence, now: now)
+            if let next, let position = tracker.progress.open.position(of: next),
+                tracker.progress.open[position].stage == .due
+            {
+                scheduler.retry(next, now: now)
+            }
+        }
     }
 
     // MARK: Waiting retries
@@ -169,7 +181,7 @@ final class ReadAhead {
         now: Instant
     ) -> DeliveryStep? {
         // Without the keys of all messages in flight, a turn could exceed a limit.
-        guard openFrom == nil else { return .stop(isReading ? .reading : .yielded) }
+        guard knowsOpenKeys else { return .stop(stopForKeys) }
         guard let turn = scheduler.next(allowsFirst: obstacle == nil && headStartEnd == nil) else {
             if let obstacle { return .stop(obstacle) }
             if hasWork || isReading { return .stop(hasWork ? .yielded : .reading) }
@@ -185,6 +197,28 @@ final class ReadAhead {
         } else if let position = progress.open.position(of: turn.sequence) {
             if progress.open[position].stage == .due { return .deliverOpen(position) }
         }
+        scheduler.discard(turn, now: now)
+        return DeliveryStep.none
+    }
+
+    /// Returns the step for the job that follows `last` in its key, or `nil` if it cannot go now.
+    func nextStep(
+        after last: Sequence,
+        _ progress: borrowing ConsumerProgress,
+        obstacle: DeliveryStop?,
+        now: Instant
+    ) -> DeliveryStep? {
+        guard let turn = scheduler.turn(after: last, allowsFirst: obstacle == nil, now: now) else {
+            return nil
+        }
+        self.turn = turn
+        guard !turn.isRetry else {
+            guard let position = progress.open.position(of: turn.sequence),
+                progress.open[position].stage == .due
+            else { return nil }
+            return .deliverOpen(position)
+        }
+        if progress.waiting.contains(turn.sequence) { return .deliver(turn.sequence) }
         scheduler.discard(turn, now: now)
         return DeliveryStep.none
     }

@@ -200,7 +200,8 @@ extension MetaCommand {
     ///     0     1     the key's token
     ///     1     8     dead_max_age
     ///     9     8     expire_after, which is a group
-    ///     17    1     flags: 1 for UUIDs, 2 for the scope `queue`, 4 if poll_wait is set
+    ///     17    1     flags: 1 for UUIDs, 2 for the scope `queue`, 4 if poll_wait is set,
+    ///                 8 for fifo, 16 for dedup_content, 32 for the throughput limit `key`
     ///     18    8     delay
     ///     26    8     poll_wait
     ///     34          dead_queue as a string, which starts a group
@@ -211,6 +212,9 @@ extension MetaCommand {
         var flags: UInt8 = queue.usesUUIDs ? 1 : 0
         if queue.dedupScope == .queue { flags |= 2 }
         if queue.pollWait != nil { flags |= 4 }
+        if queue.isFIFO { flags |= 8 }
+        if queue.deduplicatesContent { flags |= 16 }
+        if queue.throughputLimit == .key { flags |= 32 }
         let hasLinks = queue.deadQueue != nil || queue.deadSources != nil
         let hasLastGroup = flags != 0 || queue.delay > 0 || hasLinks
         if hasLastGroup || queue.expireAfter > 0 { value.appendInteger(queue.expireAfter) }
@@ -237,9 +241,12 @@ extension MetaCommand {
         }
         guard reader.remaining > 0 else { return queue }
         let flags = try reader.integer(UInt8.self)
-        guard flags < 8 else { throw .invalid(field: "flags of a queue", value: UInt64(flags)) }
+        guard flags < 64 else { throw .invalid(field: "flags of a queue", value: UInt64(flags)) }
         queue.usesUUIDs = flags & 1 != 0
         queue.dedupScope = flags & 2 != 0 ? .queue : .key
+        queue.isFIFO = flags & 8 != 0
+        queue.deduplicatesContent = flags & 16 != 0
+        queue.throughputLimit = flags & 32 != 0 ? .key : .queue
         queue.delay = try reader.integer()
         guard queue.delay <= JobQueue.delayMax else {
             throw .invalid(field: "delay of jobs", value: queue.delay)

@@ -9,6 +9,8 @@ public struct DedupRule {
     ///
     /// A publish can therefore not pass for an event of the job whose UUID it has as its ID.
     private static let plainIDMark: UInt8 = 3
+    /// The same for the scope `queue`, so that no ID can pass for a key and an ID.
+    private static let sharedIDMark: UInt8 = 4
 
     private let key: TopicConfiguration.DedupKey
     /// The reader of the topic's jobs, or `nil` unless it is a job queue.
@@ -35,10 +37,30 @@ public struct DedupRule {
                 digest = digester(name)
                 return
             }
-            let scoped = jobs.queue.dedupScope == .key ? name.dropFirst() : id[...]
-            digest = ([Self.plainIDMark] + scoped).withUnsafeBytes(digester)
+            digest = Self.digest(name: name, id: id, in: jobs.queue.dedupScope, digester)
         }
         return digest
+    }
+
+    /// Returns the digest that a job's publish has in the scope that its queue does not have now.
+    public func digestInOtherScope(of body: MessageBody, _ digester: Digester) -> Digest128? {
+        guard let jobs, let id = body.id else { return nil }
+        let scope: JobQueue.DedupScope = jobs.queue.dedupScope == .key ? .queue : .key
+        var digest: Digest128?
+        jobs.withIndexName(of: body, id: id) { name in
+            digest = Self.digest(name: name, id: id, in: scope, digester)
+        }
+        return digest
+    }
+
+    private static func digest(
+        name: UnsafeRawBufferPointer,
+        id: UnsafeRawBufferPointer,
+        in scope: JobQueue.DedupScope,
+        _ digester: Digester
+    ) -> Digest128 {
+        let bytes = scope == .key ? [plainIDMark] + name.dropFirst() : [sharedIDMark] + id[...]
+        return bytes.withUnsafeBytes(digester)
     }
 }
 

@@ -120,7 +120,11 @@ public struct TopicIDs {
 
     /// Returns the record of the message that a publish at `time` duplicates, if any.
     @inline(__always)
-    func original(of digest: Digest128?, _ earlier: IDRecord?, at time: Timestamp) -> IDRecord? {
+    public func original(
+        of digest: Digest128?,
+        _ earlier: IDRecord?,
+        at time: Timestamp
+    ) -> IDRecord? {
         // A mirror may not skip a message. It only records IDs, for the time after a promotion.
         guard let digest, let original = recent.record(of: digest) ?? earlier,
             original.time >= windowStart(time), !isMirror

@@ -37,6 +37,9 @@ struct JobStatePageTests {
         A job that is being canceled reports `canceled` for every answer but "Done". The last column is not an
         answer, but the passing of the job's [deadline](queues.md#deadlines).
 
+        In a [FIFO queue](sqs.md#fifo-queues), "Done" and "New lease" apply only to the current delivery of a job that
+        is running or is being canceled. In all other cells, these effects become `stale`.
+
         The page is generated. To update it, run `WIBER_REWRITE=1 ./dev test JobStatePageTests`.
 
         """

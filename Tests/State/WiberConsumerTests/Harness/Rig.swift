@@ -16,6 +16,7 @@ final class FakeHost: DispatchHost {
 
     var now = Instant(nanoseconds: second)
     var isJobQueue = false
+    var isFIFOQueue = false
     var hasMemory = true
     var memoryLimit = 256 << 20
     var hasSpareMemory = true

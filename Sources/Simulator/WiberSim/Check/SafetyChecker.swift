@@ -340,6 +340,9 @@ final class SafetyChecker {
         } else if let queue = sqs?.queue(named: view.name) {
             queue.committed(chunk, world)
             return checkRelocation(chunk, view, world)
+        } else if let queue = sqs?.fifoQueues.first(where: { $0.plan.topic == view.name }) {
+            queue.committed(chunk, world)
+            return checkRelocation(chunk, view, world)
         } else if MQTTChecker.topics.contains(view.name) {
             mqtt.committed(chunk, in: view.name, world)
             return checkRelocation(chunk, view, world)

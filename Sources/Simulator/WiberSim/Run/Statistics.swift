@@ -129,6 +129,11 @@ package struct Statistics: Sendable {
         package var droppedKeys = 0
         /// The number of requests that were answered around the last election.
         package var requestsInElection = 0
+        /// The numbers of messages of FIFO queues that were confirmed, that followed another one of
+        /// their group in a receive, and whose delete was refused.
+        package var orderedSends = 0
+        package var batchedReceives = 0
+        package var lateDeletes = 0
     }
 
     /// The numbers of simulator events, of node turns, and of injected faults.

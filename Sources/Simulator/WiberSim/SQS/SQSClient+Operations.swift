@@ -122,7 +122,7 @@ extension SQSClient {
     }
 
     /// Sends a request, and calls `handler` only if it succeeds.
-    private func perform(
+    func perform(
         _ request: SQSRequest,
         allowing code: String? = nil,
         _ world: World,
@@ -143,8 +143,7 @@ extension SQSResponse {
     }
 
     /// Checks the outcome for a message in the same way, and returns it if it is a success.
-    fileprivate func result(at index: Int, allowing allowed: String?, _ world: World) -> SQSElement?
-    {
+    func result(at index: Int, allowing allowed: String?, _ world: World) -> SQSElement? {
         let outcome = outcome(at: index)
         SQSCheck.responses.require(
             outcome.map { [nil, allowed, Self.unavailable].contains($0.code) } == true,

@@ -11,6 +11,7 @@ final class SQSWorkload {
     private let neighbor: SQSNeighbor
     private let forger: SQSForger
     private let rotation: SQSKeyRotation
+    private let fifo: FIFOWorkload
     private var random: RandomSource
     /// Whether the applications go on although the faults are over.
     private var isResumed = false
@@ -25,6 +26,7 @@ final class SQSWorkload {
         forger = SQSForger(checker, seed: random.next())
         rotation = SQSKeyRotation(checker, in: world)
         neighbor = SQSNeighbor(name: "worker", checker, seed: random.next())
+        fifo = FIFOWorkload(checker, seed: random.next(), in: world)
         for application in applications { keep(application, world) }
         every(1...600, world, neighbor.act)
         every(1...1_000, world, forger.act)
@@ -71,6 +73,7 @@ final class SQSWorkload {
         for queue in checker.queues where world.checker.violation == nil {
             SQSAuditor(queue, checker, seed: random.next()).run(world)
         }
+        fifo.finish(world)
     }
 
     /// Stops the leader of a queue, while the applications use the other nodes.
@@ -114,7 +117,7 @@ final class SQSWorkload {
     private func awaitClients(_ world: World) {
         isResumed = false
         world.awaitNone(SQSCheck.liveness.rawValue) {
-            let isBusy = applications.contains(where: \.client.isBusy)
+            let isBusy = applications.contains(where: \.client.isBusy) || fifo.isBusy
             return isBusy || forger.isBusy || rotation.isBusy ? "a request does not end" : nil
         }
     }

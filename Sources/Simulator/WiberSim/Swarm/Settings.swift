@@ -102,7 +102,9 @@ package struct Settings {
         if scenario == .jobs {
             return jobQueues.map(\.name) + (hasUUIDQueue ? [UUIDQueueChecker.queue] : [])
         }
-        if scenario == .sqs { return PlannedSQSQueue.allCases.map(\.rawValue) }
+        if scenario == .sqs {
+            return PlannedSQSQueue.allCases.map(\.rawValue) + PlannedFIFOQueue.allCases.map(\.topic)
+        }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }

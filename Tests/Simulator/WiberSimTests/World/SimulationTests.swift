@@ -177,6 +177,7 @@ struct SimulationTests {
         #expect(sqs.visibilityChanges > 5 && sqs.purges > 0 && sqs.counts >= 6)
         #expect(sqs.retries > 10 && sqs.sharedJobs > 5 && sqs.requestsInElection > 10)
         #expect(sqs.forgeries > 10 && sqs.droppedKeys > 0)
+        #expect(sqs.orderedSends > 50 && sqs.batchedReceives > 50 && sqs.lateDeletes > 5)
     }
 
     @Test func `a seed of another scenario with a tiny index reads files`() {

@@ -4,6 +4,7 @@ enum SQSCheck: String {
     case contents = "SQS contents"
     case deletes = "SQS deletes"
     case counts = "SQS counts"
+    case groups = "SQS groups"
     case signatures = "SQS signatures"
     case keys = "SQS access keys"
     case elections = "SQS elections"

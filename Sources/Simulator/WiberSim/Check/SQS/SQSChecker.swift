@@ -1,6 +1,7 @@
 /// Has the models of the SQS queues, and checks that an election alone fails no request.
 final class SQSChecker {
     let queues = PlannedSQSQueue.allCases.map(SQSQueueChecker.init)
+    let fifoQueues = PlannedFIFOQueue.allCases.map(FIFOQueueChecker.init)
     /// Whether the clients' nodes are healthy, and at most one other node is down.
     var isHealthy = false
 

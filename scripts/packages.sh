@@ -180,6 +180,16 @@ clients() {
             --target "$built/botocore-query" -r Tests/Python/botocore-query.txt
         cp Tests/Python/botocore-query.txt "$built/botocore-query/requirements.txt"
     fi
+    # Only the source package of kombu has its tests. They run with the installed kombu of the same version.
+    local kombu
+    kombu=$(grep '^kombu==' Tests/Python/requirements.txt)
+    if [ ! -e "$built/kombu/$kombu" ]; then
+        rm -rf "$built/kombu"
+        .venv/bin/python -m pip --quiet --disable-pip-version-check download --no-deps --no-binary kombu \
+            --dest "$built/kombu" "$kombu"
+        tar -xzf "$built"/kombu/*.tar.gz -C "$built/kombu" --no-same-owner --strip-components 1 "${kombu/==/-}/t"
+        touch "$built/kombu/$kombu"
+    fi
     for program in nats jetstream; do
         if [ ! "$built/${program}_c" -nt "$sources/${program}_c.c" ]; then
             gcc -std=c11 -D_GNU_SOURCE -O1 -Wall -Wextra -Werror -o "$built/${program}_c" \

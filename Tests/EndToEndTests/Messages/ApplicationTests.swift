@@ -86,7 +86,7 @@ extension EndToEnd {
         }
     }
 
-    @Suite("Standard queues of the SQS API")
+    @Suite("The operations of the SQS API")
     struct SQSConformanceTests {
         @Test(arguments: ["json", "query"])
         func `boto3 finds the documented behavior`(encoding: String) throws {
@@ -99,6 +99,16 @@ extension EndToEnd {
         @Test(arguments: ["celery", "dramatiq"])
         func `each task runs once although the leader is killed`(framework: String) throws {
             try runApplicationCheck("wibertests.sqs.frameworks", framework)
+        }
+
+        @Test func `each group of a FIFO queue keeps its order although the leader is killed`()
+            throws
+        {
+            try runApplicationCheck("wibertests.sqs.frameworks", "celery_fifo")
+        }
+
+        @Test func `the integration tests of kombu pass`() throws {
+            try runApplicationCheck("wibertests.sqs.kombu_suite", "all")
         }
 
         @Test func `the guide to Celery works as printed`() throws {

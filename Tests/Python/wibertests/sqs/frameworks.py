@@ -1,6 +1,6 @@
 """Kills the leader of a queue while Celery or Dramatiq uses another node.
 
-Usage: python -m wibertests.sqs.frameworks celery|dramatiq
+Usage: python -m wibertests.sqs.frameworks celery|celery_fifo|dramatiq
 
 Each task must run once, and neither the sender nor the worker may see an error. Their SDK makes only one attempt, and
 a lease outlasts the test, so only the node can hide the election.
@@ -15,6 +15,7 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
 from wibertests.rig.checks import PATIENCE, expect, run_check, until
@@ -39,7 +40,8 @@ def send_until(stop, app):
         app.send(number)
 
 
-def survive_a_failover(module, queue_name):
+def survive_a_failover(module, queue_name, worker_count=1):
+    topic = queue_name.replace(".", "~")
     # The workers would inherit a signal that the test runner has blocked.
     signal.pthread_sigmask(signal.SIG_UNBLOCK, signal.valid_signals())
     site = Site()
@@ -50,12 +52,15 @@ def survive_a_failover(module, queue_name):
     Path("done.txt").touch()
     # The first task creates the queue, whose leader is unknown until then.
     subprocess.run([sys.executable, "-B", "-c", f"import {module}; {module}.send(0)"], check=True, timeout=PATIENCE)
-    leader = site.cluster.leader(queue_name)
+    leader = site.cluster.leader(topic)
     position, node = next(pair for pair in enumerate(site.cluster.nodes) if pair[1] is not leader)
     os.environ["SQS_ADDRESS"] = f"127.0.0.1:{node.app}"
     app, stop = importlib.import_module(module), threading.Event()
 
-    with Node("worker", [sys.executable, "-B", "-m", *app.WORKER]) as worker, ThreadPoolExecutor() as pool:
+    with ExitStack() as stack:
+        command = [sys.executable, "-B", "-m", *app.WORKER]
+        workers = [stack.enter_context(Node(f"worker{number}", command)) for number in range(worker_count)]
+        pool = stack.enter_context(ThreadPoolExecutor())
         sender = pool.submit(send_until, stop, app)
 
         def await_tasks():
@@ -64,7 +69,7 @@ def survive_a_failover(module, queue_name):
 
         try:
             await_tasks()
-            leader = site.cluster.leader(queue_name)
+            leader = site.cluster.leader(topic)
             assert leader is not node, "the leadership has moved to the node of the clients"
             leader.kill()
             await_tasks()
@@ -73,14 +78,22 @@ def survive_a_failover(module, queue_name):
         count, queue = sender.result(), Queue(site.sqs.clients[position], queue_name)
         until(lambda: len(done()) >= count and queue.counts() == (0, 0, 0), "the remaining tasks")
         expect(sorted(done()), list(range(count)))
-        problems = re.findall(r".*(?:WARNING|ERROR|CRITICAL|Traceback).*", worker.output())
-        expect(problems, [])
-        worker.stop()
-        expect(worker.process.returncode, 0)
+        for worker in workers:
+            expect(re.findall(r".*(?:WARNING|ERROR|CRITICAL|Traceback).*", worker.output()), [])
+            worker.stop()
+            expect(worker.process.returncode, 0)
+    return app
 
 
 def check_celery():
     survive_a_failover("wibertests.sqs.celery_app", "celery")
+
+
+def check_celery_fifo():
+    app = survive_a_failover("wibertests.sqs.celery_fifo_app", "celery.fifo", worker_count=2)
+    for group in range(app.GROUPS):
+        numbers = [number for number in done() if number % app.GROUPS == group]
+        expect(numbers, sorted(numbers))
 
 
 def check_dramatiq():

@@ -279,17 +279,11 @@ def case_refusals(site):
         "Policy": json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Action": "sqs:*"}]}),
         "KmsMasterKeyId": "alias/aws/sqs",
         "SqsManagedSseEnabled": "true",
-        "FifoQueue": "true",
-        "ContentBasedDeduplication": "true",
-        "DeduplicationScope": "messageGroup",
-        "FifoThroughputLimit": "perMessageGroupId",
         "RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 3}),
         "RedriveAllowPolicy": json.dumps({"redrivePermission": "denyAll"}),
     }.items():
         refused(codes, site.queue, "refusals-never", **{name: value})
         refused(codes, queue.set, **{name: value})
-    refused(codes, site.queue, "refusals.fifo", FifoQueue="true")
-    refused(codes, site.queue, "refusals.fifo")
     expect(listed(site, "refusals"), ["refusals"])
     # Tools send these values to turn a feature off.
     queue.set(Policy="", KmsMasterKeyId="", SqsManagedSseEnabled="false", RedrivePolicy="")

@@ -1129,6 +1129,7 @@ export interface QueueCreation {
   name: string;
   key?: QueueValue;
   ordered?: QueueValue;
+  fifo?: QueueValue;
   replicas?: QueueValue;
   subjects?: QueueValue;
   description?: QueueValue;
@@ -1147,6 +1148,8 @@ export interface QueueCreation {
   dead_max_age?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
+  dedup_content?: QueueValue;
+  throughput_limit?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1173,6 +1176,7 @@ export interface QueueDocument {
 export interface QueueEdit {
   key?: QueueValue;
   ordered?: QueueValue;
+  fifo?: QueueValue;
   replicas?: QueueValue;
   subjects?: QueueValue;
   description?: QueueValue;
@@ -1191,6 +1195,8 @@ export interface QueueEdit {
   dead_max_age?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
+  dedup_content?: QueueValue;
+  throughput_limit?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1592,7 +1598,7 @@ export interface TopicCreation {
   replicas?: number;
   mirror?: NewOrigin;
   sources?: NewOrigin[];
-  queue?: { key?: string; ids?: string; dedup_scope?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; };
+  queue?: { key?: string; ids?: string; fifo?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1623,7 +1629,7 @@ export interface TopicCreation {
 }
 
 export interface TopicEdit {
-  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; };
+  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1671,6 +1677,9 @@ export interface TopicQueueSettings {
   dedup_scope?: string;
   delay_ms?: number;
   poll_wait_ms?: number;
+  fifo?: boolean;
+  dedup_content?: boolean;
+  throughput_limit?: string;
 }
 
 export interface TopicReplicaCount {

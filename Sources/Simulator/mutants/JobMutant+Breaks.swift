@@ -41,6 +41,10 @@ extension JobMutant {
     /// The simulation that detects this mutant soonest.
     var testbed: MutantTrial.Testbed {
         if rawValue.hasPrefix("sqs") { return .nodes(.sqs) }
+        let moves: [JobMutant] = [
+            .moveDeletesBeforeCopy, .moveForgetsPosition, .moveIgnoresBackup, .moveRecallsCopiedJob,
+        ]
+        if moves.contains(self) { return .nodes(.redrives) }
         return self == .replacedFormsKept ? .nodes(.failover) : .nodes(.jobs)
     }
 }

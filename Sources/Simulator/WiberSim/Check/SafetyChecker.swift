@@ -65,6 +65,7 @@ final class SafetyChecker {
     weak var failover: FailoverChecker?
     var users: UserChecker?
     var sqs: SQSChecker?
+    var moves: MoveChecker?
 
     /// Records a violation unless `condition` holds.
     ///
@@ -378,7 +379,7 @@ final class SafetyChecker {
         } else if let uuidQueue, view.name == UUIDQueueChecker.queue {
             uuidQueue.committed(chunk, view, world)
         } else {
-            return false
+            return committed(chunk, ofMoveQueue: view, world)
         }
         return true
     }

@@ -17,6 +17,8 @@ final class FailoverDrill {
     private let link: WideLink
     private let checker: FailoverChecker
     private let clients: [FailoverClient]
+    /// The clients that move jobs between queues; none in most seeds.
+    private var movers: [MoveClient] = []
     private let standbyOperator: StandbyOperator
     private var random: RandomSource
     private var isPublishing = true
@@ -47,6 +49,7 @@ final class FailoverDrill {
         for index in west.machines.indices { west.start(index) }
         let faults = FaultPlan(drawing: settings).faults.filter { $0.at < options.faultsUntil }
         FaultInjector(world: west).schedule(FaultPlan(faults: faults))
+        if east.settings.hasMovesInFailover { startMovers() }
         every(30...200) { drill in
             for client in drill.clients { client.act(publishes: drill.isPublishing) }
         }
@@ -58,7 +61,18 @@ final class FailoverDrill {
     }
 
     /// Whether the topics exist.
-    private var isReady: Bool { clients[0].setup.isEmpty }
+    private var isReady: Bool { clients[0].setup.isEmpty && movers.allSatisfy(\.creation.isEmpty) }
+
+    private func startMovers() {
+        for site in checker.sites {
+            let failover = (checker: checker, site: site)
+            movers.append(
+                MoveClient(in: site.world, checker.moves, failover: failover, seed: random.next())
+            )
+        }
+        movers[0].creation = MoveQueue.creation(seed: east.settings.seed)[...]
+        for mover in movers { mover.live() }
+    }
 
     private func every(
         _ milliseconds: ClosedRange<UInt64>,
@@ -112,11 +126,23 @@ final class FailoverDrill {
                 ? nil : "the primary takes no writes"
         }
         isPublishing = false
+        finishMoves()
         wait {
             guard let standby = standbyOperator.standby else { return "the standby is incomplete" }
             let primary = checker.other(than: standby)
             return primary.role.owesNotice
                 ? "the primary still owes its notice" : checker.unfinished(primary: primary)
+        }
+    }
+
+    /// Checks that the moves between queues end by themselves, whichever cluster has begun them.
+    private func finishMoves() {
+        for mover in movers { mover.mode = .waiting }
+        // An incomplete standby may lack a queue.
+        guard !movers.isEmpty, !checker.isMixed else { return }
+        wait {
+            guard let standby = standbyOperator.standby else { return "the standby is incomplete" }
+            return checker.moves.unfinishedMove(in: checker.other(than: standby).world)
         }
     }
 

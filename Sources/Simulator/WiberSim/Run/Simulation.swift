@@ -92,7 +92,9 @@ package enum Simulation {
         if settings.hasUUIDQueue { UUIDQueueWorkload(in: world).live(world) }
         let scale = settings.scenario == .scale ? ScaleWorkload(in: world) : nil
         let sqs = settings.scenario == .sqs ? SQSWorkload(in: world) : nil
+        let moves = settings.scenario == .redrives ? MoveWorkload(in: world) : nil
         world.run(until: FaultPlan.end)
+        moves?.pause()
         scale?.finish(world)
         failover?.finish()
         world.checkLiveness()
@@ -107,6 +109,7 @@ package enum Simulation {
         index?.finish(world)
         users?.finish(world)
         sqs?.finish(world)
+        moves?.finish(world)
         for queue in queues { queue.finish(world) }
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)

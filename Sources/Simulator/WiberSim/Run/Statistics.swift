@@ -14,6 +14,7 @@ package struct Statistics: Sendable {
         package var jobs = Jobs()
         package var users = Users()
         package var sqs = SQS()
+        package var moves = Moves()
     }
 
     /// The numbers of accepted MQTT connections, of acknowledged publishes, and of wills that arrived.
@@ -134,6 +135,22 @@ package struct Statistics: Sendable {
         package var orderedSends = 0
         package var batchedReceives = 0
         package var lateDeletes = 0
+    }
+
+    /// The checked moves of jobs between queues, in the scenarios `redrives` and `failover`.
+    package struct Moves: Sendable {
+        /// The numbers of committed copies, and of departing jobs that have stayed in their queue.
+        package var arrivals = 0
+        package var recalls = 0
+        /// The numbers of jobs that move tasks have taken, and of tasks that have ended.
+        package var taskDepartures = 0
+        package var completedTasks = 0
+        package var canceledTasks = 0
+        /// The number of jobs that a restore had to have.
+        package var restoredJobs = 0
+        /// The numbers of jobs that were departing at a planned switchover, and at another promotion.
+        package var switchedOver = 0
+        package var promoted = 0
     }
 
     /// The numbers of simulator events, of node turns, and of injected faults.

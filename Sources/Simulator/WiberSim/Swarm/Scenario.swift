@@ -88,6 +88,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case scale
     /// SQS clients share queues with a NATS worker, while keys are forged and dropped.
     case sqs
+    /// Jobs move to dead-letter queues and back, while the queues fill up and are backed up.
+    case redrives
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -200,7 +202,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             ]
         case .index: Self.indexKinds
         case .jobs: Self.jobKinds
-        case .sqs: Self.jobKinds + [.clockJump, .clockJump]
+        case .sqs, .redrives: Self.jobKinds + [.clockJump, .clockJump]
         case .users: Self.userKinds
         case .scale: [.kill, .kill, .pause, .pause, .pause, .isolate, .partial, .reset, .shutdown]
         case .removals:
@@ -244,7 +246,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
-            || hasConsumers || hasApps || self == .jobs || self == .sqs
+            || hasConsumers || hasApps || [.jobs, .sqs, .redrives].contains(self)
     }
 
     /// Whether MQTT devices connect.
@@ -276,7 +278,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             .relocations, .handovers:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
-            .regions, .http, .mixed, .index, .jobs, .users, .sqs:
+            .regions, .http, .mixed, .index, .jobs, .users, .sqs, .redrives:
             1_000_000_000
         case .scale: 1_200_000_000
         case .failover: 2_500_000_000
@@ -301,7 +303,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs, .users,
-            .scale, .sqs:
+            .scale, .sqs, .redrives:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -371,7 +373,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .failover: settings.drawForFailover(&random)
         case .index: settings.drawForIndex(&random)
         case .jobs: settings.drawForJobs(&random)
-        case .sqs: settings.drawForSQS(&random)
+        case .sqs, .redrives: settings.drawForSQS(&random)
         case .users: settings.drawForUsers(&random)
         case .scale: settings.drawForScale(&random)
         case .regions:

@@ -93,10 +93,13 @@ package struct Settings {
     }
     var jobQueues: [PlannedQueue] { scenario == .jobs ? PlannedQueue.all(seed: seed) : [] }
     var hasUUIDQueue: Bool { scenario == .jobs && seed % 10 == 7 }
+    /// Whether jobs move between the queues of a primary that has a standby.
+    var hasMovesInFailover: Bool { scenario == .failover && seed % 7 == 0 }
     /// The topics that faults move, and whose leaders they prefer.
     var faultTopics: [String] {
         if scenario == .failover {
-            return FailoverClient.topics.map { "\(StandbyChecker.account)/\($0)" }
+            let queues = hasMovesInFailover ? MoveQueue.allCases.map(\.name) : []
+            return (FailoverClient.topics + queues).map { "\(StandbyChecker.account)/\($0)" }
         }
         if scenario == .index { return IndexedTopic.allCases.map(\.rawValue) }
         if scenario == .jobs {
@@ -105,6 +108,7 @@ package struct Settings {
         if scenario == .sqs {
             return PlannedSQSQueue.allCases.map(\.rawValue) + PlannedFIFOQueue.allCases.map(\.topic)
         }
+        if scenario == .redrives { return MoveQueue.allCases.map(\.name) }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
@@ -210,9 +214,8 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        if seed % 3 == 1, ![.failover, .index, .jobs, .users, .scale, .sqs].contains(scenario) {
-            drawForArchive()
-        }
+        let untiered: [Scenario] = [.failover, .index, .jobs, .users, .scale, .sqs, .redrives]
+        if seed % 3 == 1, !untiered.contains(scenario) { drawForArchive() }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
         cleanUpEarlyInSomeSeeds()

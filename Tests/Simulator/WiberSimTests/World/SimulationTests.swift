@@ -180,6 +180,19 @@ struct SimulationTests {
         #expect(sqs.orderedSends > 50 && sqs.batchedReceives > 50 && sqs.lateDeletes > 5)
     }
 
+    @Test func `the redrives scenario has moves, recalls, tasks and restores`() {
+        let counts = counts(of: .redrives, seed: 1)
+        let moves = counts.features.moves
+        #expect(moves.arrivals > 100 && moves.recalls > 0 && moves.taskDepartures > 20)
+        #expect(moves.completedTasks > 0 && moves.canceledTasks > 0)
+        #expect(counts.backups > 1 && counts.restores == counts.backups && moves.restoredJobs > 50)
+    }
+
+    @Test func `switchovers and promotions interrupt the moves between queues`() {
+        let moves = counts(of: .failover, seed: 7).features.moves
+        #expect(moves.arrivals > 50 && moves.switchedOver > 0 && moves.promoted > 0)
+    }
+
     @Test func `a seed of another scenario with a tiny index reads files`() {
         let report = Simulation.run(seed: 45, SimulationOptions(.operations))
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")

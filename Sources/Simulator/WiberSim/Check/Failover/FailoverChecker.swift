@@ -25,6 +25,8 @@ final class FailoverChecker {
 
     let east: FailoverSite
     let west: FailoverSite
+    /// The checker of the jobs that move between queues, which only some seeds have.
+    let moves: MoveChecker
     /// Whether the operator has accepted topics that need not agree with each other.
     private(set) var isMixed = false
     /// The first message that was published after the operator last accepted such topics.
@@ -40,6 +42,7 @@ final class FailoverChecker {
     init(east: World, west: World) {
         self.east = FailoverSite("east", east)
         self.west = FailoverSite("west", west)
+        moves = MoveChecker(in: east, hasImports: true)
     }
 
     var sites: [FailoverSite] { [east, west] }
@@ -101,6 +104,9 @@ final class FailoverChecker {
         let site = cluster === east.world ? east : west
         guard let topic = site.topics[group] else { return }
         topic.isFenced = chunk.header.isFenced
+        if let queue = MoveQueue(rawValue: topic.name) {
+            moves.committed(chunk, of: queue, group, in: cluster)
+        }
         if topic.name == PlannedQueue.keyed.name {
             topic.applyToQueue(chunk)
             if !topic.awaitsRepair, let text = topic.forms.repeated {
@@ -210,6 +216,7 @@ final class FailoverChecker {
             beginPromotion(of: site, from: old)
         }
         if old.state == .promoting, site.role.state == .primary { finishPromotion(of: site) }
+        if site.role.state != .promoting { moves.endFork(in: cluster) }
         if old.state == .cancelling, site.role.state == .standby {
             world.statistics.regions.undoneSwitchovers += 1
         }
@@ -250,6 +257,7 @@ final class FailoverChecker {
         if !isMixed { note("\(reason), so the topics may disagree from now on", at: site) }
         isMixed = true
         firstUnmixed = publishes.count
+        moves.forgetJobs()
     }
 
     // MARK: Promotions
@@ -259,7 +267,7 @@ final class FailoverChecker {
         guard old.isFollowing else {
             site.promisedChanges = owedChanges[old.identity] ?? [:]
             site.promised = owed[old.identity] ?? [:]
-            return
+            return moves.beginFork(in: site.world)
         }
         let primary = other(than: site)
         var claim = site.claim ?? 0
@@ -278,6 +286,11 @@ final class FailoverChecker {
             fail("\(site.name) ends a switchover for which \(primary.name) is not closed")
         } else {
             note("has claimed to be complete until \(claim / 1_000_000) ms", at: site)
+        }
+        if claim == .max {
+            moves.beginSwitchover(to: site.world)
+        } else {
+            moves.beginFork(in: site.world)
         }
         site.promised = (owed[old.followed] ?? [:]).filter { $0.value < claim }
         site.promisedChanges = (owedChanges[old.followed] ?? [:]).filter { $0.value < claim }

@@ -1,0 +1,83 @@
+import WiberBase
+
+/// The history of one job in all queues, for as long as no restore or forced promotion forks it.
+///
+/// Each operation describes the violation if it is one, and otherwise returns `nil`.
+final class MovingJob {
+    /// One message of the job, which a standby stores again with the same sequence and timestamp.
+    private final class Form {
+        let queue: MoveQueue
+        let entry: QueueLog.Entry
+        var isRemoved = false
+        /// Whether a later message in the same queue stands for the job.
+        var isReplaced = false
+        /// Whether the destination has committed the copy of this departure.
+        var isCopied = false
+        /// Whether a worker has reported a success since the job has entered the queue.
+        var maySucceed = false
+
+        init(_ entry: QueueLog.Entry, in queue: MoveQueue) {
+            self.queue = queue
+            self.entry = entry
+        }
+
+        var text: String {
+            let state = entry.departure.map { "to \($0.destination)" } ?? entry.form.map { "\($0)" }
+            return "\(queue.name) \(entry.sequence) (\(state ?? "ready"))"
+        }
+    }
+
+    private var forms: [Form] = []
+
+    /// Whether the job is stored, and no worker has tried to finish it.
+    var isUnfinished: Bool { !forms.isEmpty && !forms.contains(where: \.maySucceed) }
+    var history: String { forms.map(\.text).joined(separator: ", ") }
+
+    /// The violation if the job can run in two places, now or once its moves have ended.
+    var repetition: String? {
+        let places = forms.filter { !$0.isRemoved && !$0.isCopied }
+        return places.count > 1 ? "is both in \(places[0].text) and in \(places[1].text)" : nil
+    }
+
+    /// Notes a worker's report, which can also end a job that has died of a timeout meanwhile.
+    func willSucceed(in queue: MoveQueue) {
+        for form in forms where form.queue == queue { form.maySucceed = true }
+    }
+
+    func stored(_ entry: QueueLog.Entry, in queue: MoveQueue) -> String? {
+        guard form(in: queue.name, entry.sequence, entry.time) == nil else { return nil }
+        let new = Form(entry, in: queue)
+        defer { forms.append(new) }
+        guard entry.id == forms.first?.entry.id ?? entry.id else { return "gets another ID" }
+        if let arrival = entry.arrival { return arrived(arrival, in: queue) }
+        guard entry.origin != entry.sequence else { return forms.isEmpty ? nil : "is stored twice" }
+        guard let old = forms.last(where: { $0.queue == queue && $0.entry.origin == entry.origin }),
+            !old.isRemoved
+        else { return "returns to \(queue.name) without a move" }
+        old.isReplaced = true
+        new.maySucceed = old.maySucceed
+        return old.isCopied ? "stays in \(queue.name) although its copy is committed" : nil
+    }
+
+    private func arrived(_ arrival: JobArrival, in queue: MoveQueue) -> String? {
+        guard let source = form(in: arrival.source.text, arrival.sequence, arrival.time),
+            source.entry.departure?.destination.text == queue.name
+        else { return "arrives in \(queue.name) without a committed departure" }
+        defer { source.isCopied = true }
+        if source.isCopied { return "arrives twice from \(source.text)" }
+        return source.isReplaced ? "arrives from \(source.text) although it has stayed there" : nil
+    }
+
+    func removed(_ entry: QueueLog.Entry, from queue: MoveQueue) -> String? {
+        guard let form = form(in: queue.name, entry.sequence, entry.time) else { return nil }
+        form.isRemoved = true
+        let hasCause = form.isReplaced || form.isCopied || form.maySucceed
+        return hasCause ? nil : "is in no queue after the deletion of \(form.text)"
+    }
+
+    private func form(in queue: String, _ sequence: Sequence, _ time: Timestamp) -> Form? {
+        forms.last {
+            $0.entry.sequence == sequence && $0.entry.time == time && $0.queue.name == queue
+        }
+    }
+}

@@ -1,0 +1,62 @@
+import WiberBase
+import WiberMeta
+
+/// The clients of the scenario `redrives`, and the checks at the end of a run.
+final class MoveWorkload {
+    private static let millisecond: UInt64 = 1_000_000
+    /// The time after which the hold of a dead backup has expired, in nanoseconds.
+    private static let holdTime = 60_000 * millisecond
+
+    private let checker: MoveChecker
+    private let client: MoveClient
+    private var random: RandomSource
+    private var backups: [QueueBackup] = []
+
+    /// Starts the clients, which first create the queues.
+    init(in world: World) {
+        random = RandomSource(seed: world.random.next())
+        checker = MoveChecker(in: world, hasImports: false)
+        world.checker.moves = checker
+        client = MoveClient(in: world, checker, seed: random.next())
+        client.creation = MoveQueue.creation(seed: world.settings.seed)[...]
+        client.live()
+        backUpLater(world)
+    }
+
+    /// Starts a backup now and then, and seldom one that overlaps another.
+    private func backUpLater(_ world: World) {
+        world.after(random.draw(500...6_000) * Self.millisecond) { [self] world in
+            guard !world.areFaultsOver else { return }
+            backUpLater(world)
+            guard client.creation.isEmpty,
+                backups.last?.isOver != false || random.chance(perMille: 150)
+            else { return }
+            backups.append(QueueBackup(in: world, checker, seed: random.next()))
+        }
+    }
+
+    // MARK: The end of a run
+
+    /// Lets the logs come to rest, so that the replicas can be compared.
+    func pause() { client.mode = .waiting }
+
+    /// Checks that all moves end, that workers can finish all jobs, and that each backup is complete.
+    func finish(_ world: World) {
+        guard world.checker.violation == nil else { return }
+        world.awaitNone(MoveChecker.check) {
+            client.creation.isEmpty ? nil : "the queues are not created: \(client.refusal)"
+        }
+        world.awaitNone(MoveChecker.check, plus: Self.holdTime) {
+            let holds = world.checker.metadata.current.notes.backupHolds.all
+            return holds.isEmpty ? nil : "the hold of a backup does not end"
+        }
+        world.awaitNone(MoveChecker.check) {
+            checker.unfinishedMove(in: world).map { "\($0). Last refusal: \(client.refusal)" }
+        }
+        client.mode = .draining
+        world.awaitNone(MoveChecker.check) { checker.remainingJob(in: world) }
+        for backup in backups where backup.promised != nil && world.checker.violation == nil {
+            QueueRestore(backup, from: world, checker).run()
+        }
+    }
+}

@@ -54,6 +54,7 @@ package final class JobCourier: TopicComponent {
     private let publisher: InternalPublisher
     private let mover: JobMover
     private let tasks: MoveTaskStore
+    private let epochs: RouteEpochs
     private var queues: [GroupSlot: Queue] = [:]
     private var movedCount: UInt64 = 0
     private var failureCount: UInt64 = 0
@@ -75,6 +76,7 @@ package final class JobCourier: TopicComponent {
         self.publisher = publisher
         self.mover = mover
         self.tasks = tasks
+        epochs = RouteEpochs(lower.shard, admission)
     }
 
     // MARK: Questions
@@ -109,11 +111,31 @@ package final class JobCourier: TopicComponent {
         let name = job.departure.destination
         if isCertainlyHere(job, queue.route(to: name), slot) { return .allowed }
         guard let route = queue.route(to: name) else { return .later }
-        let isCopied = route.position.covers(job.arrival)
-        guard isCopied ? route.copied.isHeld : !route.isBusy && route.problem != nil else {
+        let isWaiting = route.position.covers(job.arrival) || hasCopied(route, slot)
+        guard isWaiting ? route.copied.isHeld : !route.isBusy && route.problem != nil else {
             return .later
         }
         return .refused("it is moving to queue \(name). Look for it there in a moment.")
+    }
+
+    /// Gives a job another form in its queue.
+    ///
+    /// - Precondition: The ``recall(_:_:)`` of a dead job is allowed.
+    package func keep(
+        _ sequence: Sequence,
+        as target: JobMover.Target,
+        _ slot: GroupSlot
+    ) -> JobMover.Outcome {
+        if groups.withTopic(slot, { $0.forms.departing.contains(sequence) && $0.isLive(sequence) })
+        {
+            guard mover.isReady(sequence, slot), let job = read(sequence, slot),
+                epochs.prepareRecall(from: job.departure.destination, slot)
+            else {
+                groups.retryLater(slot)
+                return .later
+            }
+        }
+        return mover.move(sequence, to: target, slot)
     }
 
     /// Returns the number of a task's jobs that wait for their copies, or `nil` while that is unknown.
@@ -207,7 +229,7 @@ package final class JobCourier: TopicComponent {
         guard let found = recent.message(sequence, slot),
             let departure = found.body.withBody({ JobDeparture($0) })
         else { return nil }
-        let arrival = JobArrival(departure, sequence: sequence, time: found.time)
+        let arrival = epochs.arrival(of: departure, sequence: sequence, time: found.time, slot)
         return Departing(body: found.body, departure: departure, arrival: arrival)
     }
 
@@ -247,7 +269,7 @@ package final class JobCourier: TopicComponent {
                     queue.didCopy(sequence, route)
                 } else {
                     guard isCertainlyHere(job, route, slot), !isWanted(job, slot),
-                        mover.move(sequence, to: job.departure.isOfTask ? .ready : .staying, slot)
+                        keep(sequence, as: job.departure.isOfTask ? .ready : .staying, slot)
                             == .moved
                     else { return }
                     route.lastRecalled = sequence
@@ -271,6 +293,8 @@ package final class JobCourier: TopicComponent {
     private func isCertainlyHere(_ job: Departing, _ route: MoveRoute?, _ slot: GroupSlot) -> Bool {
         if isCopy(job, slot) { return true }
         if route?.isBusy == true || route?.position.covers(job.arrival) == true { return false }
+        // The position would no longer show that the earlier jobs are copied.
+        if let route, hasCopied(route, slot) { return false }
         return route?.isAtRest == true || obstacle(to: job.departure.destination, slot) != nil
     }
 
@@ -296,7 +320,12 @@ package final class JobCourier: TopicComponent {
 
     private func isIdle(_ route: MoveRoute, _ slot: GroupSlot) -> Bool {
         !route.isBusy && route.waiting.isEmpty && isGone(route.lastRecalled, slot)
-            && route.copied.isEmpty && isGone(route.copied.last, slot)
+            && !hasCopied(route, slot)
+    }
+
+    /// Returns whether the committed log still has a job whose copy the destination has.
+    private func hasCopied(_ route: MoveRoute, _ slot: GroupSlot) -> Bool {
+        !route.copied.isEmpty || !isGone(route.copied.last, slot)
     }
 
     // MARK: Sending
@@ -319,8 +348,7 @@ package final class JobCourier: TopicComponent {
             else { break }
             guard !isCopied(job, route) else { break }
             // A position in another log would no longer show that the earlier jobs are copied.
-            let hasEarlier = !route.copied.isEmpty || !isGone(route.copied.last, slot)
-            if hasEarlier, !route.position.isInLog(of: job.arrival) { break }
+            if hasCopied(route, slot), !route.position.isInLog(of: job.arrival) { break }
             log = job.arrival.log
             shard.work.charge(bytes: 2 * job.body.length)
             job.body.withBody { MovedJob.append($0, job.departure, job.arrival, to: &batch) }
@@ -332,7 +360,8 @@ package final class JobCourier: TopicComponent {
     private func send(_ route: MoveRoute, _ queue: Queue, _ slot: GroupSlot) {
         guard !route.waiting.isEmpty, isGone(route.lastRecalled, slot),
             obstacle(to: route.destination, slot) == nil,
-            let target = groups.slot(named: route.destination.utf8, in: groups[slot].account)
+            let target = groups.slot(named: route.destination.utf8, in: groups[slot].account),
+            epochs.prepareBatch(to: route.destination, slot)
         else { return }
         prefetch(route, slot)
         let batch = batch(of: route, slot)

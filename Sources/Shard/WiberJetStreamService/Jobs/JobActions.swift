@@ -88,7 +88,7 @@ struct JobActions {
             case .unknown: return .blocked { unfinished.holder(of: job.identity, slot) != .unknown }
             }
         }
-        switch mover.move(job.sequence, to: target, slot) {
+        switch task.broker.jobs.courier.keep(job.sequence, as: target, slot) {
         case .moved:
             // A reservation of a waiting job then follows the move in the log, so it is never sent.
             if job.form == nil { task.broker.commits.finishChunk(slot) }

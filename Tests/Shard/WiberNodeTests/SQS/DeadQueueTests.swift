@@ -164,6 +164,24 @@ struct DeadQueueTests {
         )
     }
 
+    @Test func `a restore keeps a job that was retried between two captures`() throws {
+        try desk.edit("dlq", ["quota_messages": "1"])
+        desk.kill(["first", "retried"])
+        #expect(hold(.begin) == .done)
+        let source = harness.backUp("q", at: 1)
+        #expect(desk.desk.text("JOB.RETRY.q", #"{"state":"dead"}"#).number(of: "changed") == 1)
+        #expect(sqs.receive(#""VisibilityTimeout":600"#).bodies == ["retried"])
+        try desk.edit("dlq", ["quota_messages": "none"])
+        desk.kill(["later"])
+        let target = harness.backUp("dlq", at: 1)
+        for name in ["q", "dlq"] { sqs.call("DeleteQueue", queue: name) }
+        #expect(hold(.end) == .done)
+        try harness.restore(source, as: "q", at: 0, keepsSubjects: true)
+        try harness.restore(target, as: "dlq", at: 0, keepsSubjects: true)
+        harness.run(for: .seconds(3))
+        #expect(sqs.receive(queue: "dlq").bodies == ["first", "later", "retried"])
+    }
+
     @Test func `a copy under another name sends nothing to the original's queue`() throws {
         try desk.edit("dlq", ["quota_messages": "1"])
         desk.kill(["a", "b"])

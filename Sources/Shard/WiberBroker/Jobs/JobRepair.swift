@@ -25,6 +25,10 @@ final class JobRepair: TopicComponent {
         var search: Search?
         /// The last job so far that has come from each other queue.
         var arrivals: [ByteString: JobArrival] = [:]
+        /// Whether the standby has skipped a deleted message, which may have been such a job.
+        ///
+        /// A position after it would make the source delete the job's only form.
+        var hasGap = false
 
         init(from start: Sequence) { next = start }
     }
@@ -73,7 +77,10 @@ final class JobRepair: TopicComponent {
             { $0.firstLive(in: min(progress.next, end)..<end) }
         ) {
             guard !shard.work.isExhausted else { return groups.markDirty(slot) }
-            if sequence != progress.next { progress.search = nil }
+            if sequence != progress.next {
+                progress.search = nil
+                progress.hasGap = true
+            }
             progress.next = sequence
             guard examine(progress, reader, before: end, slot) else { return }
             progress.next = sequence.next
@@ -99,7 +106,9 @@ final class JobRepair: TopicComponent {
             shard.work.charge(bytes: message.body.length)
             progress.search = message.body.withBody { Self.search(for: $0, reader) }
             message.body.withBody { body in
-                guard body.jobOrigin == progress.next, let arrival = JobArrival(body) else {
+                guard !progress.hasGap, body.jobOrigin == progress.next,
+                    let arrival = JobArrival(body)
+                else {
                     return
                 }
                 progress.arrivals[arrival.source] = arrival

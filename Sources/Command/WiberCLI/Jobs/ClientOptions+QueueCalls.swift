@@ -12,6 +12,14 @@ extension ClientOptions {
         try? TopicReport(json: TopicClient(servers: server).topicJSON(name))
     }
 
+    /// Returns the queues that have this one as their `dead_queue`, as far as the user can see them.
+    func sources(of queue: String) -> [String] {
+        guard topicReport(named: queue)?.mayMoveJobs == true,
+            let topics = try? [TopicReport](json: TopicClient(servers: server).topicsJSON())
+        else { return [] }
+        return topics.filter { $0.queue?.deadQueue == queue }.map(\.name)
+    }
+
     /// Sends a request about a queue, and prints the response as JSON or with `print`.
     ///
     /// `check` can turn a response into the command's failure.

@@ -88,6 +88,8 @@ extension JobCommand {
             case .done where job.isResultDropped:
                 (0, "\(start) is done. Its result was erased, or dropped for lack of space.")
             case .done: (0, "\(start) is done.")
+            case .dead where !job.movingTo.isEmpty:
+                (2, "\(start) is dead, and moves to queue \(job.movingTo).\(error)")
             case .dead: (2, "\(start) is dead.\(error)")
             case .canceled: (3, "\(start) was canceled.")
             case .delayed, .waiting, .running, .retrying, .canceling:

@@ -76,7 +76,9 @@ struct JobCommand: ParsableCommand {
             abstract: "List the jobs in one state, oldest first.",
             discussion: """
                 NEXT is the time at which a job is due, or at which a running job's lease ends. \
-                `wiber queue info` counts the jobs in each state.
+                `wiber queue info` counts the jobs in each state. The dead jobs include those that \
+                are moving to another queue. In a dead-letter queue, SOURCE is the queue in which a \
+                job has died, and LAST ERROR can be its error there.
 
                 Examples:
                   wiber job ls mail

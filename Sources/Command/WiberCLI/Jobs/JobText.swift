@@ -83,6 +83,9 @@ enum JobText {
         let isLeased = job.state == .running || job.state == .canceling
         return [
             ("State", job.state.rawValue + (job.isQueuePaused ? " (the queue is paused)" : "")),
+            ("Moving to", given(job.movingTo)),
+            ("Source", given(job.source)),
+            ("Source error", given(job.sourceError)),
             ("Key", given(job.key)),
             ("Subject", given(job.subject)),
             ("Attempts", job.attempts.map { Units.count($0) }),
@@ -105,8 +108,8 @@ enum JobText {
     /// With `cuts`, only the start of a long payload is shown.
     static func contents(of message: StoredMessage, cuts: Bool) -> String {
         var message = message
-        // The status has the error in its original lines, and only the server reads the receipt.
-        for header in [Header.deadDetail, .deadReceipt] {
+        // The status has the error in its original lines, and only the server reads the others.
+        for header in [Header.deadDetail, .deadReceipt, .deadDestination, .movedFrom] {
             message.headers?[header.description] = nil
         }
         let headers = MessagePrinter.headerLines(message).map { "  " + Terminal.safe($0) }
@@ -131,16 +134,22 @@ enum JobText {
     }
 
     static func table(of jobs: [JobStatus]) -> Table {
+        let hasSources = jobs.contains { !$0.source.isEmpty }
         let rows = jobs.map { job -> [String] in
-            let cells: [String?] = [
-                given(job.id), given(job.key), job.state.rawValue,
-                job.attempts.map { Units.count($0) }, job.next.map(relative), error(of: job),
+            let state = given(job.movingTo).map { "moving to \($0)" } ?? job.state.rawValue
+            var cells: [String?] = [
+                given(job.id), given(job.key), state, job.attempts.map { Units.count($0) },
+                job.next.map(relative),
             ]
+            if hasSources { cells.append(given(job.source)) }
+            cells.append(error(of: job) ?? given(job.sourceError))
             return cells.map { $0 ?? "-" }
         }
+        let heading = ["ID", "KEY", "STATE", "ATTEMPTS", "NEXT"] + (hasSources ? ["SOURCE"] : [])
         return Table(
-            columns: [.label, .text, .label, .number, .label, .summary],
-            rows: [["ID", "KEY", "STATE", "ATTEMPTS", "NEXT", "LAST ERROR"]] + rows
+            columns: [.label, .text, .label, .number, .label]
+                + (hasSources ? [.text, .summary] : [.summary]),
+            rows: [heading + ["LAST ERROR"]] + rows
         )
     }
 }

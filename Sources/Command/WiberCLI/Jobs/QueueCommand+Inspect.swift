@@ -13,17 +13,69 @@ extension QueueCommand {
     private struct Overview {
         let info: QueueInfo
         let bytes, diskBytes: UInt64?
+        let deadQueue: String?
+        /// The queues that have this one as their dead-letter queue.
+        let sources: [String]
+        /// The active move task.
+        private(set) var task: MoveTask?
 
-        init(of name: String, topic: TopicReport?, with server: WiberClient) async throws {
+        init(
+            of name: String,
+            topic: TopicReport?,
+            sources: [String],
+            with server: WiberClient
+        ) async throws {
             info = try await QueueCall.info(of: name).send(with: server)
             bytes = topic?.bytes
             diskBytes = topic?.disk?.totalBytes
+            deadQueue = topic?.queue?.deadQueue
+            self.sources = sources
+            // A task outlives the last source of its queue.
+            guard !sources.isEmpty || deadQueue == nil && info.moving > 0 else { return }
+            do {
+                task = try await QueueCall.moves(of: name).send(with: server).active
+            } catch  where ClientError(reporting: error)?.failure.code == .forbidden {
+                Terminal.printError("This user may not list the move tasks of queue \(name).")
+            }
+        }
+
+        /// The counts without the moving jobs, which the API counts as dead.
+        var counts: JobCounts {
+            var counts = info.jobs
+            counts.dead = info.stayingDeadCount
+            return counts
+        }
+
+        /// The words in the column STATUS.
+        var status: String {
+            var own = info
+            // A dead-letter queue usually has no workers.
+            if !sources.isEmpty { own.noWorkerSince = nil }
+            let words = [
+                WorkerText.status(of: own), info.moveProblem.isEmpty ? nil : "MOVES BLOCKED",
+                MoveText.role(sources),
+            ]
+            let notable = words.compactMap(\.self).filter { $0 != "ok" }
+            return notable.isEmpty ? "ok" : notable.joined(separator: ", ")
+        }
+
+        /// The sentences about the jobs that are leaving the queue.
+        var notes: [String] {
+            let moving = "Queue \(info.name) is moving \(Units.count(info.moving, "job"))."
+            let notes = [
+                task.map { "Queue \(info.name) has the move task \(MoveText.summary(of: $0))." },
+                info.moving == 0 ? nil : moving + MoveText.blockage(info.moveProblem),
+            ]
+            return notes.compactMap(\.self)
         }
 
         var json: String {
             var object = JSONObject(QueueInfo.table.encode(info)) ?? JSONObject()
             if let bytes { object.set("bytes", bytes) }
             if let diskBytes { object.set("disk_bytes", diskBytes) }
+            object.set("dead_queue", deadQueue)
+            if !sources.isEmpty { object.set("source_queues", sources) }
+            if let task { object["move_task"] = MoveTask.table.encode(task) }
             return String(decoding: object.bytes, as: UTF8.self)
         }
     }
@@ -34,7 +86,8 @@ extension QueueCommand {
             abstract: "List the queues, and count their jobs.",
             discussion: """
                 OLDEST is the time of the oldest job that is waiting, running or retrying. SIZE is the \
-                size of the stored jobs, and DISK is the size of one replica on disk.
+                size of the stored jobs, and DISK is the size of one replica on disk. Jobs that are \
+                moving to another queue are counted below the table, and not as DEAD.
 
                 Examples:
                   wiber queue ls
@@ -59,6 +112,7 @@ extension QueueCommand {
         private func list(_ topics: [TopicReport], _ server: WiberClient) async throws {
             var queues: [Overview] = []
             var missing: [(name: String, failure: APIFailure)] = []
+            let sources = Dictionary(grouping: topics) { $0.queue?.deadQueue }
             for topic in topics {
                 if let reason = topic.inertReason {
                     Terminal.printError(
@@ -67,7 +121,15 @@ extension QueueCommand {
                     continue
                 }
                 do {
-                    queues.append(try await Overview(of: topic.name, topic: topic, with: server))
+                    let names = sources[topic.name]?.map(\.name) ?? []
+                    queues.append(
+                        try await Overview(
+                            of: topic.name,
+                            topic: topic,
+                            sources: names,
+                            with: server
+                        )
+                    )
                 } catch {
                     guard let failure = ClientError(reporting: error)?.failure else { throw error }
                     if failure.code != .noTopic { missing.append((topic.name, failure)) }
@@ -95,19 +157,20 @@ extension QueueCommand {
             ]
             let rows = queues.map { queue -> [String] in
                 let info = queue.info
-                let counts = JobText.rows(of: info.jobs).compactMap(\.value)
+                let counts = JobText.rows(of: queue.counts).compactMap(\.value)
                 let details: [String?] = [
                     Units.count(info.workers), Units.count(info.schedules),
                     queue.bytes.map { Units.bytes($0) },
                     queue.diskBytes.map { Units.bytes($0) }, info.oldest.map(JobText.relative),
-                    WorkerText.status(of: info),
+                    queue.status,
                 ]
                 return [info.name] + counts + details.map { $0 ?? "-" }
             }
             Table(
-                columns: [.text] + Array(repeating: .number, count: 9) + [.label, .label],
+                columns: [.text] + Array(repeating: .number, count: 9) + [.label, .text],
                 rows: [heading] + rows
             ).print()
+            for note in queues.flatMap(\.notes) { Terminal.say(Terminal.safe(note)) }
         }
     }
 
@@ -129,18 +192,27 @@ extension QueueCommand {
 
         func run() async throws {
             var hasWorkers = true
+            var isDeadQueue = false
             try await client.guarded {
-                hasWorkers = try await client.connected(as: "queue") { server in
-                    let topic = client.topicReport(named: queue)
-                    let overview = try await Overview(of: queue, topic: topic, with: server)
+                (hasWorkers, isDeadQueue) = try await client.connected(as: "queue") { server in
+                    let overview = try await Overview(
+                        of: queue,
+                        topic: client.topicReport(named: queue),
+                        sources: client.sources(of: queue),
+                        with: server
+                    )
                     print(overview)
-                    return overview.info.workers > 0
+                    return (overview.info.workers > 0, !overview.sources.isEmpty)
                 }
             }
             guard client.output == .text else { return }
             do {
-                try await client.connected(as: "queue") { [hasWorkers] in
-                    try await printSettings(QueueSetup($0), hasWorkers: hasWorkers)
+                try await client.connected(as: "queue") { [hasWorkers, isDeadQueue] in
+                    try await printSettings(
+                        QueueSetup($0),
+                        hasWorkers: hasWorkers,
+                        isDeadQueue: isDeadQueue
+                    )
                 }
             } catch {
                 // A user may have the permission for the counts only.
@@ -152,9 +224,19 @@ extension QueueCommand {
         private func print(_ overview: Overview) {
             guard client.output == .text else { return Terminal.say(overview.json) }
             let info = overview.info
+            let isIdle = !overview.sources.isEmpty && info.workers == 0
+            let sources = overview.sources.joined(separator: ", ")
+            let moving = Units.count(info.moving)
+            let moves: [DetailSection.Row] = [
+                ("Moving", info.moving == 0 ? nil : moving),
+                ("Moves blocked", JobText.given(info.moveProblem)),
+            ]
             let rows: [DetailSection.Row] = [
                 ("Paused", WorkerText.pause(of: info)),
-                ("Workers", WorkerText.summary(of: info)),
+                ("Workers", isIdle ? "0" : WorkerText.summary(of: info)),
+                ("Dead jobs go to", overview.deadQueue),
+                ("Dead jobs come from", JobText.given(sources)),
+                ("Move task", overview.task.map(MoveText.summary)),
                 ("Key", info.keyToken == 0 ? "none" : "subject:\(info.keyToken)"),
                 ("Schedules", Units.count(info.schedules)),
                 ("Oldest job", info.oldest.map(JobText.exact)),
@@ -163,13 +245,21 @@ extension QueueCommand {
             ]
             DetailSection.print([
                 DetailSection.lines("Queue \(queue)", rows),
-                DetailSection.lines("Jobs", JobText.rows(of: info.jobs)),
+                DetailSection.lines("Jobs", JobText.rows(of: overview.counts) + moves),
             ])
         }
 
-        private func printSettings(_ setup: QueueSetup, hasWorkers: Bool) async throws {
+        private func printSettings(
+            _ setup: QueueSetup,
+            hasWorkers: Bool,
+            isDeadQueue: Bool
+        ) async throws {
             let plan = try await setup.settings(of: queue)
-            let explanation = try await setup.explanation(of: queue, hasWorkers: hasWorkers)
+            let advice =
+                "A dead-letter queue needs no workers. Send its jobs back with `wiber queue move \(queue)`."
+            let explanation =
+                isDeadQueue && !hasWorkers
+                ? advice : try await setup.explanation(of: queue, hasWorkers: hasWorkers)
             let hasKeys = plan.topic.stream.queue?.keyToken != 0
             let hidden = hasKeys ? ["key"] : ["key", "ordered", "key_in_flight", "key_rate"]
             let rows: [DetailSection.Row] = QueueSetting.all.filter { !hidden.contains($0.name) }

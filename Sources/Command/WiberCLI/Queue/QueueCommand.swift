@@ -23,7 +23,7 @@ struct QueueCommand: ParsableCommand {
         subcommands: [
             List.self, Info.self, Workers.self, Create.self, Edit.self, Pause.self, Resume.self,
             Keys.self,
-            Key.self, Purge.self, Delete.self,
+            Key.self, Move.self, Tasks.self, Purge.self, Delete.self,
         ]
     )
 
@@ -102,6 +102,7 @@ struct QueueCommand: ParsableCommand {
                 Examples:
                   wiber queue edit mail --attempts 5 --retry 1s..1m
                   wiber queue edit mail --key-rate none
+                  wiber queue edit mail --attempts 5 --dead-queue mail-dead
                 """,
             aliases: ["update"]
         )
@@ -125,7 +126,8 @@ struct QueueCommand: ParsableCommand {
             commandName: "rm",
             abstract: "Delete a job queue with all its jobs and schedules.",
             discussion: """
-                This also deletes the delayed and the dead jobs, and cannot be undone.
+                This also deletes the delayed and the dead jobs, and cannot be undone. If it is the \
+                dead-letter queue of other queues, those keep their dead jobs until it exists again.
 
                 Examples:
                   wiber queue rm mail --yes
@@ -137,12 +139,20 @@ struct QueueCommand: ParsableCommand {
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
+            let sources = client.sources(of: queue)
+            let role = MoveText.role(sources).map { ", although it is the \($0)" } ?? ""
             try confirmation.require(
-                to: "permanently delete queue \(queue) with all its jobs",
+                to: "permanently delete queue \(queue) with all its jobs\(role)",
                 output: client.output
             )
             try await client.withQueueSetup { try await $0.remove(queue) }
             client.report("Deleted queue \(queue).")
+            for source in sources {
+                Terminal.printError(
+                    "Warning: The dead jobs of queue \(source) cannot move now. Create queue \(queue)"
+                        + " again, or run `wiber queue edit \(source) --dead-queue none`."
+                )
+            }
         }
     }
 }

@@ -47,7 +47,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         }
     }
 
-    /// Sends a request that changes nothing, and repeats it after each temporary failure.
+    /// Sends a request that is safe to repeat, and repeats it after each temporary failure.
     ///
     /// - Throws: The errors of ``send(with:)``, and the last temporary failure after `limit`.
     package func send(with client: WiberClient, repeatingFor limit: Duration) async throws -> Reply
@@ -212,6 +212,46 @@ extension QueueCall<WorkerPage> {
         query.offset = offset
         let payload = WorkerQuery.table.encode(query)
         return try Self(.queueWorkers, queue, nil, payload: payload, WorkerPage.table)
+    }
+}
+
+extension QueueCall<MoveTask> {
+    /// Starts a move task, which sends each job back to its source if there is no destination.
+    package static func move(
+        from queue: String,
+        to destination: String?,
+        rate: UInt64?,
+        id: String?
+    ) throws -> Self {
+        // The server would take an empty name for all sources, and a rate of 0 for no limit.
+        guard destination?.isEmpty != true, (1...MoveRequest.rateMax).contains(rate ?? 1) else {
+            throw ClientError.failed(
+                .badArguments,
+                "Invalid move task: use the name of a queue as the destination, and a rate from 1"
+                    + " to \(MoveRequest.rateMax) jobs a second, or omit them."
+            )
+        }
+        var request = MoveRequest()
+        request.id = id ?? ""
+        request.destination = ByteString(destination ?? "")
+        request.rate = rate ?? 0
+        let payload = MoveRequest.table.encode(request)
+        return try Self(.moveStart, queue, nil, payload: payload, MoveTask.table)
+    }
+
+    /// Cancels a move task, or returns it unchanged if it has ended.
+    package static func cancelMove(_ id: String, in queue: String) throws -> Self {
+        var request = MoveRequest()
+        request.id = id
+        let payload = MoveRequest.table.encode(request)
+        return try Self(.moveCancel, queue, nil, payload: payload, MoveTask.table)
+    }
+}
+
+extension QueueCall<MoveTasks> {
+    /// Asks for the last move tasks of a queue.
+    package static func moves(of queue: String) throws -> Self {
+        try Self(.moveList, queue, nil, MoveTasks.table)
     }
 }
 

@@ -47,7 +47,7 @@ struct QueuePlanTests {
         "", "key: 'subject:2', ordered: true, ack_wait: 30s, attempts: none, max_running: 1000",
         "key: 'subject:3', key_in_flight: 5, key_rate: 10/s, retry: 1s..1m, dead_max_age: none",
         "max_waiting: 512", "max_waiting: 20000",
-        "expire_after: 90m",
+        "expire_after: 90m", "ids: uuid, dead_queue: dead, dead_sources: [a, b]",
         "subjects: [a.>, b], quota_bytes: 1GiB, tags: [ssd], message_priorities: true",
         "topic: { compression: zstd, metadata: { team: a }, jetstream: { storage: memory } }",
         "key: 'subject:2', attempts: 3, consumer: { max_batch: 5, metadata: { team: a } }",
@@ -98,6 +98,29 @@ struct QueuePlanTests {
     func `a file cannot convert a queue or change its key`(file: String) throws {
         let plan = Plan(try entries(file), try state("queues: [{ name: mail }]"))
         #expect(plan.steps.first?.refusal != nil)
+    }
+
+    @Test func `a chain of dead-letter queues is reversed without a cycle`() throws {
+        func file(_ targets: [String]) -> String {
+            let queues = zip(["a", "b", "c"], targets).map {
+                "{ name: \($0), ids: uuid, dead_queue: \($1) }"
+            }
+            return "queues: [\(queues.joined(separator: ", "))]"
+        }
+        let plan = Plan(
+            try entries(file(["b", "c", "none"])),
+            try state(file(["none", "a", "b"]))
+        )
+        let requests = plan.steps.flatMap(\.requests).sorted { $0.phase < $1.phase }
+        #expect(requests.map(\.call.topic) == ["c", "b", "a"])
+    }
+
+    @Test func `a dead-letter queue must exist, and is not pruned`() throws {
+        let declared = try entries("queues: [{ name: mail, ids: uuid, dead_queue: dead }]")
+        let missing = Plan(declared, try state("topics: []")).steps
+        #expect(missing.first?.refusal?.contains("dead-letter queue dead") == true)
+        let unlisted = Plan(declared, try state("queues: [{ name: dead, ids: uuid }]")).steps
+        #expect(unlisted.filter { $0.refusal != nil }.map(\.target) == ["queue dead"])
     }
 
     @Test(arguments: ["dead_max_age", "expire_after"])

@@ -98,6 +98,20 @@ struct ExportCommand: AsyncParsableCommand {
         }
     }
 
+    /// Names the links to dead-letter queues that the cluster has kept, but would not accept again.
+    private static func brokenLinks(in entries: [Declaration.Entry]) -> [String] {
+        let queues = Dictionary(entries.map { ($0.topic.name, $0.topic.stream.queue) }) { $1 }
+        return entries.map(\.topic).compactMap { topic -> String? in
+            guard let name = topic.stream.queue?.deadQueue else { return nil }
+            let start = "The file cannot create queue \(topic.qualifiedName), because"
+            guard let target = queues[name].flatMap(\.self) else {
+                return "\(start) it lacks the dead-letter queue \(name)."
+            }
+            guard target.deadSources?.contains(topic.name) == false else { return nil }
+            return "\(start) the dead_sources of queue \(name) no longer include it."
+        }
+    }
+
     /// Finds all that a file lacks, by reading each entry back and comparing it with the cluster.
     private static func omissions(
         of entries: [Declaration.Entry],
@@ -121,7 +135,7 @@ struct ExportCommand: AsyncParsableCommand {
                 )
             }
         }
-        return texts
+        return texts + brokenLinks(in: entries)
             + Plan(readable, state).steps.filter { $0.action != .delete }.map {
                 "The file cannot express \($0.target) exactly: \($0.details.joined(separator: "; "))"
             }

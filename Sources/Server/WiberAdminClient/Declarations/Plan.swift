@@ -21,10 +21,14 @@ package struct Plan {
         case addConsumers
         /// The other consumers are changed.
         case changeConsumers
+        /// Queues give up their dead-letter queues, now that they have their new attempts.
+        case unlink
         /// Topics give up the subjects that others need.
         case releaseSubjects
         /// Topics get their subjects, their sources and interest retention.
         case open
+        /// Queues get their dead-letter queues, from the end of each chain, so that no cycle forms.
+        case link(depth: Int)
         /// Schedules are set, now that their queues have their subjects.
         case schedule
         /// The remaining deletions.
@@ -95,12 +99,17 @@ package struct Plan {
         var unlisted = Dictionary(state.topics.map { ($0.settings.name, $0) }) { $1 }
         let names = Set(entries.map(\.topic.name)).union(unlisted.keys)
         var uses: [ByteString: String] = [:]
+        let links = DeadQueuePlan(entries, state)
         for entry in entries {
             let current = unlisted.removeValue(forKey: entry.topic.name)
             var step = current.map { update($0, to: entry) } ?? create(entry)
             let consumers = ConsumerPlan(entry, current, state, topics: names)
             for name in consumers.deadLetterTopics {
                 uses[name] = "takes the dead letters of \(Self.title(entry.topic))"
+            }
+            links.complete(&step, of: entry.topic, replacing: current?.settings)
+            if let name = entry.topic.stream.queue?.deadQueue {
+                uses[name] = "takes the dead jobs of \(Self.title(entry.topic))"
             }
             for origin in entry.topic.stream.copying.origins where !origin.isRemote {
                 uses[origin.name] = "is an origin of \(Self.title(entry.topic))"
@@ -132,7 +141,7 @@ package struct Plan {
         return TopicKind.bucket(of: topic.name).map { "bucket \($0.name)" } ?? "topic \(topic.name)"
     }
 
-    private static func object(_ write: (inout JSONWriter) -> Void) -> [UInt8] {
+    static func object(_ write: (inout JSONWriter) -> Void) -> [UInt8] {
         var json = JSONWriter()
         json.object(write)
         return json.bytes
@@ -166,6 +175,7 @@ package struct Plan {
             "\(topic.isMirror ? "mirror" : "source"): \($0.yaml)"
         }
         var first = entry
+        first.topic.stream.queue?.deadQueue = nil
         if captured.owner(ofAny: topic.subjects, besides: topic.name) != nil {
             first.topic.subjects = []
         }
@@ -176,7 +186,7 @@ package struct Plan {
             json.field("name", topic.name)
             if let replicas = entry.replicas { json.field("replicas", UInt64(replicas)) }
             first.changes(fromBucket: false).write(into: &json)
-            if let queue = topic.stream.queue {
+            if let queue = first.topic.stream.queue {
                 json.object("queue") { json in
                     for (name, text) in queue.texts { json.field(name, text) }
                 }
@@ -261,10 +271,13 @@ package struct Plan {
             step.refusal = refusal
             return
         }
+        var first = new
+        first.deadQueue = old.deadQueue
+        guard first != old else { return }
         let body = Self.object { json in
             json.object("queue") { json in
                 for setting in JobQueue.Setting.editable {
-                    json.field(setting.rawValue, new.text(of: setting))
+                    json.field(setting.rawValue, first.text(of: setting))
                 }
             }
         }

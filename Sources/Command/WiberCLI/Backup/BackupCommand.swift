@@ -126,7 +126,7 @@ struct BackupCommand: AsyncParsableCommand {
         }
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         if run.users.savedCount > 0 { summary.add("Backed up", users: run.users.savedCount) }
-        summary.add(lacking: skipped + run.users.omissions)
+        summary.add(lacking: skipped + run.missingDeadQueues + run.users.omissions)
         if isStream {
             Terminal.printError(summary.text)
         } else {

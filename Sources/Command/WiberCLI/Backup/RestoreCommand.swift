@@ -164,7 +164,7 @@ struct RestoreCommand: AsyncParsableCommand {
                 summary = report.summary(of: outcome)
             }
             if users { summary.add("Restored", users: run.users.restored) }
-            summary.add(lacking: notes(on: run.users))
+            summary.add(lacking: run.missingDeadQueues + notes(on: run.users))
             for (folder, end) in run.lenders.sorted(by: { $0.key < $1.key }) {
                 Terminal.printError(
                     Terminal.safe(

@@ -27,6 +27,8 @@ package struct BackupOperation {
     private let observer: BackupObserver
     private var check = BackupCheck()
     private var saved: Set<Topic> = []
+    /// Each saved queue that has a dead-letter queue, and that queue.
+    private var links: [(source: Topic, target: Topic)] = []
     /// The optional topics that were deleted before the backup reached them.
     package private(set) var deleted: [Topic] = []
 
@@ -42,6 +44,14 @@ package struct BackupOperation {
         self.client = client
         self.target = target
         self.observer = observer
+    }
+
+    /// A sentence for each saved queue whose dead-letter queue the backup lacks.
+    package var missingDeadQueues: [String] {
+        links.filter { !saved.contains($0.target) }.map { source, target in
+            "The backup lacks \(target), the dead-letter queue of \(source), and the jobs that have"
+                + " moved there. After a restore without it, the dead jobs of \(source) cannot move."
+        }
     }
 
     /// Lists the topics of one account or of all.
@@ -165,6 +175,8 @@ package struct BackupOperation {
         }
         try target.end()
         saved.insert(stream.topic)
+        guard let name = stream.head.configuration.intended.stream.queue?.deadQueue else { return }
+        links.append((stream.topic, Topic(name.text, in: stream.topic.account)))
     }
 }
 

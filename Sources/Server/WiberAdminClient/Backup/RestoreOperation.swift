@@ -77,6 +77,10 @@ package struct RestoreOperation {
     package private(set) var incompleteQueues: [TopicName] = []
     /// The job queues that were restored under another name, which pauses their schedules.
     package private(set) var renamedQueues: [TopicName] = []
+    /// The restored queues that have kept their `dead_queue`, and the accounts of their requests.
+    private var links: [(source: TopicName, target: TopicName, account: AccountName?)] = []
+    /// A sentence for each restored queue that has lost or lacks its dead-letter queue.
+    package private(set) var missingDeadQueues: [String] = []
     /// The queues of commit c7260db3 whose jobs were restored as messages, by their saved names.
     package private(set) var formerQueues: Set<TopicName> = []
     /// One failure for each topic that the cluster refused, or that the archive cannot supply.
@@ -114,6 +118,7 @@ package struct RestoreOperation {
                 refused.append(APIFailure(code, text))
             }
         }
+        try await checkLinks()
         guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty || !users.isEmpty else {
             throw ClientError.file(
                 path: source.path,
@@ -162,11 +167,38 @@ package struct RestoreOperation {
             if current.isJobQueue, target != current.name.text {
                 renamedQueues.append(TopicName(target, in: account))
             }
+            noteLink(of: TopicName(target, in: account))
             if let queue = current.formerQueue { formerQueues.insert(queue) }
             if !isPart, try await status(of: target)?.inert == "parked" {
                 parked.append(TopicName(target, in: account))
             }
         case .users, .contents: break
+        }
+    }
+
+    private mutating func noteLink(of queue: TopicName) {
+        guard let name = current.intended.stream.queue?.deadQueue else { return }
+        guard queue.name != current.name else {
+            return links.append((queue, TopicName(name, in: account), servers.account))
+        }
+        missingDeadQueues.append(
+            "Queue \(queue) has a new name, so it has lost its dead-letter queue \(name), and keeps"
+                + " its dead jobs. To link them, run `wiber queue edit \(queue.name) --dead-queue"
+                + " \(name)`."
+        )
+    }
+
+    /// Looks for the dead-letter queues, which a backup has after their sources.
+    private mutating func checkLinks() async throws {
+        let restored = Set(done.map(\.name))
+        for link in links where !restored.contains(ByteString(link.target)) {
+            servers.account = link.account
+            guard try await status(of: link.target.name.text)?.mayMoveJobs != true else { continue }
+            missingDeadQueues.append(
+                "Queue \(link.source) lacks its dead-letter queue \(link.target.name), so its dead"
+                    + " jobs cannot move. Restore or create that queue, or run `wiber queue edit"
+                    + " \(link.source.name) --dead-queue none`."
+            )
         }
     }
 

@@ -37,7 +37,7 @@ public struct Permissions: Equatable, Sendable {
                 "DIRECT.GET.>", "CONSUMER.NAMES.*", "CONSUMER.LIST.*", "CONSUMER.INFO.*.*",
                 "CONSUMER.UNACKED.*.*", "CONSUMER.KEYS.*.*", "STANDBY.INFO",
                 "JOB.INFO.>", "JOB.GET.>", "JOB.LIST.>", "QUEUE.INFO.*", "CONSUMER.KEY.INFO.*.*",
-                "QUEUE.WORKERS.*", "SCHEDULE.LIST.*",
+                "QUEUE.WORKERS.*", "QUEUE.MOVE.LIST.*", "SCHEDULE.LIST.*",
             ].compactMap { SubjectRule("$JS.API." + $0) }
         )
     )

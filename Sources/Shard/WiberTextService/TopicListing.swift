@@ -73,6 +73,15 @@ package final class TopicListing {
         }
     }
 
+    /// The dead-letter queue of each of an account's queues that has one.
+    package func deadQueues(in account: AccountName) -> Scan<[ByteString: ByteString]> {
+        groups.scanTopics(into: [:]) { links, _, group in
+            guard group.account == account, let name = group.configuration.stream.queue?.deadQueue
+            else { return }
+            links[group.configuration.name] = name
+        }
+    }
+
     /// A JSON array of these topics, without those that are deleted before their step.
     private func json(of names: [TopicName]) -> Scan<[UInt8]> {
         Scan(names, into: Array("[]".utf8)) { [self] json, name in

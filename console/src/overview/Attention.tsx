@@ -82,7 +82,10 @@ const pagesOfKinds: Record<string, string | undefined> = {
   account_closed: "topics", failover_unfinished: "topics", old_primary_open: "topics",
 };
 
-const queueKinds = ["no_workers", "workers_blocked", "workers_silent", "queue_paused"];
+const queueKinds = [
+  "no_workers", "workers_blocked", "workers_silent", "queue_paused",
+  "dead_queue_missing", "moves_blocked", "move_task_failed", "dead_queue_jobs",
+];
 
 /** The page on which the user sees the details, and can act. */
 function pageOf({ kind, topic, consumer }: DoctorReportFinding, hasQueuePages: boolean): string[] {

@@ -10,7 +10,7 @@ import { PayloadView } from "../messages/PayloadView";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { EraseButton, JobActions, RescheduleButton } from "./JobActions";
-import { formatAttempts, isRunning, isStored, jobHref, JobName, jobUrl, StateBadge, When } from "./jobs";
+import { formatAttempts, isRunning, isStored, jobHref, JobName, jobUrl, QueueLink, StateBadge, When } from "./jobs";
 import { QueueNotice, useQueue } from "./marks";
 import { useQueueSettings } from "./QueueSettings";
 
@@ -63,6 +63,11 @@ export function JobPage({ queue, name }: { queue: string; name: JobName }) {
                 <pre className="flush-section job-trace" tabIndex={0}>{visible(job.last_error)}</pre>
               </Panel>
             )}
+            {job.source_error && (
+              <Panel title="Error in its source">
+                <pre className="flush-section job-trace" tabIndex={0}>{visible(job.source_error)}</pre>
+              </Panel>
+            )}
             {isStored(job.state) && <Panel title="Message"><Message queue={queue} job={job} /></Panel>}
           </div>
         )}
@@ -101,13 +106,16 @@ function Summary({ queue, job }: Props) {
     <Panel>
       <p className="flush-section consumer-state">
         <StateBadge state={state} />
-        {job.removed ? "The job was removed, and the queue does not know its outcome." : explanations[state]}
+        {job.removed ? "The job was removed, and the queue does not know its outcome."
+          : job.moving_to ? "The job is on its way to another queue." : explanations[state]}
       </p>
       <div className="flush-section settings-columns job-facts">
         <Facts layout="rows" facts={known([
           ["ID", code(job.id)],
           ["Key", code(key)],
           ["Subject", code(subject)],
+          ["Source", job.source && <QueueLink name={job.source} />],
+          ["Moving to", job.moving_to && <QueueLink name={job.moving_to} />],
           ["Attempts", job.attempts !== undefined && formatAttempts(job, limit === "none" ? undefined : limit)],
         ])} />
         <Facts layout="rows" facts={known([

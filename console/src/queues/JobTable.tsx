@@ -84,8 +84,9 @@ export function JobTable({ queue, state }: { queue: QueueDocument; state: Listed
 }
 
 /** The last line that is not indented, which names the exception in a stack trace. */
-function errorOf({ error_dropped: isDropped, last_error: error }: JobDocument) {
+function errorOf({ error_dropped: isDropped, last_error: error, source_error: sourceError }: JobDocument) {
   if (isDropped) return "Dropped to save memory";
+  if (!error && sourceError) return visible(sourceError);
   return error && visible(error.split("\n").filter((line) => /^\S/.test(line)).pop() ?? error);
 }
 
@@ -95,6 +96,8 @@ const idColumn = (queue: string): Column<JobDocument> => ({
     <>
       <JobLink queue={queue} job={job} />
       <small className="clipped" title={job.subject}>{job.subject}</small>
+      {job.source && <small className="clipped">From {job.source}</small>}
+      {job.moving_to && <small className="clipped">Moving to {job.moving_to}</small>}
       <div className="phone-only"><small className="job-error">{errorOf(job)}</small></div>
     </>
   ),

@@ -5,6 +5,7 @@ import { FormSetting, offOn, useSettingsForm, Values } from "../components/Setti
 import { navigate } from "../shell/route";
 
 const hasKey = ({ key }: Values) => key !== "none";
+const hasUUIDs = ({ ids }: Values) => ids === "uuid";
 
 const settings: (FormSetting & { key: keyof QueueCreation })[] = [
   { key: "name", label: "Name", hint: "The subjects of its jobs start with the name.", isRequired: true },
@@ -19,6 +20,18 @@ const settings: (FormSetting & { key: keyof QueueCreation })[] = [
   { key: "ack_wait", label: "Ack wait", placeholder: "1m", hint: "The time that a worker has for one attempt." },
   { key: "expire_after", label: "Expire after", placeholder: "Never", hint: "A job that waits longer is dead." },
   { key: "dead_max_age", label: "Keep dead jobs for", placeholder: "30d" },
+  {
+    key: "ids", label: "IDs", hint: "A dead-letter queue and its sources need UUIDs. You cannot change this later.",
+    choices: [["publisher", "Chosen by publishers"], ["uuid", "UUIDs"]],
+  },
+  {
+    key: "dead_queue", label: "Dead-letter queue", placeholder: "None", isShown: hasUUIDs,
+    hint: "Dead jobs move to this queue, which must exist and have the same key.",
+  },
+  {
+    key: "dead_sources", label: "Allowed sources", placeholder: "all", isShown: hasUUIDs,
+    hint: "The queues that may use this one as their dead-letter queue, or none.",
+  },
   { key: "replicas", label: "Replicas", placeholder: "Up to 3" },
   { key: "quota_messages", label: "Maximum jobs", placeholder: "No limit", hint: "Further jobs are refused." },
 ];

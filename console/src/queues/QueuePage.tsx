@@ -11,6 +11,7 @@ import { useSession } from "../shell/session";
 import { formatAge, listedStates } from "./jobs";
 import { JobTable } from "./JobTable";
 import { QueueBadge, QueueNotice } from "./marks";
+import { MoveTasks, QueueLinks } from "./Moves";
 import { QueueActions } from "./QueueActions";
 import { QueueKeys } from "./QueueKeys";
 import { QueueSettings } from "./QueueSettings";
@@ -50,6 +51,9 @@ export function QueuePage({ name, tab }: { name: string; tab?: string }) {
             {(close) => (
               <ConfirmDialog verb="Delete" name={name} onSubmit={remove} onClose={close}>
                 <p className="wide">This deletes the queue with all of its jobs and schedules. You cannot undo it.</p>
+                {polled.data?.source_queues && (
+                  <p className="wide">It is a dead-letter queue. The dead jobs of its sources then cannot move.</p>
+                )}
               </ConfirmDialog>
             )}
           </DialogButton>
@@ -79,6 +83,7 @@ function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
   return (
     <div className="page">
       <QueueNotice queue={queue} />
+      <QueueLinks queue={queue} />
       <Facts layout="figures" facts={[
         ...counts,
         ["Oldest job", formatAge(queue.oldest)],
@@ -88,6 +93,7 @@ function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
       <nav className="nav-tabs underlined" aria-label="Queue">
         {tabs.map(([id, title]) => <a key={title} {...link(id)}>{title}</a>)}
       </nav>
+      {current === "overview" && (queue.source_queues || queue.moving) && <MoveTasks queue={queue} />}
       {current === "overview" ? <><QueueCharts queue={name} /><Workers queue={name} /></>
         : current === "settings" ? <QueueSettings queue={name} />
         : current === "keys" ? <QueueKeys queue={name} />

@@ -18,15 +18,22 @@ const common: Record<string, string | undefined> = {
   attempts: "Attempts", retry: "Retry delay", ack_wait: "Ack wait", max_running: "Running at once", rate: "Rate",
   ordered: "Ordered", key_rate: "Rate for each key", key_in_flight: "Running for each key",
   expire_after: "Expire after", dead_max_age: "Keep dead jobs for", quota_messages: "Maximum jobs",
+  dead_queue: "Dead-letter queue",
 };
 
-const labelOf = ({ name }: QueueSettingRow) =>
-  common[name] ?? (name === "ids" ? "IDs" : capitalize(name.replace(/_/g, " ")));
+const otherLabels: Record<string, string | undefined> = {
+  ids: "IDs", dead_sources: "Allowed sources", fifo: "FIFO", dedup_content: "Deduplicate by content",
+};
 
-/** Leaves out the settings for keys, if the queue has none. */
+const labelOf = ({ name }: QueueSettingRow) => common[name] ?? otherLabels[name] ?? capitalize(name.replace(/_/g, " "));
+
+const isFIFO = (rows: QueueSettingRow[]) => rows.some(({ name, value }) => name === "fifo" && value === "true");
+
+/** Leaves out the settings for keys if the queue has none, and those of FIFO queues if it is not one. */
 function applicable(rows: QueueSettingRow[]): QueueSettingRow[] {
   const hasKeys = rows.some(({ name, value }) => name === "key" && value.startsWith("subject:"));
-  return rows.filter(({ name }) => hasKeys || !/^(ordered|key_)/.test(name));
+  return rows.filter(({ name }) => hasKeys || !/^(ordered|key_)/.test(name))
+    .filter(({ name }) => isFIFO(rows) || !["dedup_content", "throughput_limit"].includes(name));
 }
 
 export function QueueSettings({ queue }: { queue: string }) {
@@ -41,7 +48,7 @@ export function QueueSettings({ queue }: { queue: string }) {
               ...applicable(settings).filter(({ name }) => common[name]).map(describe),
               ...(sqs_url ? [["SQS URL", sqs_url] as Fact] : []),
             ]} />
-            <Facts layout="rows" facts={settings.filter(({ name }) => !common[name]).map(describe)} />
+            <Facts layout="rows" facts={applicable(settings).filter(({ name }) => !common[name]).map(describe)} />
           </div>
         )}
       </Loaded>
@@ -74,11 +81,13 @@ export function EditDialog(props: Props) {
 /** The changes that also apply to the stored jobs, and cannot be undone. */
 const consequences: Record<string, string | undefined> = {
   dead_max_age: "A shorter time deletes the older dead jobs at once.",
+  dead_queue: "The jobs that are already dead move too.",
   expire_after: "It also applies to the stored jobs.",
 };
 
 function EditForm({ queue, rows, onClose }: Props & { rows: QueueSettingRow[] }) {
-  const editable = applicable(rows).filter(({ name }) => !["key", "ids", "dedup_scope"].includes(name));
+  const fixed = ["key", "ids", "fifo", ...(isFIFO(rows) ? ["ordered", "key_in_flight"] : ["dedup_scope"])];
+  const editable = applicable(rows).filter(({ name }) => !fixed.includes(name));
   const settings = editable.map((row): FormSetting => ({
     key: row.name, label: labelOf(row), hint: `${row.help} ${consequences[row.name] ?? ""}`,
     choices: row.flag ? offOn : undefined,

@@ -36,6 +36,10 @@ export function JobLink({ queue, job }: { queue: string; job: JobName }) {
   return <a className="clipped mono strong" href={jobHref(queue, job)} title={job.id}>{visible(job.id)}</a>;
 }
 
+export function QueueLink({ name }: { name: string }) {
+  return <a href={href("queues", name)}>{name}</a>;
+}
+
 const tones: Partial<Record<JobDocumentState, Tone>> = {
   running: "accent", retrying: "warn", canceling: "warn", dead: "bad", done: "ok",
 };

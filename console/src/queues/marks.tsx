@@ -14,7 +14,8 @@ export function queueMark(queue?: QueueDocument): (Condition & { sentence: strin
     const end = until ? formatTime(until).replace(/\.\d+$/, "") : "it is resumed";
     return { tone: "warn", label: "Paused", sentence: `The queue ${name} is paused. It starts no jobs until ${end}.` };
   }
-  if (absent) {
+  // A dead-letter queue usually has no workers.
+  if (absent && !queue.source_queues) {
     const sentence = `Jobs are waiting, and the queue ${name} has had no worker for ${formatAge(absent)}.`;
     return { tone: "bad", label: "No worker", sentence: `${sentence} Start one, for example with \`wiber work\`.` };
   }
@@ -36,7 +37,13 @@ export function useQueue(name: string | null): QueueDocument | undefined {
 
 export function QueueBadge({ queue }: { queue?: QueueDocument }) {
   const mark = queueMark(queue);
-  return mark ? <Badge {...mark} /> : null;
+  return (
+    <>
+      {mark && <Badge {...mark} />}
+      {queue?.move_problem && <Badge tone="bad" label="Moves blocked" />}
+      {queue?.source_queues && <Badge tone="neutral" label="Dead-letter queue" />}
+    </>
+  );
 }
 
 export function QueueNotice({ queue }: { queue?: QueueDocument }) {

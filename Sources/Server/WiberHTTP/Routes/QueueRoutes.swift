@@ -32,7 +32,7 @@ struct QueueRoutes: Sendable {
         router.respond(to: API.queues.list) { call in
             try await listings.respond { try await list(call.page().prefix(Self.pageMax)) }
         }
-        router.on(API.queues.info) { try await send(.info(of: $0.name)) }
+        router.on(API.queues.info) { try await document(of: $0.name, DeadQueueLinks(on: host)) }
         router.respond(to: API.queues.create) { call in
             let fields = try await call.body().fields
             let plan = try Self.plan(fields)
@@ -70,6 +70,7 @@ struct QueueRoutes: Sendable {
         }
         addJobs(to: router)
         addSelections(to: router)
+        addMoves(to: router)
         addKeys(to: router)
         addSchedules(to: router)
     }
@@ -160,6 +161,25 @@ struct QueueRoutes: Sendable {
         }
     }
 
+    private func addMoves(to router: APIRouter) {
+        router.on(API.queues.moves) { try await send(.moves(of: $0.name)) }
+        router.on(API.queues.startMove) { call in
+            let new = try await call.body()
+            // An ignored destination would send the jobs to their sources.
+            guard call.request.uri.query?.isEmpty != false else {
+                let text = "Put the task's settings in the body. Example: \(NewMoveTask.example)"
+                throw APIFailure(.badArguments, text)
+            }
+            return try await send(
+                .move(from: call.name, to: new.destination, rate: new.rate, id: new.id)
+            )
+        }
+        router.on(API.queues.cancelMove) { call in
+            _ = try await call.body()
+            return try await send(.cancelMove(call["id"], in: call.name))
+        }
+    }
+
     private func addKeys(to router: APIRouter) {
         router.respond(to: API.queues.keys) { .json(try await bytes(of: .keys(of: $0.name))) }
         router.on(API.queues.keyInfo) { try await send(.key(.keyInfo, $0["key"], in: $0.name)) }
@@ -224,6 +244,7 @@ struct QueueRoutes: Sendable {
         let account = Caller.current.account
         let names = try await host.scan { $0.queueNames(in: account) }
             .filter { permissions.mayPublish(to: Endpoint.queueInfo.subject($0)) }.sorted()
+        let links = try await DeadQueueLinks(on: host)
         let deadline = ContinuousClock.now + Self.listingTimeMax
         var entries = await withTaskGroup(of: QueueEntry.self) { group in
             var entries: [QueueEntry] = []
@@ -231,7 +252,7 @@ struct QueueRoutes: Sendable {
                 if index >= JetStreamCalls.requestsMax, let done = await group.next() {
                     entries.append(done)
                 }
-                group.addTask { await entry(of: name.text, before: deadline) }
+                group.addTask { await entry(of: name.text, links, before: deadline) }
             }
             for await done in group { entries.append(done) }
             return entries
@@ -242,6 +263,7 @@ struct QueueRoutes: Sendable {
 
     private func entry(
         of name: String,
+        _ links: DeadQueueLinks,
         before deadline: ContinuousClock.Instant
     ) async -> QueueEntry {
         var entry = QueueEntry(name: name)
@@ -249,7 +271,7 @@ struct QueueRoutes: Sendable {
             guard .now < deadline else {
                 throw APIFailure(.unknown, "The list took too long, so this queue was not asked.")
             }
-            entry.state = try await send(.info(of: name)) as QueueDocument
+            entry.state = try await document(of: name, links)
             let topic = TopicName(name, in: Caller.current.account)
             if let json = try await host.inspect({ $0.topicJSON(topic) }) {
                 let report = JSONObject(json)
@@ -261,6 +283,12 @@ struct QueueRoutes: Sendable {
             entry.error = "\(error)"
         }
         return entry
+    }
+
+    private func document(of name: String, _ links: DeadQueueLinks) async throws -> QueueDocument {
+        var document: QueueDocument = try await send(.info(of: name))
+        links.add(to: &document, of: ByteString(name))
+        return document
     }
 
     private func send<Wire, Reply: Document>(_ call: QueueCall<Wire>) async throws -> Reply {

@@ -84,6 +84,24 @@ package struct QueueAPI: Sendable {
         access: .manage,
         options: .lengthy
     )
+    package let moves = Route<NoBody, MoveTaskList>(
+        .get,
+        "/api/queues/{name}/moves",
+        "Lists the last move tasks of a dead-letter queue.",
+        access: .readAccount
+    )
+    package let startMove = Route<NewMoveTask, MoveTaskDocument>(
+        .post,
+        "/api/queues/{name}/moves",
+        "Starts to move the jobs of a dead-letter queue to their sources, or to one queue.",
+        access: .manage
+    )
+    package let cancelMove = Route<EmptyRequest, MoveTaskDocument>(
+        .post,
+        "/api/queues/{name}/moves/{id}/cancel",
+        "Cancels a move task, unless it has ended.",
+        access: .manage
+    )
     package let add = Route<NewJob, JobReceipt>(
         .post,
         "/api/queues/{name}/jobs",

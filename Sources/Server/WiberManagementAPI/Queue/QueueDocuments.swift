@@ -3,7 +3,7 @@ struct JobCountsDocument: Document {
     let delayed, waiting, running, retrying, dead: UInt64
 }
 
-/// The state of a job queue, as the JetStream API writes it.
+/// The state of a job queue, as the JetStream API writes it, and its links to other queues.
 package struct QueueDocument: Document {
     let name: String
     let keyToken: UInt64
@@ -12,6 +12,14 @@ package struct QueueDocument: Document {
     let schedules, workers: UInt64
     package let paused: Bool
     let pausedUntil, noWorkerSince, silentSince, blockedSince: String?
+    /// The number of dead jobs that are on their way to other queues.
+    let moving: UInt64?
+    /// The reason why those jobs cannot move.
+    let moveProblem: String?
+    /// The queue that gets the dead jobs.
+    package var deadQueue: String?
+    /// `nil` unless this is a dead-letter queue; then those of its sources that the user may see.
+    package var sourceQueues: [String]?
 }
 
 /// The name of a worker's job.
@@ -81,6 +89,10 @@ package struct JobDocument: Document {
     let created, finished: String?
     let progress, result: JSONValue?
     let errorDropped, resultDropped, removed, queuePaused: Bool?
+    /// The queue to which a dead job is moving.
+    let movingTo: String?
+    /// In a dead-letter queue, the queue in which the job has died, and its last error there.
+    let source, sourceError: String?
     /// After an erasure, the copies that may remain.
     let warning: String?
 }

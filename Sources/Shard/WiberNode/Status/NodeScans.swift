@@ -29,6 +29,11 @@ public struct NodeScans {
         core.text.listing.queueNames(in: account)
     }
 
+    /// The dead-letter queue of each of an account's queues that has one.
+    public func deadQueues(in account: AccountName) -> Scan<[ByteString: ByteString]> {
+        core.text.listing.deadQueues(in: account)
+    }
+
     /// The JSON of `/api/cluster`, which reveals nothing of other accounts if one is given.
     public func clusterJSON(confinedTo account: AccountName?) -> Scan<[UInt8]> {
         core.status.clusterStatus(confinedTo: account).map(\.json)

@@ -4,7 +4,7 @@ from playwright.sync_api import expect
 
 from wibertests.console.settings import Steps
 from wibertests.console.support import wiber
-from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow, button, figure
+from wibertests.rig.browser import DESKTOP, PHONE, Browser, assert_no_horizontal_overflow, button, figure
 from wibertests.rig.connection import Connection
 from wibertests.rig.nodes import LaunchedCluster
 from wibertests.rig.web import HTTPClient
@@ -208,6 +208,33 @@ def test_the_lists_show_the_queue_and_hide_a_delay_queue(page, steps):
     expect(page.get_by_role("region", name="All queues")).to_contain_text("mail")
 
 
+def test_a_dead_letter_queue_sends_its_jobs_back(cluster, page, steps):
+    page.set_viewport_size(DESKTOP)
+    forms = {"lost": {"Allowed sources": "post"}, "post": {"Dead-letter queue": "lost", "Maximum jobs": "1"}}
+    for name, fields in forms.items():
+        steps.go("queues")
+        steps.perform("Create queue", {"Name": name, "IDs": "UUIDs"} | fields, "Create")
+    for line in ["job add post bad", "consumer next post workers --term --timeout 45s"]:
+        wiber(cluster, *line.split(), "--token", "sam")
+    link(page, "lost").click()
+    page.get_by_role("link", name="1 waiting").click()
+    row(page, "From post").get_by_role("link").click()
+    expect(figure(page, "Source")).to_have_text("post")
+
+    # The source is full, so the task cannot end.
+    wiber(cluster, "job", "add", "post", "filler", "--token", "sam")
+    steps.go("queues/lost")
+    steps.perform("Move jobs", {"Jobs a second": "5"}, "Move")
+    expect(row(page, "Running")).to_contain_text("Queue post is full.")
+    expect(page.get_by_role("alert")).to_contain_text("The queue cannot move 1 job.")
+    page.set_viewport_size(PHONE)
+    assert_no_horizontal_overflow(page)
+    button(page, "Cancel task").click()
+    expect(row(page, "Canceled")).to_contain_text("0 of 1")
+    link(page, "post").click()
+    expect(page.get_by_text("Dead jobs move to lost.")).to_be_visible()
+
+
 if __name__ == "__main__":
     with LaunchedCluster(CONFIG, nodes=1) as shared, Browser() as chromium:
         window = chromium.log_in(shared.console + "/#/queues", "sam")
@@ -223,3 +250,4 @@ if __name__ == "__main__":
         test_listing_delayed_messages_needs_only_the_permission_to_get_them(shared)
         test_a_key_and_a_schedule_are_paused(window, actions)
         test_the_lists_show_the_queue_and_hide_a_delay_queue(window, actions)
+        test_a_dead_letter_queue_sends_its_jobs_back(shared, window, actions)

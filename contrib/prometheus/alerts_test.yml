@@ -77,6 +77,24 @@ tests:
               description: "Start a worker, or pause the queue. `wiber queue workers` lists the last ones."
       - { eval_time: 10m, alertname: WiberWarning, exp_alerts: [] }
 
+  - name: a queue with blocked moves alerts once, and by its name
+    interval: 1m
+    input_series:
+      - series: 'wiber_finding_severity{job="wiber",instance="a:8222",kind="moves_blocked"}'
+        values: 2x10
+      - series: 'wiber_finding{job="wiber",instance="a:8222",kind="moves_blocked",severity="warning",topic="mail"}'
+        values: 1x10
+    alert_rule_test:
+      - { eval_time: 4m, alertname: WiberJobMovesBlocked, exp_alerts: [] }
+      - eval_time: 5m
+        alertname: WiberJobMovesBlocked
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, topic: mail }
+            exp_annotations:
+              summary: "Jobs cannot move from the queue mail to another queue."
+              description: "No job is lost. `wiber queue info` shows the reason, such as a full dead-letter queue."
+      - { eval_time: 10m, alertname: WiberWarning, exp_alerts: [] }
+
   - name: only the node with slow publishes alerts
     interval: 1m
     input_series:

@@ -122,6 +122,11 @@ struct FindingKindTests {
             scan.jobs.queues["orders"] = QueueScan.Queue(info: info, missed: missed)
         }
 
+        mutating func makeIncompleteQueue() {
+            makeQueue()
+            scan.jobs.queues["orders"] = QueueScan.Queue(lacksConsumer: true)
+        }
+
         mutating func causeQueueProblem(_ kind: Finding.Kind) {
             makeQueue()
             var info = QueueInfo()
@@ -221,12 +226,12 @@ struct FindingKindTests {
                 addConsumer(#""trend":"growing","ack_rate":1.000,"held_by_rate":999"#)
             case .retriesFull:
                 addConsumer(#""is_stuck":false"#, #","wiber_retries_lack_memory":true"#)
-            case .queueIncomplete:
-                makeQueue()
-                scan.jobs.queues["orders"] = QueueScan.Queue(lacksConsumer: true)
+            case .queueIncomplete: makeIncompleteQueue()
             case .runsMissed: makeQueue(missed: [("nightly", FindingKindTests.now)])
             case .noWorkers, .workersBlocked, .workersSilent, .queuePaused: causeQueueProblem(kind)
             case .jobsDead: makeQueue(dead: 2)
+            case .deadQueueMissing, .movesBlocked, .moveTaskFailed, .deadQueueJobs:
+                DeadQueueFindingTests.cause(kind, in: &state, &scan)
             case .zoneMajority: (state.criticalZone, state.zoneCount) = ("a", 3)
             case .backupOld: backupAgeMax = second
             case .archiveBehind:
@@ -363,7 +368,7 @@ struct FindingKindTests {
             return .message(reply)
         }
         let metrics = scan.metrics(at: Self.now)
-        #expect(metrics.map(\.value) == [0, 0, 0, 4, 0, 90, 3, 1])
+        #expect(metrics.map(\.value) == [0, 0, 0, 4, 0, 0, 90, 3, 1])
         let line = #"wiber_queue_jobs{queue="orders",state="retrying"} 4"#
         #expect(MetricsText.render(metrics).contains(line))
     }

@@ -63,6 +63,7 @@ struct Diagnosis {
         found += TopicFindings.all(in: snapshot)
         found += ConsumerFindings.all(in: snapshot, consumers)
         found += QueueFindings.all(in: snapshot, consumers)
+        found = DeadQueueFindings(snapshot, consumers).revise(found)
         found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)
         found += UserFindings.all(in: snapshot, users, usage) + RootKeyFindings.all(users)
         found += FailoverFindings.all(in: snapshot)

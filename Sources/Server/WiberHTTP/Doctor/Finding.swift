@@ -40,6 +40,9 @@ struct Finding: Sendable {
         case messagesExpired = "messages_expired"
         case messagesGivenUp = "messages_given_up"
         case queueIncomplete = "queue_incomplete"
+        case deadQueueMissing = "dead_queue_missing"
+        case movesBlocked = "moves_blocked"
+        case moveTaskFailed = "move_task_failed"
         case noWorkers = "no_workers"
         case workersBlocked = "workers_blocked"
         case workersSilent = "workers_silent"
@@ -60,6 +63,7 @@ struct Finding: Sendable {
         case archiveBehind = "archive_behind"
         case deadLetters = "dead_letters"
         case jobsDead = "jobs_dead"
+        case deadQueueJobs = "dead_queue_jobs"
         case hubDisconnected = "hub_disconnected"
         case leafOversized = "leaf_oversized"
         case providerUnreachable = "provider_unreachable"
@@ -193,6 +197,10 @@ extension Finding.Kind {
         .queuePaused: ("paused queue", ""),
         .runsMissed: ("queue", "with missed runs"),
         .jobsDead: ("queue", "with dead jobs"),
+        .deadQueueMissing: ("queue", "with a missing dead-letter queue"),
+        .movesBlocked: ("queue", "with blocked moves"),
+        .moveTaskFailed: ("failed move task", ""),
+        .deadQueueJobs: ("dead-letter queue", "with jobs"),
     ]
 
     private static let userPhrases: [Self: (noun: String, rest: String)] = [
@@ -234,7 +242,8 @@ extension Finding.Kind {
         case .messagesGivenUp: of("consumer", "with given-up messages")
         case .jobsUnmatched: of("work queue", "with unmatched jobs")
         case .queueIncomplete, .noWorkers, .workersBlocked, .workersSilent, .queuePaused,
-            .runsMissed, .jobsDead:
+            .runsMissed, .jobsDead, .deadQueueMissing, .movesBlocked, .moveTaskFailed,
+            .deadQueueJobs:
             Self.queuePhrases[self].map { of($0.noun, $0.rest) }
         case .retriesFull: of("consumer", "without memory for retries")
         case .backlogHeld: of("consumer", "with planned waits")

@@ -2,6 +2,7 @@ import WiberBase
 import WiberConsumer
 import WiberJetStream
 import WiberNode
+import WiberOperations
 
 /// The findings about the workers, the schedules and the dead jobs of job queues.
 enum QueueFindings {
@@ -26,7 +27,7 @@ enum QueueFindings {
                 all.append(paused(topic.name, info))
             }
             all.append(missed(in: topic.name, queue.missed.map { ($0.name, age($0.time)) }))
-            all.append(dead(in: topic.name, count: queue.info?.jobs.dead ?? 0))
+            all.append(dead(in: topic.name, count: queue.info?.stayingDeadCount ?? 0))
         }
         return all.compactMap(\.self)
     }

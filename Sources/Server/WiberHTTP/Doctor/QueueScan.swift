@@ -2,6 +2,7 @@ import WiberBase
 import WiberJSON
 import WiberJetStream
 import WiberNode
+import WiberOperations
 import WiberShardContext
 
 /// The jobs and the schedules of job queues, as their leaders report them.
@@ -13,6 +14,8 @@ struct QueueScan: Sendable {
         /// The schedules that have missed a run, and the time at which each last did.
         var missed: [(name: String, time: Timestamp)] = []
         var lacksConsumer = false
+        /// The newest move task, if this is a dead-letter queue.
+        var lastTask: MoveTask?
     }
 
     /// The maximum number of queues that get metrics.
@@ -30,6 +33,7 @@ struct QueueScan: Sendable {
         send: @escaping @Sendable (AccountName, String, [UInt8]) async throws -> AdminOutcome
     ) async -> Self {
         let topics = snapshot.topics.filter { $0.isJobQueue && $0.hasLeader && chosen($0) }
+        let deadQueues = Set(snapshot.topics.compactMap(\.deadQueue))
         let end = ContinuousClock.now + timeMax
         return await withTaskGroup(of: (TopicName, Queue).self) { group in
             var scan = Self()
@@ -38,7 +42,11 @@ struct QueueScan: Sendable {
                     scan.queues[name] = queue
                 }
                 let api = JetStreamCalls { try await send(topic.name.account, $0, $1) }
-                group.addTask { (topic.name, (try? await read(topic, until: end, api)) ?? Queue()) }
+                let hasSources = deadQueues.contains(topic.name)
+                group.addTask {
+                    let queue = try? await read(topic, hasSources: hasSources, until: end, api)
+                    return (topic.name, queue ?? Queue())
+                }
             }
             for await (name, queue) in group { scan.queues[name] = queue }
             return scan
@@ -47,6 +55,7 @@ struct QueueScan: Sendable {
 
     private static func read(
         _ topic: HealthSnapshot.Topic,
+        hasSources: Bool,
         until end: ContinuousClock.Instant,
         _ api: JetStreamCalls
     ) async throws -> Queue {
@@ -59,6 +68,9 @@ struct QueueScan: Sendable {
             return Queue(lacksConsumer: true)
         }
         var queue = Queue(info: try QueueInfo.table.decode(try await call(.queueInfo).bytes))
+        if hasSources {
+            queue.lastTask = try MoveTasks.table.decode(try await call(.moveList).bytes).tasks.first
+        }
         guard queue.info?.schedules != 0 else { return queue }
         var query = ScheduleQuery()
         repeat {
@@ -80,14 +92,14 @@ struct QueueScan: Sendable {
             if !name.account.isGlobal {
                 labels.insert(("account", name.account.description), at: 0)
             }
-            let counts: [(JobState, UInt64)] = [
-                (.delayed, info.jobs.delayed), (.waiting, info.jobs.waiting),
-                (.running, info.jobs.running), (.retrying, info.jobs.retrying),
-                (.dead, info.jobs.dead),
+            let counts: [(String, UInt64)] = [
+                ("delayed", info.jobs.delayed), ("waiting", info.jobs.waiting),
+                ("running", info.jobs.running), ("retrying", info.jobs.retrying),
+                ("dead", info.stayingDeadCount), ("moving", info.moving),
             ]
             let jobs = counts.map { state, count in
                 Metric.gauge("wiber_queue_jobs", "Jobs of the queue, by their state.", count)
-                    .labelled(labels + [("state", state.rawValue)])
+                    .labelled(labels + [("state", state)])
             }
             let age = Metric.gauge(
                 "wiber_queue_oldest_job_age_seconds",

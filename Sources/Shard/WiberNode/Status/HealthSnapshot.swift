@@ -103,6 +103,8 @@ public struct HealthSnapshot: Sendable {
         public var standby = StandbyRole.none
         /// Whether the topic is a job queue that is neither inert nor being restored.
         public var isJobQueue = false
+        /// The queue that gets the dead jobs of this one.
+        public var deadQueue: TopicName?
         /// Whether Wiber has created the topic for itself.
         public var isInternal = false
         /// Whether a restore has created the topic, and has not finished.

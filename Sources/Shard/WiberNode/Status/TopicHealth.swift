@@ -44,6 +44,7 @@ struct TopicHealth {
         topic.standby = standbyRole(of: settings)
         topic.awaitsAcknowledgements = settings.stream.retentionPolicy != .limits
         topic.isJobQueue = settings.isJobQueue && !settings.isRestoring
+        topic.deadQueue = settings.stream.queue?.deadQueue.map { TopicName($0, in: group.account) }
         topic.isRestoring = settings.isRestoring
         topic.replicas = settings.replicas
         topic.isLimited =

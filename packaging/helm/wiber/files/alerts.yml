@@ -20,7 +20,7 @@ groups:
           description: "Run `wiber doctor` for the cause and the remedy."
 
       - alert: WiberWarning
-        expr: max by (job, kind) (wiber_finding_severity{kind!="no_workers"}) == 2
+        expr: max by (job, kind) (wiber_finding_severity{kind!~"no_workers|moves_blocked"}) == 2
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -34,6 +34,14 @@ groups:
         annotations:
           summary: "Jobs wait in the queue {{ $labels.topic }}, and no worker is left."
           description: "Start a worker, or pause the queue. `wiber queue workers` lists the last ones."
+
+      - alert: WiberJobMovesBlocked
+        expr: max by (job, account, topic) (wiber_finding{kind="moves_blocked"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs cannot move from the queue {{ $labels.topic }} to another queue."
+          description: "No job is lost. `wiber queue info` shows the reason, such as a full dead-letter queue."
 
       - alert: WiberNotice
         expr: max by (job, kind) (wiber_finding_severity) == 1

@@ -270,6 +270,14 @@ recipe_programs() {
     cat "${lists[@]}" >"$folder/recipes.txt"
 }
 
+# Installs OpenTofu and its provider for AWS, which take 1.4 GB.
+opentofu_programs() {
+    local folder=.build/clients/opentofu wanted=Tests/Python/opentofu.txt
+    if cmp -s "$wanted" "$folder/opentofu.txt"; then return; fi
+    .venv/bin/python scripts/install-programs "$wanted" "$folder"
+    cp "$wanted" "$folder"
+}
+
 rabbitmq_broker() {
     local folder=.build/clients/rabbitmq wanted=Benchmarks/rabbitmq.txt
     if cmp -s "$wanted" "$folder/rabbitmq.txt"; then return; fi

@@ -1,6 +1,6 @@
 # The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
 
-soak_parts=(costs systemd kubernetes recipes sqs fixtures failures models seeds mutants)
+soak_parts=(costs systemd kubernetes recipes sqs opentofu fixtures failures models seeds mutants)
 soak_parts_for_root='systemd|kubernetes|failures'
 
 soak_costs() {
@@ -35,6 +35,13 @@ soak_sqs() {
     install_missing "$needed_by_sqs_clients"
     choose_binary
     for client in symfony go ruby; do run_script sqs.sdks "$client"; done
+}
+
+soak_opentofu() {
+    prepare_scripts
+    opentofu_programs
+    choose_binary
+    run_script sqs.opentofu queues
 }
 
 # A release needs the generator of fixtures, which would otherwise run only then.

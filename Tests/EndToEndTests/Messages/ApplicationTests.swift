@@ -116,6 +116,14 @@ extension EndToEnd {
         }
     }
 
+    @Suite("Dead-letter queues in the commands and the doctor")
+    struct DeadQueueCommandTests {
+        @Test(arguments: ["commands", "apply", "backup", "guide"])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("wibertests.apps.dead_queues", check)
+        }
+    }
+
     @Suite("The guides to the application port")
     struct AppGuideTests {
         @Test(arguments: ["queue", "browser"])

@@ -118,7 +118,7 @@ async def try_renamed_queue(site):
 async def try_snapshots(primary, expected):
     site = Site("snapshots")
     source, target = await primary.connect("shop"), await site.connect("shop")
-    queues = {feature.name: feature for feature in expected if isinstance(feature, Queues)}
+    queues = {name: feature for feature in expected if isinstance(feature, Queues) for name in feature.names}
     for stream in (await api(source, "STREAM.NAMES"))["streams"]:
         if stream in queues:
             response = await ask(source, f"STREAM.SNAPSHOT.{stream}", {"deliver_subject": source.new_inbox()})

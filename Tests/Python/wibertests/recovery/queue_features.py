@@ -120,3 +120,44 @@ class NamedSchedules(Queues):
     async def use(self, client):
         [schedule] = (await api(client, f"SCHEDULE.LIST.{self.name}", {}))["schedules"]
         expect((schedule["name"], schedule["paused"], "next_run" in schedule), ("daily", False, True))
+
+
+class Moves(Queues):
+    """Dead-letter queues and move tasks"""
+
+    name, dead = "q_moves", "q_moves_dead"
+
+    def __init__(self):
+        self.others = (self.name, self.dead)
+        self.consumers = {(name, "workers"): {} for name in self.others}
+
+    async def declare(self, client):
+        options = ["--key", "subject:2", "--ids", "uuid", "--ack-wait", "1h"]
+        link = ["--dead-queue", self.dead, "--quota-messages", "1"]
+        for name, own in (self.dead, ["--dead-sources", self.name]), (self.name, link):
+            await client.site.run("queue", "add", name, *options, *own, user=client.login[0])
+
+    async def await_task(self, client, state, problem=""):
+        async def is_reached():
+            [task] = (await api(client, f"QUEUE.MOVE.LIST.{self.dead}"))["tasks"]
+            return task["state"] == state and problem in task.get("problem", "")
+
+        await until(f"a move task that is {state}", is_reached)
+
+    async def fill(self, client):
+        """Leaves a task whose job waits for space in its source."""
+        await self.add(client, "bad")
+        await (await self.take(client)).term()
+        await await_count(client, self.dead, 1)
+        await await_count(client, self.name, 0)
+        await self.add(client, "filler")
+        await api(client, f"QUEUE.MOVE.START.{self.dead}", {})
+        await self.await_task(client, "running", "is full")
+
+    async def use(self, client):
+        await self.await_task(client, "running", "is full")
+        await (await self.take(client)).ack_sync(timeout=20)
+        await self.await_task(client, "completed")
+        await (await self.take(client)).term()
+        expect((await pull(client, self.dead, "workers", 1))[0].data, b"bad")
+        await await_count(client, self.name, 0)

@@ -12,14 +12,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 from wibertests.rig.checks import expect, run_check
 from wibertests.sqs import model
-from wibertests.sqs.cases import access, fifo, interplay, queues, receiving, sending, wire
+from wibertests.sqs.cases import access, fifo, interplay, queues, receiving, redrive, sending, wire
 from wibertests.sqs.support import Site
 from wibertests.sqs.verdicts import FAULTS
 
 # The cases that wait longest come first.
 CASES = {
     name.removeprefix("case_"): case
-    for module in (receiving, fifo, interplay, sending, queues, access, wire)
+    for module in (receiving, redrive, fifo, interplay, sending, queues, access, wire)
     for name, case in vars(module).items()
     if name.startswith("case_")
 }

@@ -279,8 +279,6 @@ def case_refusals(site):
         "Policy": json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Action": "sqs:*"}]}),
         "KmsMasterKeyId": "alias/aws/sqs",
         "SqsManagedSseEnabled": "true",
-        "RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 3}),
-        "RedriveAllowPolicy": json.dumps({"redrivePermission": "denyAll"}),
     }.items():
         refused(codes, site.queue, "refusals-never", **{name: value})
         refused(codes, queue.set, **{name: value})
@@ -290,8 +288,8 @@ def case_refusals(site):
 
     refused(UNSUPPORTED, queue.add_permission, Label="a", AWSAccountIds=["111122223333"], Actions=["SendMessage"])
     refused(UNSUPPORTED, queue.remove_permission, Label="a")
-    refused(UNSUPPORTED, site.sqs.start_message_move_task, SourceArn=arn)
-    refused((UNSUPPORTED, "ResourceNotFoundException"), site.sqs.cancel_message_move_task, TaskHandle="a")
+    refused(INVALID, site.sqs.start_message_move_task, SourceArn=arn)
+    refused("ResourceNotFoundException", site.sqs.cancel_message_move_task, TaskHandle="a")
     expect(queue.list_dead_letter_source_queues().get("queueUrls", []), [])
     expect(site.sqs.list_message_move_tasks(SourceArn=arn).get("Results", []), [])
     refused("ResourceNotFoundException", site.sqs.list_message_move_tasks, SourceArn=f"{arn}-never")

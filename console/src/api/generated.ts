@@ -5,6 +5,7 @@
 export type Path =
   | ["account"]
   | ["accounts"]
+  | ["backups", "holds"]
   | ["backups", "user-counts"]
   | ["backups", "users"]
   | ["backups"]
@@ -67,6 +68,8 @@ export type Path =
   | ["queues", string | number, "keys", string | number, "resume"]
   | ["queues", string | number, "keys", string | number]
   | ["queues", string | number, "keys"]
+  | ["queues", string | number, "moves", string | number, "cancel"]
+  | ["queues", string | number, "moves"]
   | ["queues", string | number, "pause"]
   | ["queues", string | number, "purge"]
   | ["queues", string | number, "resume"]
@@ -194,6 +197,16 @@ export interface AccountSummary {
   messages: number;
   bytes: number;
   storage?: AccountStorage[];
+}
+
+export interface BackupHoldReply {
+  id: string;
+}
+
+export interface BackupHoldRequest {
+  id?: string;
+  all?: boolean;
+  end?: boolean;
 }
 
 export interface BackupRecord {
@@ -774,6 +787,9 @@ export interface JobDocument {
   result_dropped?: boolean;
   removed?: boolean;
   queue_paused?: boolean;
+  moving_to?: string;
+  source?: string;
+  source_error?: string;
   warning?: string;
 }
 
@@ -986,6 +1002,23 @@ export interface MirrorPromotion {
   subjects?: string[];
 }
 
+export interface MoveTaskDocument {
+  id: string;
+  state: MoveTaskDocumentState;
+  destination?: string;
+  rate?: number;
+  started: string;
+  total: number;
+  moved: number;
+  problem?: string;
+}
+
+export type MoveTaskDocumentState = "running" | "canceling" | "completed" | "canceled" | "failed";
+
+export interface MoveTaskList {
+  tasks: MoveTaskDocument[];
+}
+
 export interface NewJob {
   key?: string;
   id?: string;
@@ -995,6 +1028,12 @@ export interface NewJob {
   data?: string;
   data_base64?: string;
   headers?: Record<string, string[]>;
+}
+
+export interface NewMoveTask {
+  id?: string;
+  destination?: string;
+  rate?: number;
 }
 
 export interface NewOrigin {
@@ -1129,7 +1168,6 @@ export interface QueueCreation {
   name: string;
   key?: QueueValue;
   ordered?: QueueValue;
-  fifo?: QueueValue;
   replicas?: QueueValue;
   subjects?: QueueValue;
   description?: QueueValue;
@@ -1146,10 +1184,10 @@ export interface QueueCreation {
   poll_wait?: QueueValue;
   expire_after?: QueueValue;
   dead_max_age?: QueueValue;
+  dead_queue?: QueueValue;
+  dead_sources?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
-  dedup_content?: QueueValue;
-  throughput_limit?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1171,12 +1209,15 @@ export interface QueueDocument {
   no_worker_since?: string;
   silent_since?: string;
   blocked_since?: string;
+  moving?: number;
+  move_problem?: string;
+  dead_queue?: string;
+  source_queues?: string[];
 }
 
 export interface QueueEdit {
   key?: QueueValue;
   ordered?: QueueValue;
-  fifo?: QueueValue;
   replicas?: QueueValue;
   subjects?: QueueValue;
   description?: QueueValue;
@@ -1193,10 +1234,10 @@ export interface QueueEdit {
   poll_wait?: QueueValue;
   expire_after?: QueueValue;
   dead_max_age?: QueueValue;
+  dead_queue?: QueueValue;
+  dead_sources?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
-  dedup_content?: QueueValue;
-  throughput_limit?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1598,7 +1639,7 @@ export interface TopicCreation {
   replicas?: number;
   mirror?: NewOrigin;
   sources?: NewOrigin[];
-  queue?: { key?: string; ids?: string; fifo?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
+  queue?: { key?: string; ids?: string; dedup_scope?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1629,7 +1670,7 @@ export interface TopicCreation {
 }
 
 export interface TopicEdit {
-  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
+  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1677,9 +1718,8 @@ export interface TopicQueueSettings {
   dedup_scope?: string;
   delay_ms?: number;
   poll_wait_ms?: number;
-  fifo?: boolean;
-  dedup_content?: boolean;
-  throughput_limit?: string;
+  dead_queue?: string;
+  dead_sources?: string[];
 }
 
 export interface TopicReplicaCount {
@@ -1703,6 +1743,7 @@ export interface TopicReport {
   sealed?: boolean;
   part_of?: string;
   queue?: TopicQueueSettings;
+  may_move_jobs?: boolean;
   standby_of?: string;
   inert?: string;
   inert_reason?: string;

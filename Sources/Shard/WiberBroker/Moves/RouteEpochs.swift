@@ -18,11 +18,13 @@ struct RouteEpochs {
     private static let recalling = Sequence(2)
 
     private let shard: ShardContext
+    private let groups: GroupTable
     private let consumerLog: ConsumerLog
     private let commits: CommitQueue
 
     init(_ shard: ShardContext, _ admission: PublishAdmission) {
         self.shard = shard
+        groups = admission.groups
         consumerLog = admission.consumerLog
         commits = admission.commits
     }
@@ -38,10 +40,22 @@ struct RouteEpochs {
         let sent = JobDeparture(
             to: departure.destination,
             from: departure.source,
-            log: departure.log ^ (epoch?.origin.rawValue ?? 0),
+            log: departure.log ^ (epoch?.origin.rawValue ?? 0)
+                ^ rollback(from: departure.destination, slot),
             isOfTask: departure.isOfTask
         )
         return JobArrival(sent, sequence: sequence, time: time)
+    }
+
+    /// Returns a number that sets a restored queue apart, if its destination was not restored.
+    ///
+    /// The destination may have lost the jobs since, which is a reason to restore their source.
+    private func rollback(from name: ByteString, _ slot: GroupSlot) -> UInt64 {
+        guard groups[slot].configuration.restoredFrom != nil,
+            let target = groups.slot(named: name.utf8, in: groups[slot].account),
+            groups[target].configuration.restoredFrom == nil
+        else { return 0 }
+        return groups[slot].id.rawValue << 20 & CopyPosition.logMask
     }
 
     /// Ends the epoch before a recall, or returns `false` if the log takes no entry now.

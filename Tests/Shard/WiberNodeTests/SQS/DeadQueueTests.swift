@@ -182,6 +182,17 @@ struct DeadQueueTests {
         #expect(sqs.receive(queue: "dlq").bodies == ["first", "later", "retried"])
     }
 
+    @Test func `a source that is restored alone sends its jobs again`() throws {
+        #expect(hold(.begin) == .done)
+        desk.kill(["a"])
+        let blocks = harness.backUp("q", at: 0)
+        #expect(hold(.end) == .done && sqs.call("PurgeQueue", queue: "dlq").outcome == "OK")
+        sqs.call("DeleteQueue")
+        try harness.restore(blocks, as: "q", at: 0, keepsSubjects: true)
+        harness.run(for: .seconds(2))
+        #expect(desk.counts == [0, 1])
+    }
+
     @Test func `a copy under another name sends nothing to the original's queue`() throws {
         try desk.edit("dlq", ["quota_messages": "1"])
         desk.kill(["a", "b"])

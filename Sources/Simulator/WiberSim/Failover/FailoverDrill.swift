@@ -135,7 +135,7 @@ final class FailoverDrill {
         }
     }
 
-    /// Checks that the moves between queues end by themselves, whichever cluster has begun them.
+    /// Checks that the moves between queues end by themselves, whichever cluster began them.
     private func finishMoves() {
         for mover in movers { mover.mode = .waiting }
         // An incomplete standby may lack a queue.

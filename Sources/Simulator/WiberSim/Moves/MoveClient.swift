@@ -145,13 +145,18 @@ final class MoveClient {
     }
 
     private func finish(_ number: Int, in queue: MoveQueue, _ receipt: String) {
-        let succeed = { [unowned self] in
-            checker.willSucceed(number, in: queue)
-            session.publish(receipt, [], world)
+        end(number, in: queue) { [unowned self] in session.publish(receipt, [], world) }
+    }
+
+    /// Sends a request that can end a job, after its result if the scenario needs one.
+    private func end(_ number: Int, in queue: MoveQueue, with request: @escaping () -> Void) {
+        let send = { [checker] in
+            checker.willEnd(number, in: queue)
+            request()
         }
-        guard failover != nil else { return succeed() }
+        guard failover != nil else { return send() }
         session.request("results", Array("\(number)".utf8), world) { reply, _ in
-            if !reply.isRefusal { succeed() }
+            if !reply.isRefusal { send() }
         }
     }
 
@@ -163,7 +168,8 @@ final class MoveClient {
         case 18...27: call("QUEUE.MOVE.CANCEL.\(queue == .parked ? queue : .failed)", [])
         case 28...30: call("QUEUE.MOVE.LIST.\(queue.name)", [])
         case 31...42: retryAll(in: queue)
-        case 43...57: retryOne(in: queue)
+        case 43...52: if let job = deadJob(in: queue) { retry(job, in: queue) }
+        case 53...57: if let job = deadJob(in: queue) { cancel(job, in: queue) }
         case 58...69: edit(queue, ["quota_messages": "\(random.draw(1...3))"])
         case 70...87: edit(queue, ["quota_messages": "none"])
         case 88...96: edit(queue, ["dead_queue": random.pick(queue.deadQueues) ?? "none"])
@@ -189,13 +195,29 @@ final class MoveClient {
         call("JOB.RETRY.\(queue.name)", Array(#"{"state":"dead"}"#.utf8))
     }
 
-    /// Retries a dead job, which is often neither the first nor the last of those that are moving.
-    private func retryOne(in queue: MoveQueue) {
-        let dead = checker.log(of: queue, in: world).entries.filter { $0.form == .dead }
-        guard let job = random.pick(dead) else { return }
-        let hasKey = queue.record(in: world)?.configuration.stream.queue?.keyToken != 0
-        let scope = hasKey ? "\(queue.name).k\(job.number % 5)" : queue.name
-        call("JOB.RETRY.\(scope)", Array(#"{"id":"\#(job.id)"}"#.utf8))
+    /// Chooses a dead job, which is often neither the first nor the last of those that are moving.
+    private func deadJob(in queue: MoveQueue) -> QueueLog.Entry? {
+        random.pick(checker.log(of: queue, in: world).entries.filter { $0.form == .dead })
+    }
+
+    private func scope(of job: QueueLog.Entry, in queue: MoveQueue) -> String {
+        let hasKey = queue.record(in: world)?.configuration.intended.stream.queue?.keyToken != 0
+        return hasKey ? "\(queue.name).k\(job.number % 5)" : queue.name
+    }
+
+    private func retry(_ job: QueueLog.Entry, in queue: MoveQueue) {
+        call("JOB.RETRY.\(scope(of: job, in: queue))", Array(#"{"id":"\#(job.id)"}"#.utf8))
+    }
+
+    private func cancel(_ job: QueueLog.Entry, in queue: MoveQueue) {
+        end(job.number, in: queue) { [unowned self] in
+            let subject = "$JS.API.JOB.CANCEL.\(scope(of: job, in: queue))"
+            session.request(subject, Array(#"{"id":"\#(job.id)"}"#.utf8), world) {
+                [checker] reply, _ in
+                let status = reply.isRefusal ? nil : try? JobStatus.table.decode(reply.payload)
+                if status?.state == .canceled { checker.didCancel(job) }
+            }
+        }
     }
 
     /// Changes the committed settings, unless they already have these values.

@@ -14,7 +14,7 @@ enum MoveQueue: String, CaseIterable {
     var name: String { rawValue }
     var isSource: Bool { self == .mail || self == .sms }
 
-    /// The values of `dead_queue` that an operator chooses from, weighted by how often each is listed.
+    /// The values of `dead_queue` to choose from, weighted by how often each is listed.
     var deadQueues: [String] {
         switch self {
         case .mail, .sms: ["failed", "failed", "failed", "parked", "none"]

@@ -40,7 +40,7 @@ final class MoveWorkload {
     /// Lets the logs come to rest, so that the replicas can be compared.
     func pause() { client.mode = .waiting }
 
-    /// Checks that all moves end, that workers can finish all jobs, and that each backup is complete.
+    /// Checks that all moves end, that workers can finish all jobs, and that backups are complete.
     func finish(_ world: World) {
         guard world.checker.violation == nil else { return }
         world.awaitNone(MoveChecker.check) {

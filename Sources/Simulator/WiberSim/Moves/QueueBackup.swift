@@ -17,7 +17,7 @@ final class QueueBackup {
 
     /// The complete captures, in their order.
     private(set) var captures: [Capture] = []
-    /// The jobs that were unfinished from the start to the end; `nil` unless the backup has succeeded.
+    /// The jobs that were unfinished throughout; `nil` unless the backup has succeeded.
     private(set) var promised: Set<Int>?
     /// Whether a departing job has stayed in its queue during the backup, which can repeat others.
     private(set) var hasRecalls = false

@@ -148,7 +148,7 @@ package struct Statistics: Sendable {
         package var canceledTasks = 0
         /// The number of jobs that a restore had to have.
         package var restoredJobs = 0
-        /// The numbers of jobs that were departing at a planned switchover, and at another promotion.
+        /// The numbers of departing jobs at planned switchovers, and at other promotions.
         package var switchedOver = 0
         package var promoted = 0
     }

@@ -189,8 +189,12 @@ struct SimulationTests {
     }
 
     @Test func `switchovers and promotions interrupt the moves between queues`() {
-        let moves = counts(of: .failover, seed: 7).features.moves
-        #expect(moves.arrivals > 50 && moves.switchedOver > 0 && moves.promoted > 0)
+        // Not every seed has both.
+        let hasBoth = [7, 14, 21].contains { (seed: UInt64) in
+            let moves = counts(of: .failover, seed: seed).features.moves
+            return moves.arrivals > 50 && moves.switchedOver > 0 && moves.promoted > 0
+        }
+        #expect(hasBoth)
     }
 
     @Test func `a seed of another scenario with a tiny index reads files`() {

@@ -2,8 +2,8 @@ import WiberBase
 import WiberJetStream
 import WiberMeta
 
-/// Follows jobs through the committed logs of several queues, and checks that each is in exactly one
-/// (docs/invariants.md, "Moves between queues").
+/// Follows jobs through the committed logs of several queues, and checks that each is in exactly
+/// one (docs/invariants.md, "Moves between queues").
 ///
 /// A planned switchover continues the logs in another cluster, so one checker serves both.
 final class MoveChecker {
@@ -28,7 +28,7 @@ final class MoveChecker {
         self.hasImports = hasImports
     }
 
-    /// The numbers of the stored jobs that no worker has tried to finish.
+    /// The numbers of the stored jobs that no client has tried to end.
     var unfinished: Set<Int> { Set(jobs.filter(\.value.isUnfinished).keys) }
 
     func history(of number: Int) -> String { jobs[number]?.history ?? "" }
@@ -42,7 +42,12 @@ final class MoveChecker {
 
     func willPublish(_ number: Int) { if forking.isEmpty { jobs[number] = MovingJob() } }
 
-    func willSucceed(_ number: Int, in queue: MoveQueue) { jobs[number]?.willSucceed(in: queue) }
+    func willEnd(_ number: Int, in queue: MoveQueue) { jobs[number]?.willEnd(in: queue) }
+
+    func didCancel(_ entry: QueueLog.Entry) {
+        check(entry) { $0.canceled() }
+        world.statistics.features.jobs.cancels += 1
+    }
 
     // MARK: Promotions
 

@@ -13,8 +13,8 @@ final class MovingJob {
         var isReplaced = false
         /// Whether the destination has committed the copy of this departure.
         var isCopied = false
-        /// Whether a worker has reported a success since the job has entered the queue.
-        var maySucceed = false
+        /// Whether a client has sent a success or a cancel since the job has entered the queue.
+        var mayEnd = false
 
         init(_ entry: QueueLog.Entry, in queue: MoveQueue) {
             self.queue = queue
@@ -28,9 +28,10 @@ final class MovingJob {
     }
 
     private var forms: [Form] = []
+    private var isCanceled = false
 
-    /// Whether the job is stored, and no worker has tried to finish it.
-    var isUnfinished: Bool { !forms.isEmpty && !forms.contains(where: \.maySucceed) }
+    /// Whether the job is stored, and no client has tried to end it.
+    var isUnfinished: Bool { !forms.isEmpty && !forms.contains(where: \.mayEnd) }
     var history: String { forms.map(\.text).joined(separator: ", ") }
 
     /// The violation if the job can run in two places, now or once its moves have ended.
@@ -39,15 +40,24 @@ final class MovingJob {
         return places.count > 1 ? "is both in \(places[0].text) and in \(places[1].text)" : nil
     }
 
-    /// Notes a worker's report, which can also end a job that has died of a timeout meanwhile.
-    func willSucceed(in queue: MoveQueue) {
-        for form in forms where form.queue == queue { form.maySucceed = true }
+    /// Notes a cancel, or a success, which can also end a job that has died of a timeout meanwhile.
+    func willEnd(in queue: MoveQueue) {
+        for form in forms where form.queue == queue { form.mayEnd = true }
+    }
+
+    /// Notes the confirmation of a cancel.
+    func canceled() -> String? {
+        isCanceled = true
+        return forms.first { !$0.isRemoved && !$0.isCopied }.map {
+            "is canceled, but is in \($0.text)"
+        }
     }
 
     func stored(_ entry: QueueLog.Entry, in queue: MoveQueue) -> String? {
         guard form(in: queue.name, entry.sequence, entry.time) == nil else { return nil }
         let new = Form(entry, in: queue)
         defer { forms.append(new) }
+        if isCanceled { return "returns after its cancel" }
         guard entry.id == forms.first?.entry.id ?? entry.id else { return "gets another ID" }
         if let arrival = entry.arrival { return arrived(arrival, in: queue) }
         guard entry.origin != entry.sequence else { return forms.isEmpty ? nil : "is stored twice" }
@@ -55,7 +65,7 @@ final class MovingJob {
             !old.isRemoved
         else { return "returns to \(queue.name) without a move" }
         old.isReplaced = true
-        new.maySucceed = old.maySucceed
+        new.mayEnd = old.mayEnd
         return old.isCopied ? "stays in \(queue.name) although its copy is committed" : nil
     }
 
@@ -71,7 +81,7 @@ final class MovingJob {
     func removed(_ entry: QueueLog.Entry, from queue: MoveQueue) -> String? {
         guard let form = form(in: queue.name, entry.sequence, entry.time) else { return nil }
         form.isRemoved = true
-        let hasCause = form.isReplaced || form.isCopied || form.maySucceed
+        let hasCause = form.isReplaced || form.isCopied || form.mayEnd
         return hasCause ? nil : "is in no queue after the deletion of \(form.text)"
     }
 

@@ -20,6 +20,13 @@ extension ClientOptions {
         return topics.filter { $0.queue?.deadQueue == queue }.map(\.name)
     }
 
+    /// Returns a further sentence about a job that its queue does not know, if it may have moved.
+    func whereabouts(of job: JobStatus, in queue: String) -> String {
+        guard job.state == .unknown, let name = topicReport(named: queue)?.queue?.deadQueue
+        else { return "" }
+        return " If it has died, look for it in the dead-letter queue \(name)."
+    }
+
     /// Sends a request about a queue, and prints the response as JSON or with `print`.
     ///
     /// `check` can turn a response into the command's failure.

@@ -96,10 +96,16 @@ extension JobCommand {
             let title = "Job \(Terminal.safe(names.id)) in queue \(names.queue)"
             let rest =
                 report.message.map { JobText.contents(of: $0, cuts: Terminal.isOutputInteractive) }
-                ?? Terminal.safe(report.omission?.text ?? names.job.absence(report.status))
+                ?? Terminal.safe(absence(in: report))
             DetailSection.print([
                 DetailSection.lines(title, JobText.rows(of: report.status)), [rest],
             ])
+        }
+
+        private func absence(in report: Report) -> String {
+            if let omission = report.omission { return omission.text }
+            return names.job.absence(report.status)
+                + client.whereabouts(of: report.status, in: names.queue)
         }
 
         private func printJSON(_ report: Report) {
@@ -113,8 +119,7 @@ extension JobCommand {
 
         private func printPayload(_ report: Report) throws {
             guard let message = report.message else {
-                let reason = report.omission?.text ?? names.job.absence(report.status)
-                throw ClientError.failed(.notFound, reason)
+                throw ClientError.failed(.notFound, absence(in: report))
             }
             guard !Terminal.isOutputInteractive || JobText.isPrintable(message.payload) else {
                 throw ClientError.failed(

@@ -97,7 +97,8 @@ extension JobCommand {
                     4,
                     "\(start) has not ended in time, and is still \(job.state.rawValue).\(pause)\(error)"
                 )
-            case .unknown: (5, names.job.absence(job))
+            case .unknown:
+                (5, names.job.absence(job) + client.whereabouts(of: job, in: names.queue))
             }
         }
     }

@@ -57,7 +57,7 @@ struct MoveWatch {
         case .text: Terminal.printError(Terminal.safe(text))
         }
         if status != 0 { throw ExitCode(status) }
-        await printLeftovers()
+        if current.problem.isEmpty { await printLeftovers() }
     }
 
     func printJSON(_ task: MoveTask) {
@@ -77,9 +77,10 @@ struct MoveWatch {
     private static func outcome(of task: MoveTask) -> (status: Int32, text: String) {
         let start = "Task \(task.id)"
         let progress = MoveText.progress(of: task)
+        let note = task.problem.isEmpty ? "" : " " + task.problem
         return switch task.state {
-        case .completed: (0, "\(start) is completed, and has moved \(progress).")
-        case .failed: (2, "\(start) has failed, and has moved \(progress). \(task.problem)")
+        case .completed: (0, "\(start) is completed, and has moved \(progress).\(note)")
+        case .failed: (2, "\(start) has failed, and has moved \(progress).\(note)")
         case .canceled: (3, "\(start) was canceled, and has moved \(progress).")
         case .running, .canceling:
             (

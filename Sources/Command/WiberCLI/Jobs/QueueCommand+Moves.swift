@@ -106,8 +106,8 @@ extension QueueCommand.Tasks {
             commandName: "ls",
             abstract: "List a queue's last move tasks, newest first.",
             discussion: """
-                MOVED includes the jobs that are on their way. It can stay below TOTAL, because \
-                workers can finish jobs meanwhile.
+                MOVED can stay below TOTAL, because workers can finish jobs meanwhile. PROBLEM says \
+                why a task is blocked, has failed, or has left jobs in the queue.
 
                 Examples:
                   wiber queue task ls mail-dead
@@ -204,7 +204,7 @@ extension QueueCommand.Tasks {
             guard client.output == .text else { return watch.printJSON(task) }
             Terminal.say(
                 Terminal.safe(
-                    "Canceled task \(id). It has moved at most \(MoveText.progress(of: task))."
+                    "Canceled task \(id). It has moved \(MoveText.progress(of: task)) so far."
                 )
             )
         }

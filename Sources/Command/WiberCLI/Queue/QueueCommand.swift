@@ -82,6 +82,7 @@ struct QueueCommand: ParsableCommand {
             case .text: Terminal.say(QueueAdvice(plan.topic).text)
             case .json: Terminal.printJSON(Done())
             }
+            plan.warnOfEndlessAttempts()
         }
 
         private func plan() throws -> QueuePlan {
@@ -118,6 +119,13 @@ struct QueueCommand: ParsableCommand {
         func run() async throws {
             try await client.withQueueSetup { try await $0.edit(queue, options.settings) }
             client.report("Changed queue \(queue).")
+            guard options.settings["dead_queue"] != nil || options.settings["attempts"] == "none"
+            else { return }
+            // The change is made, so a failure to read it back is not the command's failure.
+            let plan = try? await client.connected(as: "queue") {
+                try await QueueSetup($0).settings(of: queue)
+            }
+            plan?.warnOfEndlessAttempts()
         }
     }
 

@@ -32,7 +32,7 @@ struct QueueRoutes: Sendable {
         router.respond(to: API.queues.list) { call in
             try await listings.respond { try await list(call.page().prefix(Self.pageMax)) }
         }
-        router.on(API.queues.info) { try await document(of: $0.name, DeadQueueLinks(on: host)) }
+        router.on(API.queues.info) { try await document(of: $0.name, QueueLinks(on: host)) }
         router.respond(to: API.queues.create) { call in
             let fields = try await call.body().fields
             let plan = try Self.plan(fields)
@@ -244,7 +244,7 @@ struct QueueRoutes: Sendable {
         let account = Caller.current.account
         let names = try await host.scan { $0.queueNames(in: account) }
             .filter { permissions.mayPublish(to: Endpoint.queueInfo.subject($0)) }.sorted()
-        let links = try await DeadQueueLinks(on: host)
+        let links = try await QueueLinks(on: host)
         let deadline = ContinuousClock.now + Self.listingTimeMax
         var entries = await withTaskGroup(of: QueueEntry.self) { group in
             var entries: [QueueEntry] = []
@@ -263,7 +263,7 @@ struct QueueRoutes: Sendable {
 
     private func entry(
         of name: String,
-        _ links: DeadQueueLinks,
+        _ links: QueueLinks,
         before deadline: ContinuousClock.Instant
     ) async -> QueueEntry {
         var entry = QueueEntry(name: name)
@@ -285,7 +285,7 @@ struct QueueRoutes: Sendable {
         return entry
     }
 
-    private func document(of name: String, _ links: DeadQueueLinks) async throws -> QueueDocument {
+    private func document(of name: String, _ links: QueueLinks) async throws -> QueueDocument {
         var document: QueueDocument = try await send(.info(of: name))
         links.add(to: &document, of: ByteString(name))
         return document

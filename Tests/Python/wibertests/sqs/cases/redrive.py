@@ -140,6 +140,7 @@ def case_move_canceled(site):
     handle = start(**options)["TaskHandle"]
     refused(INVALID, start, SourceArn=arn(dead))
     expect(target.take()["Body"], "free")
+    until(lambda: tasks(site, dead)[0]["ApproximateNumberOfMessagesMoved"], "the task to count its message")
     [task] = tasks(site, dead)
     wanted = options | {"Status": "RUNNING", "TaskHandle": handle, "ApproximateNumberOfMessagesToMove": 2}
     expect({name: task.get(name) for name in wanted}, wanted)

@@ -6,7 +6,7 @@ import WiberNIO
 import WiberNode
 
 /// The links between the caller's queues and their dead-letter queues.
-struct DeadQueueLinks: Sendable {
+struct QueueLinks: Sendable {
     private let targets: [ByteString: ByteString]
     private let sources: [ByteString: [ByteString]]
     private let permissions: Permissions

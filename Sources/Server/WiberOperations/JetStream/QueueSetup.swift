@@ -154,6 +154,16 @@ package struct QueueSetup: Sendable {
     }
 
     private func editOnce(_ name: String, _ changes: [String: String]) async throws {
+        let (old, new) = try await check(changes, of: name)
+        try await send(new.updates(from: old), to: name)
+    }
+
+    /// Returns a queue's settings before and after some changes, unless its jobs rule those out.
+    @discardableResult
+    package func check(
+        _ changes: [String: String],
+        of name: String
+    ) async throws -> (old: QueuePlan, new: QueuePlan) {
         let old = try await settings(of: name, isCurrent: true)
         var new = old
         do { try new.change(changes) } catch { throw ClientError.failed(.badArguments, error.text) }
@@ -169,7 +179,7 @@ package struct QueueSetup: Sendable {
                 )
             }
         }
-        try await send(new.updates(from: old), to: name)
+        return (old, new)
     }
 
     /// Deletes a queue with all its jobs and schedules, but never an ordinary topic.

@@ -1168,6 +1168,7 @@ export interface QueueCreation {
   name: string;
   key?: QueueValue;
   ordered?: QueueValue;
+  fifo?: QueueValue;
   replicas?: QueueValue;
   subjects?: QueueValue;
   description?: QueueValue;
@@ -1188,6 +1189,8 @@ export interface QueueCreation {
   dead_sources?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
+  dedup_content?: QueueValue;
+  throughput_limit?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1218,6 +1221,7 @@ export interface QueueDocument {
 export interface QueueEdit {
   key?: QueueValue;
   ordered?: QueueValue;
+  fifo?: QueueValue;
   replicas?: QueueValue;
   subjects?: QueueValue;
   description?: QueueValue;
@@ -1238,6 +1242,8 @@ export interface QueueEdit {
   dead_sources?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
+  dedup_content?: QueueValue;
+  throughput_limit?: QueueValue;
   dedup_window?: QueueValue;
   quota_messages?: QueueValue;
   quota_bytes?: QueueValue;
@@ -1639,7 +1645,7 @@ export interface TopicCreation {
   replicas?: number;
   mirror?: NewOrigin;
   sources?: NewOrigin[];
-  queue?: { key?: string; ids?: string; dedup_scope?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; };
+  queue?: { key?: string; ids?: string; fifo?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1670,7 +1676,7 @@ export interface TopicCreation {
 }
 
 export interface TopicEdit {
-  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; };
+  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1720,6 +1726,9 @@ export interface TopicQueueSettings {
   poll_wait_ms?: number;
   dead_queue?: string;
   dead_sources?: string[];
+  fifo?: boolean;
+  dedup_content?: boolean;
+  throughput_limit?: string;
 }
 
 export interface TopicReplicaCount {

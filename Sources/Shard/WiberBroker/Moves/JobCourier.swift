@@ -37,7 +37,7 @@ package final class JobCourier: TopicComponent {
 
         func didCopy(_ sequence: Sequence, _ route: MoveRoute) {
             route.copied.append(sequence)
-            taskJobs[sequence] = nil
+            if taskJobs.removeValue(forKey: sequence) != nil { route.lastTaskCopy = sequence }
         }
     }
 
@@ -142,6 +142,11 @@ package final class JobCourier: TopicComponent {
     package func taskJobCount(_ slot: GroupSlot) -> Int? {
         guard let queue = queues[slot], nextUnread(queue, slot) == nil else { return nil }
         return queue.taskJobs.count
+    }
+
+    /// Returns whether the queue still has a task's job whose copy is committed.
+    func hasCopiedTaskJobs(_ slot: GroupSlot) -> Bool {
+        queues[slot]?.routes.contains { !isGone($0.lastTaskCopy, slot) } == true
     }
 
     /// Returns the queues that refuse a task's jobs now, and the number of those jobs.

@@ -17,6 +17,8 @@ final class MoveRoute {
     var lastRecalled: Sequence?
     /// The jobs that the destination has, which wait for their deletion.
     let copied = CopiedJobs()
+    /// The last job of a move task that was added to ``copied``.
+    var lastTaskCopy: Sequence?
 
     /// The destination's last position that this leader knows.
     private(set) var position = CopyPosition()

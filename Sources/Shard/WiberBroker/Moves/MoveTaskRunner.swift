@@ -106,7 +106,8 @@ package final class MoveTaskRunner: TopicComponent {
         let isOver = task.state == .canceling || take(space, of: task, walk, slot)
         // A reservation of a moved job then follows the move in the log, so it is never sent.
         commits.finishChunk(slot)
-        let hasEnded = isOver && count == 0 && walk.movedCount <= 0
+        let hasEnded =
+            isOver && count == 0 && walk.movedCount <= 0 && !courier.hasCopiedTaskJobs(slot)
         guard hasEnded || walk.movedCount != 0 else { return }
         task.moved = UInt64(max(0, Int64(clamping: task.moved) &+ walk.movedCount))
         if hasEnded { end(&task, problem: walk.problem, slot) }

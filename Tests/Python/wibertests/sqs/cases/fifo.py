@@ -5,7 +5,7 @@ from pathlib import Path
 
 from wibertests.rig.checks import expect, until
 from wibertests.sqs.cases.queues import BAD_NAME, BAD_VALUE
-from wibertests.sqs.support import Queue, entries
+from wibertests.sqs.support import TOKEN, Queue, entries
 from wibertests.sqs.verdicts import INVALID, MISSING, outcomes, refused
 
 DEFAULTS = {
@@ -131,3 +131,18 @@ def case_fifo_large_messages(site):
     for _ in site.cluster.nodes:
         received = queue.receive(MaxNumberOfMessages=10, ReceiveRequestAttemptId="1")
         assert bodies(received) == sent, [body[:2] for body in bodies(received)]
+
+
+def case_fifo_delay(site):
+    """New messages would overtake the delayed ones."""
+    common = 'name: "delayed~fifo", key: "subject:2", ids: uuid, fifo: true'
+    file = Path("fifo-delay.yaml")
+    file.write_text(f"queues: [{{ {common}, delay: 10m }}]")
+    site.wiber("apply", "--file", file)
+    queue = Queue(site.sqs, "delayed.fifo")
+    queue.send_message(**message("a1"))
+    refused(BAD_VALUE, queue.set, DelaySeconds=1)
+    file.write_text(f"queues: [{{ {common}, delay: 1s }}]")
+    output = site.cluster.run("apply", "--file", file, "--token", TOKEN, status=1)
+    assert "would overtake" in output, output
+    expect(queue.attributes("DelaySeconds"), {"DelaySeconds": "600"})

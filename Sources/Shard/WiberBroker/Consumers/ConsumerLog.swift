@@ -80,6 +80,8 @@ package final class ConsumerLog: TopicComponent {
         var lastEntry = StateEntry(stateFrom: .zero)
         /// The size of the entries since `stateFrom` last moved, in bytes.
         var growth: UInt64 = 0
+        /// The ``growth`` after a segment was closed in order to be deleted.
+        static let closed = UInt64.max / 2
         var checkPacer = CheckPacer()
         /// The size at the last check, because measuring it visits every consumer.
         var checkSize = 0
@@ -91,7 +93,7 @@ package final class ConsumerLog: TopicComponent {
         mutating func apply(_ chunk: Chunk) throws(CodecError) {
             growth &+= UInt64(chunk.header.length)
             // The segment that ends here can be deleted only after a checkpoint, so one is due.
-            if TrimAnnouncement(chunk)?.startsSegment == true { growth = .max / 2 }
+            if TrimAnnouncement(chunk)?.startsSegment == true { growth = Self.closed }
             consumers.positions.follow(chunk.id)
             guard chunk.header.kind == .state else { return }
             let entry = try StateEntry.apply(chunk, to: &consumers)
@@ -146,6 +148,9 @@ package final class ConsumerLog: TopicComponent {
 
     /// Returns by how many bytes the applied log has grown since the last checkpoint.
     package func growth(_ slot: GroupSlot) -> UInt64 { states[slot].replayed.growth }
+
+    /// Returns whether a closed segment can be deleted only after the next checkpoint.
+    package func awaitsCheckpoint(_ slot: GroupSlot) -> Bool { growth(slot) >= Replayed.closed }
 
     /// Returns the number of state entries that this leader has appended and not applied.
     func unappliedCount(_ slot: GroupSlot) -> UInt64 { states[slot].unapplied }

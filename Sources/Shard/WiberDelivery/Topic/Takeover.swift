@@ -62,7 +62,11 @@ final class Takeover: Job {
     }
 
     private func scheduleNextStep() {
-        guard isInserting || !unstarted.isEmpty else { return topic.endTakeover() }
+        guard isInserting || !unstarted.isEmpty else {
+            // An idle topic has no further commit that would start the checkpoint.
+            if context.lower.broker.consumerLog.awaitsCheckpoint(topic.slot) { topic.didCommit() }
+            return topic.endTakeover()
+        }
         if logged == nil {
             context.scheduler.wake(self, by: context.shard.now + .milliseconds(50))
         } else if isAwaited, isInserting {

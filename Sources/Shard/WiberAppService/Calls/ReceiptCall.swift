@@ -41,6 +41,17 @@ struct Receipt {
             bytes: Escaping.tilde.encode(rest) { $0.isAlphanumeric || "._-".utf8.contains($0) }
         )
     }
+
+    /// Returns the receipt without the counts that differ when a pull is repeated.
+    func withoutCounts() -> Receipt {
+        var plain = delivery
+        plain.consumerSequence = 0
+        plain.pending = 0
+        let name = ByteString(bytes: topic)
+        var subject = AckSubject.prefix(stream: name, consumer: JobQueue.consumerName)
+        AckSubject.append(plain, to: &subject)
+        return Receipt(subject: subject) ?? self
+    }
 }
 
 /// Passes on a worker's answer to a delivery, and reports its outcome once that is committed.

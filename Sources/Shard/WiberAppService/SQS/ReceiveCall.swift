@@ -69,7 +69,7 @@ final class ReceiveCall {
             key: tokens.indices.contains(keyToken - 1) ? Array(tokens[keyToken - 1]) : nil,
             headers: reply.headers,
             payload: reply.payload,
-            receipt: receipt.text,
+            receipt: (request.takesKeyBatches ? receipt.withoutCounts() : receipt).text,
             count: receipt.delivery.count
         )
         job.site = call.site

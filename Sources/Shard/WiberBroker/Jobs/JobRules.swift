@@ -29,6 +29,12 @@ struct JobRules {
                     + " \(Header.id), or a queue with `ids: publisher`"
             )
         }
+        guard !reader.queue.isFIFO || !publish.options.has(.delay) || body.hops > 0 else {
+            throw Self.refusal(
+                "\(Header.delay) would change the order of the FIFO queue \(name). Give the queue"
+                    + " a delay instead"
+            )
+        }
         let ownSubject = reader.ownSubject
         if let problem = ownSubject.withUnsafeBytes({ problem(ofSubject: body.subject ?? $0) })
             ?? body.id.flatMap({ problem(ofID: $0, in: .id) })

@@ -201,6 +201,22 @@ struct SQSFIFOTests {
         #expect(receive().bodies == ["a4"])
     }
 
+    @Test func `a repeated receive has the same handles`() {
+        for body in ["a1", "a2"] { send(body) }
+        let handles = ["b1", "b2"].map { later in
+            defer { send(later) }
+            return receive(#","ReceiveRequestAttemptId":"1""#).messages.map {
+                $0.text("ReceiptHandle")
+            }
+        }
+        #expect(handles[0].count == 2 && handles[0] == handles[1])
+    }
+
+    @Test func `a NATS publisher cannot give a job its own delay`() {
+        let reply = harness.publish(harness.natsClient(leader), "q~fifo.a", "Wiber-Delay: 0s")
+        #expect(reply.contains("would change the order"))
+    }
+
     @Test func `a late delete is refused, and a repeated one succeeds`() {
         send("a1")
         let first = receive(#","VisibilityTimeout":1"#)

@@ -198,7 +198,13 @@ struct ConsumerNames: ParsableArguments, CustomStringConvertible {
 
     static func name(_ text: String) throws -> String {
         guard TopicConfiguration.isValidName(text.utf8) else {
-            throw ValidationError("Invalid name: \(ConsumerRequest.nameRule)")
+            guard text.hasSuffix(".fifo") else {
+                throw ValidationError("Invalid name: \(ConsumerRequest.nameRule)")
+            }
+            throw ValidationError(
+                "Invalid name: a FIFO queue is called \(text.dropLast(5))~fifo here. Only"
+                    + " `wiber queue add \(text) --sqs` takes its name in SQS."
+            )
         }
         return text
     }

@@ -63,6 +63,11 @@ extension QueueCommand {
                         + " rate. Choose another --id."
                 )
             }
+            if task.state != .running, client.output == .text {
+                Terminal.printError(
+                    "The queue already had a task with this ID, so no new one has started."
+                )
+            }
             guard !wait, task.state == .running else {
                 return try await watch.awaitEnd(of: task, within: nil)
             }

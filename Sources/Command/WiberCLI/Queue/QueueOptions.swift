@@ -1,5 +1,7 @@
 import ArgumentParser
+import WiberBase
 import WiberJetStream
+import WiberSQS
 
 /// An option for each row of `QueueSetting.all`.
 ///
@@ -21,6 +23,10 @@ struct QueueOptions: ParsableArguments, CustomReflectable {
                 let option = try values.decode(Option<String?>.self, forKey: key)
                 settings[setting.name] = option.wrappedValue
             }
+        }
+        // `queue add` takes the name of a FIFO queue in SQS, so its dead-letter queue has one too.
+        if let name = settings["dead_queue"].flatMap({ QueueName($0.utf8) }), name.isFIFO {
+            settings["dead_queue"] = name.topic.text
         }
     }
 

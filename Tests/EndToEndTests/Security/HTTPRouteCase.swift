@@ -217,7 +217,7 @@ struct HTTPRouteCase {
         Self("POST /api/queues/{name}/jobs/{id}/erase", name: "mail", query: "?key=pin"),
         Self("POST /api/queues/{name}/retry", name: "mail", body: #"{"state":"dead"}"#),
         Self("POST /api/queues/{name}/cancel", name: "mail", body: #"{"key":"pin"}"#),
-        Self("POST /api/queues/{name}/moves", name: "mail", status: 400, isDenied: true),
+        Self("POST /api/queues/{name}/moves", name: "mail", status: 400),
         Self("POST /api/queues/{name}/moves/{id}/cancel", name: "mail", status: 400),
         Self("POST /api/queues/{name}/pause", name: "mail"),
         Self("POST /api/queues/{name}/resume", name: "mail"),

@@ -17,7 +17,10 @@ export function Clocks({ timeline, t, nodes }: { timeline: Timeline; t: number; 
               const clock = role === "down" ? undefined : lastAt(timeline.clocks, t, (one) => one.node === node);
               return (
                 <tr key={node}>
-                  <th scope="row">{node} {clock?.outlier && <small className="wrong">outlier</small>}</th>
+                  <th scope="row">
+                    {node} {(role === "leader" || role === "down") && <small>{role}</small>}{" "}
+                    {clock?.outlier && <small className="wrong">outlier</small>}
+                  </th>
                   <td className={Math.abs(skew) >= 50 ? "wrong" : ""}>{formatClock(t + skew)}</td>
                   <td>{clock ? formatClock(t + clock.clusterError) : "–"}</td>
                   <td>{clock?.hlc == null ? "–" : formatClock(clock.hlc)}</td>
@@ -37,7 +40,12 @@ export function Clocks({ timeline, t, nodes }: { timeline: Timeline; t: number; 
           </tbody>
         </table>
       </div>
-      <p className="guide-hint">The hybrid and Lamport clocks move only when the node sends, receives or stamps.</p>
+      <p>
+        The hybrid and Lamport clocks move only when the node sends, receives or stamps. Hidden heartbeats count too.
+        On a receipt, textbooks take <code>max(own, sent) + 1</code>. Wiber takes <code>max(own, sent)</code>, so both
+        ends of an arrow can have the same value.
+      </p>
+      <p className="guide-hint">The cluster and its logs are below ↓</p>
     </section>
   );
 }

@@ -62,10 +62,10 @@ function useKeys(player: Player) {
     const onKey = (event: KeyboardEvent) => {
       const target = event.target as Element;
       if (event.altKey || event.ctrlKey || event.metaKey) return;
-      if (target.matches("select, textarea, input:not([aria-label=Timeline])")) return;
+      if (target.matches("select, textarea, input:not([aria-label=Timeline], [type=checkbox])")) return;
       if (event.key === "ArrowRight") (event.shiftKey ? player.nextEvent : player.next)();
       else if (event.key === "ArrowLeft") (event.shiftKey ? player.previousEvent : player.back)();
-      else if (event.key === " " && !target.matches("button, summary")) player.toggle();
+      else if (event.key === " " && !target.matches("button, summary, [type=checkbox]")) player.toggle();
       else return;
       event.preventDefault();
     };

@@ -22,6 +22,7 @@ interface Props {
 export function Viewer({ timeline, lead, advance, selected, onSelect }: Props) {
   const [window, setWindow] = useState(timeline.window);
   const isLive = timeline.sandbox !== undefined;
+  const isClocks = timeline.guide.id === "clocks";
   const events = useMemo(
     () => timeline.events.filter((event) => event.window === undefined || event.window === window),
     [timeline.events, window],
@@ -39,24 +40,26 @@ export function Viewer({ timeline, lead, advance, selected, onSelect }: Props) {
     <div className={`guide-viewer ${timeline.guide.id}`}>
       {lead(player, stops)}
       <Rule event={event} timeline={timeline} />
-      {timeline.guide.id === "clocks" && <SpaceTime timeline={timeline} t={t} />}
-      {timeline.consumerSettings ? (
-        <Consumer timeline={timeline} settings={timeline.consumerSettings} t={t} nodes={nodes} feed={feed} />
-      ) : (
-        <>
-          <section className="card guide-stage">
-            <Ring timeline={timeline} t={t} nodes={nodes} active={event.node} selected={selected} onSelect={onSelect}
-              showsHeartbeats={!player.isFastForward} />
-            {player.isFastForward && <p className="guide-stage-note">Only heartbeats. Fast-forwarding…</p>}
-          </section>
-          <div className="guide-side">
-            {window !== undefined && <EventOrder timeline={timeline} t={t} window={window} onWindow={setWindow} />}
-            {timeline.guide.id === "clocks" && <Clocks timeline={timeline} t={t} nodes={nodes} />}
-            <Logs nodes={nodes} topic={timeline.guide.topic} showsSequences={timeline.guide.id === "topics"} />
-            {window === undefined && timeline.guide.id !== "clocks" && feed}
-          </div>
-        </>
-      )}
+      <div className="guide-picture">
+        {isClocks && <SpaceTime timeline={timeline} t={t} />}
+        {isClocks && <Clocks timeline={timeline} t={t} nodes={nodes} />}
+        {timeline.consumerSettings ? (
+          <Consumer timeline={timeline} settings={timeline.consumerSettings} t={t} nodes={nodes} feed={feed} />
+        ) : (
+          <>
+            <section className="card guide-stage">
+              <Ring timeline={timeline} t={t} nodes={nodes} active={event.node} selected={selected} onSelect={onSelect}
+                showsHeartbeats={!player.isFastForward} />
+              {player.isFastForward && <p className="guide-stage-note">Only heartbeats. Fast-forwarding…</p>}
+            </section>
+            <div className="guide-side">
+              {window !== undefined && <EventOrder timeline={timeline} t={t} window={window} onWindow={setWindow} />}
+              <Logs nodes={nodes} topic={timeline.guide.topic} showsSequences={timeline.guide.id === "topics"} />
+              {window === undefined && !isClocks && feed}
+            </div>
+          </>
+        )}
+      </div>
       <Transport player={player} stops={stops} end={end} isLive={isLive} />
     </div>
   );

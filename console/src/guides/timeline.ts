@@ -1,6 +1,5 @@
 import { GuideListEntry } from "../api/generated";
 
-
 export interface Entry {
   index: number;
   term: number;
@@ -87,17 +86,20 @@ export interface GuideEvent {
   caption?: string;
 }
 
-/** What one stretch of a run adds. Every list is sorted by `t`. */
+/** What one stretch of a run adds. Every list is sorted by `t`, in simulated milliseconds since the start. */
 export interface Tracks {
   end: number;
   states: NodeState[];
   messages: Message[];
   events: GuideEvent[];
+  /** The links that are cut from `t` on. */
   cuts: { t: number; links: string[][] }[];
   clocks: { t: number; node: string; outlier: boolean; clusterError: number; hlc: number | null; lamport: number }[];
   stamps: { t: number; text: string; timestamp: number; lamport: number }[];
   points: Point[];
+  /** The committed messages. */
   stored: { t: number; sequence: number; text: string; eventTime: number | null }[];
+  /** With `watermarks`, the progress of an event-time subscriber for each stop of the slider. */
   deliveries: { t: number; window: number; sequence: number; late: boolean }[];
   watermarks: { t: number; window: number; value: number }[];
   consumer: ConsumerState[];

@@ -1,5 +1,6 @@
 """Drives the guides of `wiber guide` in a real Chromium. See rig/browser.py for the environment."""
 
+import collections
 import contextlib
 import os
 import pathlib
@@ -19,6 +20,20 @@ from wibertests.rig.web import request
 
 GUIDES = ["election", "replication", "storage", "topics", "consumers", "failures", "clocks", "event-time"]
 SANDBOXES_MAX = 4
+SMALL_LAPTOP = {"width": 1280, "height": 720}
+LAPTOP = {"width": 1366, "height": 768}
+TALLEST_GUIDES = ["clocks", "consumers", "event-time"]
+
+# The panels that are not entirely above the controls. The clocks guide keeps its cluster and logs further down.
+COVERED_PANELS = """() => {
+    const controls = document.querySelector(".guide-transport").getBoundingClientRect();
+    const picture = document.querySelector(".guide-picture")?.getBoundingClientRect();
+    const limit = Math.min(controls.top, picture?.bottom ?? Infinity) + 1;
+    return [...document.querySelectorAll(".guide-viewer .card:not(.clocks .guide-stage, .clocks .guide-logs)")]
+        .filter((card) => card.getBoundingClientRect().bottom >
+            (card.matches(".guide-transport") ? innerHeight : limit))
+        .map((card) => card.className);
+}"""
 
 
 @contextlib.contextmanager
@@ -52,15 +67,22 @@ def status_of(url, body):
     return 200
 
 
-def walk_story(page, base, guide):
+def story_steps(page, base, guide):
+    """Shows each step of a story, and yields its number."""
     page.goto(f"{base}#/guides/{guide}")
     caption = page.locator(f".guide-viewer.{guide} .guide-caption")
     expect(caption).to_contain_text("Step 1 of")
     count = int(re.search(r"Step 1 of (\d+)", caption.inner_text())[1])
     assert count >= 7, f"{guide} has only {count} steps"
+    yield 1
     for step in range(2, count + 1):
         page.keyboard.press("ArrowRight")
         expect(caption).to_contain_text(f"Step {step} of")
+        yield step
+
+
+def walk_story(page, base, guide):
+    list(story_steps(page, base, guide))
     expect(page.get_by_role("button", name="Next")).to_be_disabled()
     expect(page.locator(".guide-rule")).to_contain_text("Rule")
     assert_no_horizontal_overflow(page)
@@ -88,6 +110,95 @@ def test_every_story_reaches_its_end(browser, url):
     for guide in GUIDES:
         walk_story(page, url + "/", guide)
     move_slider(page)
+    page.close()
+
+
+def test_the_controls_cover_nothing_on_a_laptop(browser, server, url):
+    page = browser.open(url, reduced_motion="reduce")
+    for viewport, guide in [(LAPTOP, one) for one in TALLEST_GUIDES] + [(SMALL_LAPTOP, one) for one in GUIDES]:
+        page.set_viewport_size(viewport)
+        for step in story_steps(page, url + "/", guide):
+            covered = page.evaluate(COVERED_PANELS)
+            assert not covered, f"step {step} of {guide} hides {covered} at {viewport}"
+    for guide in TALLEST_GUIDES:
+        page.goto(f"{url}/#/guides/{guide}/sandbox")
+        expect(page.locator(f".guide-viewer.{guide} .guide-controls")).to_be_visible()
+        covered = page.evaluate(COVERED_PANELS)
+        assert not covered, f"the sandbox of {guide} hides {covered}"
+    page.get_by_role("link", name="Story").click()
+    until(lambda: not workers(server), "the sandbox to end with its page")
+    page.close()
+
+
+def test_heartbeats_are_hidden_until_the_reader_asks(browser, url):
+    page = browser.open(url, reduced_motion="reduce")
+    assert 4 in story_steps(page, url + "/", "clocks")  # Stops at that step.
+    heartbeats = page.locator(".guide-point:not(.topic)")
+    expect(page.locator(".guide-point.stamp .name")).to_have_text(["A"])
+    assert heartbeats.count() == 0, f"{heartbeats.count()} points belong to heartbeats"
+    page.get_by_label("Show heartbeats").press("Space")
+    expect(heartbeats).not_to_have_count(0)
+    expect(page.locator(".guide-point.concurrent")).to_have_count(2)
+    page.keyboard.press("ArrowRight")
+    expect(page.locator(".guide-caption")).to_contain_text("Step 5 of")
+    page.close()
+
+
+def effects(points, start):
+    """The indexes of the points that a chain of messages reaches from the point at `start`."""
+    nodes, flights, reached = {points[start]["node"]}, set(), set()
+    for index, point in enumerate(points[start:], start):
+        if point["node"] in nodes or (point["kind"] == "receive" and point["flight"] in flights):
+            nodes.add(point["node"])
+            flights.add(point.get("flight"))
+            reached.add(index)
+    return reached
+
+
+def topic_points(points):
+    """The indexes of the points that are not background traffic, by node, kind and Lamport value."""
+    flights = {point.get("flight") for point in points if "label" in point}
+    indexes = collections.defaultdict(list)
+    for index, point in enumerate(points):
+        if "label" in point or (point["kind"] == "receive" and point["flight"] in flights):
+            indexes[point["node"], point["kind"], point["lamport"]].append(index)
+    return indexes
+
+
+def test_no_chain_of_messages_links_the_marked_events(browser, url):
+    points = request("GET", url + "/api/guides/clocks")["points"]
+    indexes = topic_points(points)
+    kinds = {"stamps": "stamp", "sends": "send", "receives": "receive"}
+    page = browser.open(url, reduced_motion="reduce", viewport=PHONE)
+    for step in story_steps(page, url + "/", "clocks"):
+        if step < 4:
+            continue
+        titles = page.locator(".guide-point.concurrent title").all_text_contents()
+        assert len(titles) == 2, f"step {step} marks {titles}"
+        marked = [re.fullmatch(r"(\w+) (\w+) .* has (\d+)\.", title).groups() for title in titles]
+        first, second = (indexes[node, kinds[verb], int(value)][-1] for node, verb, value in marked)
+        assert first < second and second not in effects(points, first), f"step {step} marks {titles}"
+        values = sorted({value for _, _, value in marked}, key=int)
+        expect(page.locator(".guide-concurrency mark")).to_have_text(values)
+    page.close()
+
+
+def test_a_chain_through_the_client_links_two_events(browser, url):
+    story = request("GET", url + "/api/guides/clocks")
+    story["points"] = [
+        {"t": 1, "kind": "stamp", "node": "n1", "lamport": 1, "label": "A"},
+        {"t": 40, "kind": "stamp", "node": "n2", "lamport": 2, "label": "B"},
+    ]
+    reply = {"t": 1, "arrives": 12, "from": "n1", "to": "client", "kind": "yes"}
+    page = browser.open(url, reduced_motion="reduce")
+    page.route("**/api/guides/clocks", lambda route: route.fulfill(json=story))
+    # The client publishes B either before or after it gets the reply for A.
+    for sent, marked in [(11, 2), (13, 0)]:
+        story["messages"] = [reply, {"t": sent, "arrives": 40, "from": "client", "to": "n2", "kind": "client"}]
+        page.goto(url)
+        assert 2 in story_steps(page, url + "/", "clocks")
+        expect(page.locator(".guide-point")).to_have_count(2)
+        assert page.locator(".guide-point.concurrent").count() == marked
     page.close()
 
 
@@ -162,6 +273,10 @@ def test_the_export_works_without_a_server(browser):
 def main():
     with Browser() as browser, guide_server() as (server, url):
         test_every_story_reaches_its_end(browser, url)
+        test_the_controls_cover_nothing_on_a_laptop(browser, server, url)
+        test_heartbeats_are_hidden_until_the_reader_asks(browser, url)
+        test_no_chain_of_messages_links_the_marked_events(browser, url)
+        test_a_chain_through_the_client_links_two_events(browser, url)
         test_a_new_leader_replaces_one_that_crashed(browser, server, url)
         test_a_terminated_message_becomes_a_dead_letter(browser, server, url)
         test_sandboxes_are_limited_and_end_with_the_server(server, url)

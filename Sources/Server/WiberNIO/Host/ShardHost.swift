@@ -23,7 +23,7 @@ public final class ShardHost: @unchecked Sendable {
         public var trace: @Sendable (TraceEvent) -> Void
         /// Whether to log each connection that opens or closes.
         public var tracesConnections: @Sendable () -> Bool
-        /// Receives the reason why the shard has halted for good, on any thread.
+        /// Receives the reason why the shard has halted for good, once and on any thread.
         ///
         /// The receiver must end the process or call ``ShardHost/close(drainTime:)``.
         public var fatal: @Sendable (String) -> Void
@@ -321,10 +321,13 @@ public final class ShardHost: @unchecked Sendable {
     var hasFailed: Bool { isHalted.load(ordering: .acquiring) }
 
     /// Halts the shard from any thread, so that it gets no more events and has no more effects.
+    ///
+    /// A failed disk fails on several threads at once. Only the first reason is reported.
     func fail(_ reason: String) {
-        _ = firstFailure.storeIfNil(ShardFailure(reason))
+        let failure = ShardFailure(reason)
+        let isFirst = firstFailure.storeIfNil(failure) === failure
         isHalted.store(true, ordering: .releasing)
-        callbacks.fatal(reason)
+        if isFirst { callbacks.fatal(reason) }
     }
 
     // MARK: Turns

@@ -2,9 +2,9 @@ import Glibc
 import Synchronization
 import Testing
 import WiberBase
-import WiberNIO
 import WiberShardContext
 
+@testable import WiberNIO
 @testable import WiberNode
 
 @Suite("A shard on real sockets and a real disk", .serialized, .timeLimit(.minutes(5)))
@@ -179,6 +179,20 @@ struct ShardHostTests {
         #expect(try await test.host.administer(.confirmState, in: .global) != .done)
         await test.host.close()
         #expect((try? client.line()) == nil)
+    }
+
+    @Test func `only the first of several failures is reported`() async throws {
+        let test = try await TestHost()
+        test.host.fail("first")
+        test.host.fail("second")
+        test.host.callbacks.stopped()  // Marks the end of the events.
+        var reasons: [String] = []
+        for await case .fatal(let reason) in test.events.prefix(while: { $0 != .stopped }) {
+            reasons.append(reason)
+        }
+        #expect(reasons == ["first"])
+        #expect(test.host.failure?.description == "first")
+        await test.host.close()
     }
 
     @Test(arguments: TestHost.threadCounts)

@@ -124,6 +124,16 @@ struct ClusterClockTests {
         #expect((-100 * Self.millisecond...0).contains(harness.agingError(of: stamp)))
     }
 
+    @Test(arguments: [(year, 0), (0, -year)] as [(Int64, Int64)])
+    func `a minority that starts with one wrong clock uses the other`(own: Int64, peer: Int64) {
+        let absent = [Peer](repeating: Peer(isUp: false), count: 3)
+        var harness = ClockHarness(ownSkew: own, peers: [Peer(skew: peer)] + absent)
+        harness.clock.noteStored(harness.trueTime)
+        harness.run(milliseconds: 1_000)
+        #expect(harness.clock.quality == .unsynchronized)
+        #expect(abs(harness.error) < Self.millisecond)
+    }
+
     @Test func `a peer that reboots is measured afresh`() throws {
         var harness = settled()
         harness.peers[0] = Peer(skew: 4 * Self.millisecond, incarnation: 2, uptime: 0)

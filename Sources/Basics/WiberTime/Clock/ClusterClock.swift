@@ -132,10 +132,7 @@ public struct ClusterClock {
             estimateOffset = systemOffset
             isConfirmed = true
         } else if !isConfirmed {
-            // No clock has a majority. Use the earliest clock that is not behind the stored
-            // timestamps.
-            let floor = newestStored.subtracting(ClockLimits.leadMax).offset(at: now)
-            estimateOffset = clocks.map(\.low).filter { $0 >= floor }.min() ?? median.high
+            estimateOffset = earliestPlausible(of: clocks, at: now) ?? median.high
         }
         estimateOffset = median.clamp(estimateOffset)
         guard mayHaveStamped else { return }
@@ -149,9 +146,22 @@ public struct ClusterClock {
             measured = Measurement(bounds: bounds, reached: bounds.low, at: now)
             isConfirmed = true
         }
-        if measured == nil { estimateOffset = systemOffset }
+        if measured == nil {
+            // A minority of the nodes can still elect the leader of a topic.
+            let earlier = peers.compactMap { $0.systemClock(at: now, settings) }
+                .filter { systemOffset - $0.high > ClockLimits.outlierOffset }
+            estimateOffset = earliestPlausible(of: earlier, at: now) ?? systemOffset
+        }
         quality = measured == nil ? .unsynchronized : .holdover
         updateStates(against: nil, hull: nil, at: now)
+    }
+
+    /// The earliest clock that is not behind the stored timestamps, for when none has a majority.
+    ///
+    /// A timestamp in the future would stay in its topic, and raise all later ones.
+    private func earliestPlausible(of clocks: [ClockRange], at now: Instant) -> Int64? {
+        let floor = newestStored.subtracting(ClockLimits.leadMax).offset(at: now)
+        return clocks.map(\.low).filter { $0 >= floor }.min()
     }
 
     private func peerClusterTime(at now: Instant) -> ClockRange? {

@@ -159,9 +159,16 @@ package final class PeerTable {
         if peers[index].health != .alive { setHealth(.alive, index) }
     }
 
-    /// Leaves a time for which this node did not listen out of the silence of all others.
+    /// Ends the grace of a node whose link has closed, which an overload does not explain.
+    func endGrace(_ index: PeerIndex) {
+        peers[index].grace = .seconds(0)
+        guard let heard = liveness[peers[index].id] else { return }
+        liveness[peers[index].id] = Swift.min(heard, shard.now)
+    }
+
+    /// Leaves a time for which this node did not listen out of the silence of the connected nodes.
     func excuseSilence(lasting span: Instant.Span) {
-        for peer in peers {
+        for peer in peers where peer.openLink != nil {
             guard let heard = liveness[peer.id] else { continue }
             liveness[peer.id] = Swift.max(heard, Swift.min(heard + span, shard.now + peer.grace))
         }

@@ -244,6 +244,7 @@ package final class PeerTransport {
                 ("goodbye", "\(peers[index].saidGoodbye)"),
             ]
         )
+        peers.endGrace(index)
         guard !peers[index].saidGoodbye else {
             delegate?.peerLeft(peers[index].id)
             return

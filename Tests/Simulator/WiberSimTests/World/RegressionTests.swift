@@ -16,6 +16,7 @@ struct RegressionTests {
 
     /// The newest come first.
     static let all = [
+        Regression(seed: 1_799_087_836, scenario: .scale, name: "a dead node kept its grace"),
         Regression(seed: 1_022, scenario: .redrives, name: "a new leader left a checkpoint due"),
         Regression(seed: 27, scenario: .redrives, name: "a position passed over a recalled job"),
         Regression(seed: 1_799_070_061, scenario: .sqs, name: "a deposed leader passed a purge on"),

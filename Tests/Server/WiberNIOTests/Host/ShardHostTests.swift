@@ -91,10 +91,13 @@ struct ShardHostTests {
         let told = await test.event { $0 != .stopped && "\($0)".contains("too many") }
         #expect(told != nil)
 
+        let closures = try await test.closures()
         try second?.send("QUIT\n")
         second?.endInput()
         #expect(try second?.linesToEnd() == ["OK bye"])
         second = nil
+        // The client sees the end of its connection before the host's thread has counted it.
+        for await _ in closures { break }
         try first.send("PING\n")
         #expect(try first.line() == "PONG")
         let next = try test.client()

@@ -1,13 +1,15 @@
 import Foundation
 import Glibc
+import NIOCore
 import Testing
 import WiberBase
 import WiberDedup
 import WiberIndexFiles
 import WiberLog
-import WiberNIO
 import WiberNode
 import WiberShardContext
+
+@testable import WiberNIO
 
 /// A single-node cluster on free ports, with a new data directory.
 final class TestHost: Sendable {
@@ -92,6 +94,19 @@ final class TestHost: Sendable {
         let info = try client.line()
         #expect(info?.hasPrefix("INFO {") == true)
         return client
+    }
+
+    /// Yields once for each connection that is open now, when the host has freed its slot.
+    func closures() async throws -> AsyncStream<Void> {
+        let (closures, continuation) = AsyncStream.makeStream(of: Void.self)
+        for sockets in host.io?.threads.map(\.sockets) ?? [host.sockets] {
+            try await sockets.loop.submit {
+                for handler in sockets.connections.values {
+                    handler.channel?.closeFuture.whenComplete { _ in continuation.yield() }
+                }
+            }.get()
+        }
+        return closures
     }
 
     /// Waits for the first event that matches.

@@ -141,7 +141,7 @@ final class HistoryReader {
                 jobs[id] = job
                 return yielded.append(id)
             }
-            let budget = job.remaining == 1 ? 1 : 1 << 20
+            let budget = job.remaining == 1 ? 1 : min(1 << 20, shard.work.budget)
             switch groups.locate(of: job.next, slot, byteBudget: budget) {
             case .chunk(let chunk): add(chunk, to: &job, slot)
             case .plan(let plan):

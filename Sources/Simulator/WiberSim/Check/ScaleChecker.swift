@@ -29,6 +29,25 @@ struct ScaleChecker {
         )
     }
 
+    /// Runs until all topics exist, and checks that their creation does not stall.
+    ///
+    /// The faults can keep slow nodes from creating most of the topics. That work remains to be done
+    /// afterwards, and delays all requests.
+    func checkTopicsAreCreated(_ count: Int) {
+        var known = leaders.count
+        var since = world.now
+        // One of the groups holds the metadata.
+        while world.checker.violation == nil, known <= count {
+            _ = world.run(within: 500_000_000) { false }
+            if case let current = leaders.count, current > known {
+                known = current
+                since = world.now
+            }
+            let isMoving = world.now - since < Self.timeout
+            world.checker.require(isMoving, "elections end", "only \(known) groups exist")
+        }
+    }
+
     /// Runs until all groups have had the same leader for the stable period.
     func checkElectionsEnd(topics: Int) {
         let end = world.now + Self.timeout

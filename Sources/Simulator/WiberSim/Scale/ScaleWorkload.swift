@@ -63,6 +63,7 @@ final class ScaleWorkload {
             world.start(machine.index)
         }
         let checker = ScaleChecker(world: world)
+        checker.checkTopicsAreCreated(Self.topicCount)
         let isCreated = world.run(within: ScaleChecker.timeout) { !isCreating }
         world.checker.require(isCreated, "elections end", "only \(createdCount) consumers exist")
         checker.checkElectionsEnd(topics: Self.topicCount)

@@ -65,9 +65,20 @@ def test_a_topic_and_a_consumer_have_charts(cluster, page):
     page.goto(cluster.console + "/#/consumers/orders/billing")
     expect(newest(page, "Backlog", "Pending")).to_have_text("7")
     expect(newest(page, "Ack rate", "Acknowledged")).to_have_text(re.compile("/s$"))
+
+
+def test_a_chart_fits_its_card_before_and_after_it_is_redrawn(page):
+    # The browser cannot redraw the chart while this function runs.
+    overflow = page.locator(".chart").first.evaluate("""card => {
+        card.style.width = "300px";
+        const overflow = card.scrollWidth - card.clientWidth;
+        card.style.width = "";
+        return overflow;
+    }""")
+    assert overflow == 0, f"The chart is {overflow} px wider than its card"
     page.set_viewport_size(PHONE)
-    until(lambda: page.locator(".chart canvas").first.bounding_box()["width"] < 375, "the layout")
     assert_no_horizontal_overflow(page)
+    until(lambda: page.locator(".chart canvas").first.bounding_box()["width"] < 375, "the narrower chart")
 
 
 def main():
@@ -76,6 +87,7 @@ def main():
         page = browser.open(cluster.console)
         test_the_overview_has_earlier_publishes(page)
         test_a_topic_and_a_consumer_have_charts(cluster, page)
+        test_a_chart_fits_its_card_before_and_after_it_is_redrawn(page)
 
 
 if __name__ == "__main__":

@@ -228,7 +228,6 @@ def test_a_dead_letter_queue_sends_its_jobs_back(cluster, page, steps):
     expect(row(page, "Running")).to_contain_text("Queue post is full.")
     expect(page.get_by_role("alert")).to_contain_text("The queue cannot move 1 job.")
     page.set_viewport_size(PHONE)
-    page.reload()  # The charts follow a new width only some frames later.
     expect(button(page, "Cancel task")).to_be_visible()
     assert_no_horizontal_overflow(page)
     button(page, "Cancel task").click()

@@ -30,6 +30,8 @@ final class ClientHistory {
         var deleted: [UInt64: Int] = [:]
         /// The messages whose deletion was requested.
         var deletionRequests: Set<UInt64> = []
+        /// The messages whose erasure was requested, which also erases their dead letters.
+        var erasureRequests: Set<UInt64> = []
         /// The messages whose erasure is committed.
         ///
         /// `bodies` has the body or the unique subject of every message that can be erased.

@@ -113,6 +113,7 @@ struct TopicFaults {
         let one = Sequence(sequence)
         world.promises[token] = .deleted("keys", [sequence..<sequence + 1])
         let isErasing = random.chance(perMille: 500)
+        if isErasing { world.history.topics["keys"]?.erasureRequests.insert(sequence) }
         world.handle(
             machineIndex,
             .admin(token, isErasing ? .erase(topic: "keys", one) : .remove(topic: "keys", one))

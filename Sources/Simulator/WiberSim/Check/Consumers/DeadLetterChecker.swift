@@ -25,6 +25,8 @@ final class DeadLetterChecker {
     private var copyTimes: [[UInt8]: Timestamp] = [:]
     /// The payloads in the dead-letter topic, by sequence.
     private(set) var texts: [UInt64: [UInt8]] = [:]
+    /// The original of each message in the dead-letter topic, by sequence.
+    private var origins: [UInt64: Origin] = [:]
 
     /// Checks the change that a state entry makes to a consumer.
     func advance(
@@ -82,9 +84,16 @@ final class DeadLetterChecker {
             copied.insert(origin)
             deaths[origin]?.noteAcknowledged(origin.sequence)
             texts[letter.sequence.rawValue] = text
+            origins[letter.sequence.rawValue] = origin
             world.statistics.deadLetters += 1
             return true
         }
+    }
+
+    /// Whether the erasure of a dead letter's original was requested (decision 145).
+    func mayBeErased(_ sequence: UInt64, _ history: ClientHistory) -> Bool {
+        guard let origin = origins[sequence] else { return false }
+        return history.topics[origin.topic]?.erasureRequests.contains(origin.sequence) ?? false
     }
 }
 

@@ -63,6 +63,10 @@ extension ClientHistory {
                 }
             }
         }
+        // A rollup of the entire topic moves the head, so the chunk omits earlier deletions.
+        for sequence in topic.first..<max(topic.first, chunk.header.firstSequence.rawValue) {
+            noteIfLeaving(sequence, topic, time)
+        }
         let left = advanceHead(topic, chunk)
         if let last = left.last, name != "short", last >= topic.rolledUpAll {
             return "message \(last) of \(name) should have been removed"
@@ -103,6 +107,12 @@ extension ClientHistory {
     /// The process may be paused between the two.
     private var timeSlack: UInt64 { 1_000_000_000 + longestPause }
 
+    /// Adds a message to ``Topic/leaving`` if its deletion was requested, or its TTL may be over.
+    private func noteIfLeaving(_ sequence: UInt64, _ topic: Topic, _ time: UInt64) {
+        let isOver = topic.live[sequence]?.end.map { $0 < time + timeSlack } ?? false
+        if isOver || topic.deletionRequests.contains(sequence) { topic.leaving.insert(sequence) }
+    }
+
     /// Records a deletion, and returns a violation or `nil`.
     ///
     /// A deletion needs a request, an expired TTL, a rollup or the per-subject limit as its cause.
@@ -113,6 +123,7 @@ extension ClientHistory {
         _ limit: UInt64?,
         _ time: UInt64
     ) -> String? {
+        noteIfLeaving(sequence, topic, time)
         guard let message = topic.live.removeValue(forKey: sequence) else {
             return "removal of nonexistent message \(sequence)"
         }
@@ -124,9 +135,7 @@ extension ClientHistory {
         if let hold = topic.hold, sequence >= hold {
             return "removal of message \(sequence) despite the retention hold at \(hold)"
         }
-        let isOver = message.end.map { $0 < time + timeSlack } ?? false
         let isAsked = topic.deletionRequests.contains(sequence)
-        if isOver || isAsked { topic.leaving.insert(sequence) }
         if isTooMuch || isAsked || topic.replacedByRollup.contains(sequence) { return nil }
         topic.released?.append(sequence)
         guard topic.released == nil else { return nil }

@@ -16,6 +16,8 @@ struct RegressionTests {
 
     /// The newest come first.
     static let all = [
+        Regression(seed: 1_799_101_729, scenario: .operations, name: "a rollup hid deletions"),
+        Regression(seed: 1_799_101_721, scenario: .queues, name: "a dead letter was erased"),
         Regression(seed: 1_799_096_520, scenario: .scale, name: "topics were still being created"),
         Regression(seed: 1_799_096_470, scenario: .scale, name: "a read exceeded a turn's budget"),
         Regression(seed: 1_799_087_836, scenario: .scale, name: "a dead node kept its grace"),

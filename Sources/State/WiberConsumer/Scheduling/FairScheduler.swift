@@ -297,7 +297,7 @@ struct FairScheduler {
         guard let message = taken[sequence] else { return }
         let slot = Int(message.slot)
         let entry = KeyQueues.Entry(sequence: sequence, seconds: message.before.seconds)
-        queues.prepend(entry, to: slot * levelCount + Int(message.level))
+        queues.putBack(entry, into: slot * levelCount + Int(message.level))
         (share, keys[slot].share) = (message.before.share, message.before.ownShare)
         keys[slot].usedTurns = message.usedTurnsBefore % limits(of: slot).weight
         close(sequence, now: now)

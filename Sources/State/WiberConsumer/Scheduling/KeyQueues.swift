@@ -94,9 +94,11 @@ struct KeyQueues {
         }
     }
 
-    /// Adds a message that is older than all others of its queue.
-    mutating func prepend(_ entry: Entry, to queue: Int) {
-        change(queue) { queue, pool in pool.prepend(entry, to: &queue.listed) }
+    /// Returns a message that was taken from a queue to its place in the order of the log.
+    mutating func putBack(_ entry: Entry, into queue: Int) {
+        change(queue) { queue, pool in
+            pool.insert(entry, into: &queue.listed) { $0.sequence > entry.sequence }
+        }
     }
 
     /// - Precondition: The queue has a ``first(of:)`` message.

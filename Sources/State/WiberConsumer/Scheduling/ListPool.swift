@@ -28,9 +28,18 @@ struct ListPool<Element> {
         (list.tail, list.count) = (node, list.count + 1)
     }
 
-    mutating func prepend(_ element: Element, to list: inout List) {
-        guard !list.isEmpty else { return append(element, to: &list) }
-        (list.head, list.count) = (makeNode(element, next: list.head), list.count + 1)
+    /// Adds an element before the first one that satisfies `isLater`, or else at the end.
+    mutating func insert(_ element: Element, into list: inout List, isLater: (Element) -> Bool) {
+        var previous: Int32 = -1
+        var next = list.isEmpty ? -1 : list.head
+        while next >= 0, !isLater(elements[Int(next)]) {
+            previous = next
+            next = links[Int(next)]
+        }
+        guard next >= 0 else { return append(element, to: &list) }
+        let node = makeNode(element, next: next)
+        if previous < 0 { list.head = node } else { links[Int(previous)] = node }
+        list.count += 1
     }
 
     private mutating func makeNode(_ element: Element, next: Int32) -> Int32 {

@@ -157,6 +157,20 @@ struct KeyBatchTests {
         #expect(pull() == [1, 2, 4, 5, 3, 6])
     }
 
+    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    func `a reserved batch keeps its order if a smaller repetition has left`(batch: UInt64) throws {
+        create()
+        rig.commitsAtOnce = false
+        pull(4, id: "same")
+        pull(batch, id: "same")
+        rig.host.reaches["inbox"] = Reach.none
+        try rig.commit()
+        rig.run()
+        rig.host.reaches = [:]
+        rig.commitsAtOnce = true
+        #expect(pull() == [1, 2, 4, 5, 3, 6])
+    }
+
     @Test func `a batch is sent once although its first lease ends meanwhile`() throws {
         create()
         rig.commitsAtOnce = false

@@ -130,13 +130,8 @@ extension World {
         guard chunk.header.erasedCount > 0, !StandbyChecker.owns(view.name) else { return }
         var missing = chunk.header.baseSequence.rawValue
         func require(goneBefore end: UInt64) {
-            let areDeleted =
-                view.name == DeadLetterChecker.topic
-                ? stride(from: missing, to: end, by: 1).allSatisfy {
-                    checker.consumers.deadLetters.mayBeErased($0, history)
-                } : history.areDeleted(view.name, missing, before: end)
             checker.require(
-                areDeleted,
+                checker.mayBeErased(view.name, missing, before: end, self),
                 "erased is gone",
                 "\(machine.name) is missing a message of \(view.name) between \(missing) and"
                     + " \(end)"

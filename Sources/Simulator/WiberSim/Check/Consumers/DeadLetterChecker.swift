@@ -104,4 +104,14 @@ extension SafetyChecker {
             ? consumers.deadLetters.texts[sequence.rawValue]
             : world.history.topics[topic]?.texts[sequence.rawValue]
     }
+
+    /// Returns whether a replica may lack the bodies of all messages in `first..<end`.
+    func mayBeErased(_ topic: String, _ first: UInt64, before end: UInt64, _ world: World) -> Bool {
+        guard topic == DeadLetterChecker.topic else {
+            return world.history.areDeleted(topic, first, before: end)
+        }
+        return stride(from: first, to: end, by: 1).allSatisfy {
+            consumers.deadLetters.mayBeErased($0, world.history)
+        }
+    }
 }

@@ -94,26 +94,29 @@ struct RestartPolicyTests {
 
 @Suite("The launcher's helpers")
 struct LauncherPartsTests {
-    private func listenOnFreePort() throws -> (socket: Int32, port: Int) {
+    /// Binds a port without listening, so that it counts as free, but no other program gets it.
+    private func reservePort() throws -> (socket: Int32, port: Int) {
         let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        var isOn: Int32 = 1
+        setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
         address.sin_addr.s_addr = UInt32(0x7f00_0001).bigEndian
         var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let isListening = withUnsafeMutablePointer(to: &address) { pointer in
+        let isBound = withUnsafeMutablePointer(to: &address) { pointer in
             pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(listener, $0, length) == 0 && listen(listener, 8) == 0
-                    && getsockname(listener, $0, &length) == 0
+                bind(listener, $0, length) == 0 && getsockname(listener, $0, &length) == 0
             }
         }
-        try #require(isListening)
+        try #require(isBound)
         return (listener, Int(UInt16(bigEndian: address.sin_port)))
     }
 
     @Test func `a port in use is reported with its node and purpose`() throws {
-        let (socket, port) = try listenOnFreePort()
-        let (other, free) = try listenOnFreePort()
-        close(other)
+        let (socket, port) = try reservePort()
+        defer { close(socket) }
+        let (other, free) = try reservePort()
+        defer { close(other) }
         let node = NodeAddress(
             name: "n7",
             host: "127.0.0.1",
@@ -122,11 +125,12 @@ struct LauncherPartsTests {
             httpPort: port,
             listen: "127.0.0.1"
         )
+        // This comes first, because a closed listener lives on while another test starts a process.
+        #expect(throws: Never.self) { try PortCheck.check([node]) }
+        try #require(listen(socket, 8) == 0)
         let error = #expect(throws: PortInUse.self) { try PortCheck.check([node]) }
         #expect(error?.lines.count == 1)
         #expect(error?.description.contains("Port \(port) (HTTP port of n7) is in use") == true)
-        close(socket)
-        #expect(throws: Never.self) { try PortCheck.check([node]) }
     }
 
     @Test func `pipe output is split into complete lines`() {

@@ -59,6 +59,24 @@ struct QueuePlanTests {
         #expect(plan.steps.isEmpty, "\(file)")
     }
 
+    @Test(arguments: [("a~fifo", [:]), ("a", ["fifo": "true"])])
+    func `a FIFO queue deduplicates as in SQS`(name: String, settings: [String: String]) throws {
+        let plan = try QueuePlan(name, settings)
+        let names = ["fifo", "ordered", "dedup_scope", "dedup_window"]
+        let values = QueueSetting.all.filter { names.contains($0.name) }.map(plan.text)
+        #expect(values == ["true", "true", "queue", "5m"])
+    }
+
+    @Test(arguments: [
+        "name: a~fifo", "name: a~fifo, fifo: false", "name: a, fifo: true",
+        "name: a~fifo, dedup_scope: key, dedup_window: 1h",
+    ])
+    func `an export says whether a queue is a FIFO queue`(settings: String) throws {
+        let cluster = try state("queues: [{ \(settings) }]")
+        let file = Declaration(cluster.entries(namingAccount: false)).yaml
+        #expect(Plan(try entries(file), cluster).steps.isEmpty && file.contains("fifo: "))
+    }
+
     @Test func `an export has the other settings of the topic and the consumer`() throws {
         let cluster = try state(
             "queues: [{ name: mail, topic: { compression: zstd }, consumer: { max_batch: 5 } }]"

@@ -57,7 +57,8 @@ struct QueueCommand: ParsableCommand {
 
         private var settings: [String: String] {
             var standard = sqs ? QueueChanges.standard : [:]
-            if sqs, fifoName != nil || options.settings["fifo"] == "true" {
+            let hasFIFOName = (fifoName ?? queue).hasSuffix(QueuePlan.fifoEnd)
+            if sqs, hasFIFOName || options.settings["fifo"] == "true" {
                 standard = QueueChanges.fifo
             }
             // The two settings stand for the same limit.

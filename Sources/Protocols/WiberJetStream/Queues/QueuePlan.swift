@@ -26,6 +26,14 @@ package struct QueuePlan: Sendable {
     /// JetStream takes 0 for its default of 30 seconds. This value is less than any timer measures.
     package static let zeroAckWait: UInt64 = 100_000
 
+    /// The end of the name of a topic whose name in SQS ends with `.fifo`.
+    package static let fifoEnd = "~fifo"
+    /// The defaults of a FIFO queue that differ from those of other queues.
+    private static let fifoDefaults = [
+        "fifo": "true", "key": "subject:2", "ids": "uuid", "dedup_scope": "queue",
+        "dedup_window": "5m",
+    ]
+
     /// The topic with the queue's name; 0 replicas stand for the cluster's default.
     package private(set) var topic: TopicConfiguration
     /// JetStream's `config` of the consumer.
@@ -43,11 +51,16 @@ package struct QueuePlan: Sendable {
         self.consumer = consumer
     }
 
-    /// Plans a new queue; `settings` has texts by the names in ``QueueSetting/all``.
-    package init(_ name: String, _ settings: [String: String] = [:]) throws(Invalid) {
+    /// Plans a new queue; `given` has texts by the names in ``QueueSetting/all``.
+    ///
+    /// SQS clients know a FIFO queue by its name, so that is the default of the setting `fifo`.
+    package init(_ name: String, _ given: [String: String] = [:]) throws(Invalid) {
         guard TopicConfiguration.isValidName(name.utf8) else {
-            throw Invalid(text: "Invalid queue name: \(TopicConfiguration.nameRule).")
+            let hint = name.hasSuffix(".fifo") ? " Write \(Self.fifoEnd) for .fifo." : ""
+            throw Invalid(text: "Invalid queue name: \(TopicConfiguration.nameRule).\(hint)")
         }
+        let isFIFO = given["fifo"].map { $0 == "true" } ?? name.hasSuffix(Self.fifoEnd)
+        let settings = isFIFO ? Self.fifoDefaults.merging(given) { $1 } : given
         var queue = JobQueue()
         try queue.set { settings[$0] }
         topic = TopicConfiguration(name: name, replicas: 0)

@@ -28,7 +28,7 @@ package struct QueueSetting: Sendable {
             "Serve the values of this subject token in turn, such as tenants."
         ),
         Self("ordered", nil, "Run the jobs of each key one at a time, in their order."),
-        Self("fifo", nil, "Give an ordered queue with UUIDs the rules of a FIFO queue of SQS."),
+        Self("fifo", nil, "Use the rules and the deduplication of a FIFO queue of SQS."),
         Self("replicas", "n", "The number of replicas. (default: up to 3)"),
         Self("subjects", "subjects", "The subjects of jobs. (default: NAME.>)", topic: "subjects"),
         Self("description", "text", "A description of the queue.", topic: "description"),

@@ -74,10 +74,16 @@ extension Declaration.Entry {
     /// A line of a file for each setting of a job queue that differs from its default.
     package var queueLines: [String] {
         guard let queue = topic.stream.queue,
-            let standard = try? QueuePlan(topic.name.text, ["key": queue.keyText])
+            let standard = try? QueuePlan(
+                topic.name.text,
+                ["key": queue.keyText, "fifo": "\(queue.isFIFO)"]
+            )
         else { return [] }
         let plan = QueuePlan(topic: topic, consumer: consumers.first?.config ?? standard.consumer)
         var lines = queue.keyToken == 0 ? [] : ["key: \(queue.keyText)"]
+        if queue.isFIFO || topic.name.text.hasSuffix(QueuePlan.fifoEnd) {
+            lines.append("fifo: \(queue.isFIFO)")
+        }
         // `ordered` says the first, and the server chooses the second.
         let implied = ["key_in_flight": "1", "max_running": "\(QueueRules.runningMaxDefault)"]
         for setting in QueueSetting.all where setting.name != "replicas" {

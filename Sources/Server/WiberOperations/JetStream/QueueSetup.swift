@@ -61,7 +61,7 @@ package struct QueueSetup: Sendable {
         var topic = try Self.plan(name, stream, consumer: JSONObject()).topic
         var plan: QueuePlan
         do {
-            let key = topic.stream.queue.flatMap { $0.keyToken == 0 ? nil : ["key": $0.keyText] }
+            let key = topic.stream.queue.map { ["key": $0.keyText, "fifo": "false"] }
             let first = QueueNotes.firstSettings(of: topic)
             let fifo = topic.stream.queue?.isFIFO == true ? QueueChanges.fifo : nil
             let defaults = try QueuePlan(name, first ?? fifo ?? key ?? [:])

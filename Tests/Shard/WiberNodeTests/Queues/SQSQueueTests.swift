@@ -391,7 +391,7 @@ struct SQSQueueTests {
 
     @Test func `a node runs 200 queues, whose names can have a tilde`() {
         let harness = desk().harness
-        let names = ["~KV_a", "a~fifo"] + (0..<198).map { "q\($0)" }
+        let names = ["~KV_a", "a~b"] + (0..<198).map { "q\($0)" }
         for name in names { harness.addQueue(name, QueueCustomer.settings) }
         let customer = QueueCustomer(harness)
         for name in names.prefix(2) + names.suffix(1) {

@@ -80,7 +80,8 @@ struct SQSFIFOTests {
     @Test func `a FIFO queue cannot become unordered`() throws {
         var plan = try QueuePlan("q~fifo", QueueChanges.fifo)
         #expect(throws: QueuePlan.Invalid.self) { try plan.change(["ordered": "false"]) }
-        let update = try #require(try QueuePlan("q~fifo", QueueChanges.standard).updates.last)
+        let standard = QueueChanges.standard.merging(["fifo": "false"]) { $1 }
+        let update = try #require(try QueuePlan("q~fifo", standard).updates.last)
         let reply = desk.text(update.subject, String(decoding: update.payload, as: UTF8.self))
         #expect(reply.contains("must stay ordered"))
     }

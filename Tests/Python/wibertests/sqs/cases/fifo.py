@@ -75,6 +75,8 @@ def case_fifo_commands(site):
     expect(queue.attributes(*DEFAULTS), DEFAULTS | {"ContentBasedDeduplication": "true"})
     site.wiber("queue", "edit", "typed~fifo", "--no-dedup-content", "--dedup-scope", "key", "--throughput-limit", "key")
     expect(queue.attributes(*DEFAULTS), DEFAULTS | HIGH_THROUGHPUT)
+    site.wiber("queue", "add", "tilde~fifo", "--sqs")
+    expect(Queue(site.sqs, "tilde.fifo").attributes(*DEFAULTS), DEFAULTS)
 
 
 def case_fifo_declaration(site):

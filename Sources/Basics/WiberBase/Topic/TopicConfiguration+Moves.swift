@@ -12,14 +12,25 @@ extension TopicConfiguration {
             return "A job keeps its ID when it moves, so the queues \(source.name) and \(name) both"
                 + " need `ids: uuid`. Create them with `wiber queue add NAME --ids uuid`."
         }
-        guard own.keyToken == other.keyToken, own.keyToken != 1 else {
-            return "The queues \(source.name) and \(name) need the same key, other than subject:1."
+        guard own.keyToken == other.keyToken else {
+            return "The queues \(source.name) and \(name) need the same key, but have"
+                + " \(other.keyText) and \(own.keyText). Create them with the same --key, or both"
+                + " with --sqs."
+        }
+        guard own.keyToken != 1 else {
+            return
+                "The key subject:1 is a queue's name, so jobs cannot move with it. Use subject:2."
         }
         guard own.isFIFO == other.isFIFO else {
             return "Of the queues \(source.name) and \(name), either both must be FIFO queues, or"
                 + " neither."
         }
         return nil
+    }
+
+    /// Returns why this topic cannot take the jobs of a queue with its present settings, or `nil`.
+    public func currentRefusal(ofJobsFrom source: TopicConfiguration) -> String? {
+        refusal(ofJobsFrom: source) ?? refusalOfMovedSubjects
     }
 
     /// The pattern of the subjects that the jobs of another queue can have in this one.

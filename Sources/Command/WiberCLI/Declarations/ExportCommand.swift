@@ -100,14 +100,19 @@ struct ExportCommand: AsyncParsableCommand {
 
     /// Names the links to dead-letter queues that the cluster has kept, but would not accept again.
     private static func brokenLinks(in entries: [Declaration.Entry]) -> [String] {
-        let queues = Dictionary(entries.map { ($0.topic.name, $0.topic.stream.queue) }) { $1 }
+        let queues = Dictionary(entries.map { ($0.topic.name, $0.topic) }) { $1 }
         return entries.map(\.topic).compactMap { topic -> String? in
             guard let name = topic.stream.queue?.deadQueue else { return nil }
             let start = "The file cannot create queue \(topic.qualifiedName), because"
-            guard let target = queues[name].flatMap(\.self) else {
+            guard let target = queues[name] else {
                 return "\(start) it lacks the dead-letter queue \(name)."
             }
-            guard target.deadSources?.contains(topic.name) == false else { return nil }
+            if let text = target.currentRefusal(ofJobsFrom: topic) {
+                return "\(start) queue \(name) cannot take its dead jobs. \(text)"
+            }
+            guard target.stream.queue?.deadSources?.contains(topic.name) == false else {
+                return nil
+            }
             return "\(start) the dead_sources of queue \(name) no longer include it."
         }
     }

@@ -42,6 +42,8 @@ struct DeadQueueFindings {
         for topic in topics where topic.isJobQueue && consumers.isVisible(topic.name) {
             if let target = topic.deadQueue, !present.contains(target) {
                 all.append(Self.missing(target, of: topic.name))
+            } else if let text = topic.deadQueueRefusal {
+                all.append(Self.unfit(for: topic.name, because: text))
             }
             guard let queue = consumers.scan?.jobs.queues[topic.name], let info = queue.info
             else { continue }
@@ -63,6 +65,17 @@ struct DeadQueueFindings {
                 cause: "No active queue has the name \(target.name), so dead jobs stay in queue"
                     + " \(queue.name).",
                 remedy: "Create or restore queue \(target.name) with UUIDs and the same key, or run"
+                    + " `wiber queue edit \(queue.name) --dead-queue none`."
+            )
+        }
+    }
+
+    private static func unfit(for queue: TopicName, because text: String) -> Finding {
+        Finding(severity: .warning, kind: .deadQueueMissing, topic: queue) {
+            .init(
+                title: "The dead-letter queue of queue \(queue) cannot take its jobs",
+                cause: text,
+                remedy: "Change or replace the dead-letter queue, or run"
                     + " `wiber queue edit \(queue.name) --dead-queue none`."
             )
         }

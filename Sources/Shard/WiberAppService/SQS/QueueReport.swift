@@ -80,9 +80,11 @@ struct QueueReport {
         switch attribute {
         case .visibleCount: return info.map { $0.jobs.waiting &+ $0.dueRetries }
         case .invisibleCount:
-            return info.map {
-                $0.jobs.running &+ $0.jobs.retrying - min($0.dueRetries, $0.jobs.retrying)
-            }
+            guard let info else { return nil }
+            // Without the blocked jobs, an alarm on the queue's depth would end while they are here.
+            let blocked = info.moveProblem.isEmpty ? 0 : info.moving
+            let waiting = info.jobs.retrying - min(info.dueRetries, info.jobs.retrying)
+            return info.jobs.running &+ waiting &+ blocked
         case .delayedCount: return info?.jobs.delayed
         case .created: return created
         case .modified: return QueueNotes(topic.stream.metadata).modified ?? created

@@ -62,6 +62,8 @@ struct MoveReply {
         case queueFull
         /// The account has no space for the first job.
         case accountFull
+        /// The queue does not have the subjects that the jobs would get.
+        case otherSubjects
         /// The first job is refused for another reason.
         case refused
     }

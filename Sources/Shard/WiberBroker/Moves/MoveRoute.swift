@@ -85,6 +85,9 @@ final class MoveRoute {
         case .accountFull:
             "The account has no space for the copies in queue \(destination). Remove some jobs, or"
                 + " raise its limit."
+        case .otherSubjects:
+            "Queue \(destination) takes moved jobs only if it has its default subjects. Set them"
+                + " with `wiber queue edit \(destination) --subjects`."
         case .refused:
             "Queue \(destination) refuses the oldest job. Remove that with `wiber job cancel`."
         }

@@ -42,6 +42,10 @@ extension PublishAdmission {
         after start: CopyPosition,
         _ context: inout Context
     ) -> MoveReply {
+        // The user who has set up the move needed the permission only for the default subjects.
+        guard groups.withSettings(context.slot, { $0.refusalOfMovedSubjects }) == nil else {
+            return MoveReply(.otherSubjects, start)
+        }
         var position = start
         var outcome = MoveReply.Outcome.refused
         for publish in run.publishes {

@@ -73,7 +73,8 @@ struct MoveRequests {
         else {
             return .badJobRequest(
                 "Queue \(task.name) is not the dead-letter queue of any queue. Send a queue's own"
-                    + " dead jobs back with `wiber job retry`."
+                    + " dead jobs back with `wiber job retry`. If its source was deleted, first"
+                    + " give a queue the option --dead-queue \(task.name)."
             )
         }
         if let active = list.active {

@@ -105,6 +105,8 @@ public struct HealthSnapshot: Sendable {
         public var isJobQueue = false
         /// The queue that gets the dead jobs of this one.
         public var deadQueue: TopicName?
+        /// The reason why that queue exists, but cannot take the jobs.
+        public var deadQueueRefusal: String?
         /// Whether Wiber has created the topic for itself.
         public var isInternal = false
         /// Whether a restore has created the topic, and has not finished.

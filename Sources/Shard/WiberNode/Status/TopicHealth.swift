@@ -45,6 +45,10 @@ struct TopicHealth {
         topic.awaitsAcknowledgements = settings.stream.retentionPolicy != .limits
         topic.isJobQueue = settings.isJobQueue && !settings.isRestoring
         topic.deadQueue = settings.stream.queue?.deadQueue.map { TopicName($0, in: group.account) }
+        topic.deadQueueRefusal = topic.deadQueue.flatMap {
+            meta.state.record(named: $0)?.configuration.intended
+                .currentRefusal(ofJobsFrom: settings.intended)
+        }
         topic.isRestoring = settings.isRestoring
         topic.replicas = settings.replicas
         topic.isLimited =

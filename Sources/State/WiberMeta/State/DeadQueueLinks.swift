@@ -19,16 +19,22 @@ public struct DeadQueueLinks {
         return sources.sorted { $0.group < $1.group }.map(\.configuration.name)
     }
 
-    /// Refuses a `dead_queue` that a queue gets, and subjects that do not fit the one that it has.
+    /// Refuses a `dead_queue` that a queue gets, and subjects that do not fit the queue's links.
     ///
     /// A restore and a standby bring the queues one at a time, so their links are not checked.
     public func refusal(
         of source: TopicConfiguration,
         after old: TopicConfiguration? = nil
     ) -> String? {
-        guard let name = source.stream.queue?.deadQueue, !source.isRestoring,
-            !source.hasStoredSettings
-        else { return nil }
+        guard source.stream.queue != nil, !source.isRestoring, !source.hasStoredSettings else {
+            return nil
+        }
+        if let old, old.refusalOfMovedSubjects == nil, let text = source.refusalOfMovedSubjects,
+            let first = sources(of: source.qualifiedName).first
+        {
+            return "Queue \(source.name) is the dead-letter queue of queue \(first). \(text)"
+        }
+        guard let name = source.stream.queue?.deadQueue else { return nil }
         guard name != old?.stream.queue?.deadQueue else {
             return source.subjects == old?.subjects ? nil : source.refusalOfMovedSubjects
         }
@@ -40,9 +46,7 @@ public struct DeadQueueLinks {
         guard let target = settings(of: name) else {
             return "The dead-letter queue \(name) does not exist. Create it first."
         }
-        if let text = target.refusal(ofJobsFrom: source) ?? source.refusalOfMovedSubjects
-            ?? target.refusalOfMovedSubjects
-        {
+        if let text = target.currentRefusal(ofJobsFrom: source) ?? source.refusalOfMovedSubjects {
             return text
         }
         guard target.stream.queue?.deadSources?.contains(source.name) ?? true else {

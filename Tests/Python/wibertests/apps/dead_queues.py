@@ -94,6 +94,12 @@ def show_blocked_moves(site):
     site.says("queue rm dead --yes", "The dead jobs of queue mail cannot move")
     site.says("export", "it lacks the dead-letter queue dead", status=1)
     site.await_findings(("dead_queue_missing", "mail"))
+    for options, reason in ("", "ids: uuid"), ("--ids uuid --subjects other.>", "default subjects"):
+        site.run(f"queue add dead {options}")
+        site.says("export", "cannot create queue mail", reason, status=1)
+        site.await_findings(("dead_queue_missing", "mail"))
+        site.says("doctor", "cannot take its jobs", reason, status=2)
+        site.run("queue rm dead --yes")
     site.run("queue add dead --ids uuid --ack-wait 1h --quota-messages 1")
     site.kill_job()
     site.kill_job()
@@ -119,7 +125,7 @@ def show_blocked_moves(site):
 
 
 def run_tasks(site):
-    site.says("queue move mail", "is not the dead-letter queue", status=1)
+    site.says("queue move mail", "is not the dead-letter queue", "--dead-queue mail", status=1)
     site.says("queue move dead --rate 0", "a rate from 1 to 500", status=1)
     site.says("queue task wait dead", "has no move task", status=1)
     held = site.pull("dead")

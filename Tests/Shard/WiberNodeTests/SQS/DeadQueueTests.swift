@@ -90,6 +90,29 @@ struct DeadQueueTests {
         #expect(desk.counts == [0, 2] && sqs.receive(queue: "dlq").bodies == ["a", "b"])
     }
 
+    @Test func `blocked jobs count as messages in flight`() {
+        sqs.call("DeleteQueue", queue: "dlq")
+        desk.kill(["a", "b"])
+        #expect(sqs.counts == ["0", "2", "0"])
+    }
+
+    @Test func `a target with other subjects takes no jobs`() throws {
+        sqs.call("DeleteQueue", queue: "dlq")
+        harness.addQueue("dlq", ["key": "subject:2", "ids": "uuid", "subjects": "payments.>"])
+        desk.kill(["a", "b"])
+        #expect(desk.counts == [2, 0] && desk.info("q").moveProblem.contains("default subjects"))
+        try desk.edit("dlq", ["subjects": "dlq.>"])
+        #expect(desk.counts == [0, 2])
+    }
+
+    @Test func `a dead-letter queue keeps its subjects`() throws {
+        let plan = try QueuePlan(
+            "dlq",
+            ["key": "subject:2", "ids": "uuid", "subjects": "payments.>"]
+        )
+        #expect(harness.response(to: plan.updates[0]).contains("default subjects"))
+    }
+
     @Test func `a full target blocks the jobs, which can be retried or sent elsewhere`() throws {
         try desk.edit("dlq", ["quota_messages": "1"])
         desk.kill(["a", "b", "c"])

@@ -26,7 +26,7 @@ extension JobMutant {
         case .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked:
             "invariant: Scheduled runs"
         case .moveDeletesBeforeCopy, .moveForgetsPosition, .moveIgnoresBackup,
-            .moveRecallsCopiedJob:
+            .moveRecallsCopiedJob, .moveForgetsRecall:
             "invariant: Moves between queues"
         case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed: "invariant: SQS sends"
         case .sqsDeleteConfirmedEarly: "invariant: SQS deletes"
@@ -43,6 +43,7 @@ extension JobMutant {
         if rawValue.hasPrefix("sqs") { return .nodes(.sqs) }
         let moves: [JobMutant] = [
             .moveDeletesBeforeCopy, .moveForgetsPosition, .moveIgnoresBackup, .moveRecallsCopiedJob,
+            .moveForgetsRecall,
         ]
         if moves.contains(self) { return .nodes(.redrives) }
         return self == .replacedFormsKept ? .nodes(.failover) : .nodes(.jobs)

@@ -70,6 +70,8 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case moveIgnoresBackup
     /// A dead job can be retried while its copy may be in another queue.
     case moveRecallsCopiedJob
+    /// Only the leader remembers that a job of a move task has stayed.
+    case moveForgetsRecall
     /// A send that an SDK repeats gets a new deduplication ID.
     case sqsRetryGetsNewID
     /// The messages of one batch have the same deduplication ID.

@@ -129,6 +129,7 @@ package final class JobCourier: TopicComponent {
         if groups.withTopic(slot, { $0.forms.departing.contains(sequence) && $0.isLive(sequence) })
         {
             guard mover.isReady(sequence, slot), let job = read(sequence, slot),
+                !job.departure.isOfTask || tasks.prepareRecall(slot),
                 epochs.prepareRecall(from: job.departure.destination, slot)
             else {
                 groups.retryLater(slot)
@@ -190,7 +191,10 @@ package final class JobCourier: TopicComponent {
         guard knowsQueues(slot), let queue = queues[slot] else { return }
         assignRoutes(queue, slot)
         for route in queue.routes {
-            if !route.isBusy { sort(route, queue, slot) }
+            if !route.isBusy {
+                sort(route, queue, slot)
+                recallTaskJobs(behindFirstOf: route, queue, slot)
+            }
             if !route.isBusy, route.retryAt <= shard.now { send(route, queue, slot) }
             delete(route, queue, slot)
         }
@@ -272,16 +276,33 @@ package final class JobCourier: TopicComponent {
                 guard let job = read(sequence, slot) else { return prefetch(route, slot) }
                 if !isCopy(job, slot), isCopied(job, route) {
                     queue.didCopy(sequence, route)
-                } else {
-                    guard isCertainlyHere(job, route, slot), !isWanted(job, slot),
-                        keep(sequence, as: job.departure.isOfTask ? .ready : .staying, slot)
-                            == .moved
-                    else { return }
-                    route.lastRecalled = sequence
+                } else if !recallUnwanted(job, route, slot) {
+                    return
                 }
             }
             route.waiting.popFirst()
         }
+    }
+
+    /// Takes back the jobs of a stopped task that wait behind a dead job, which must go on waiting.
+    private func recallTaskJobs(behindFirstOf route: MoveRoute, _ queue: Queue, _ slot: GroupSlot) {
+        guard let first = route.waiting.first, queue.taskJobs[first] == nil else { return }
+        for sequence in queue.taskJobs.filter({ $0.value === route }).keys.sorted()
+        where groups.withTopic(slot, { $0.isLive(sequence) }) {
+            guard !shard.work.isExhausted, let job = read(sequence, slot),
+                recallUnwanted(job, route, slot)
+            else { return }
+        }
+    }
+
+    /// Keeps a job that has no copy and should get none, and returns whether it has done so.
+    private func recallUnwanted(_ job: Departing, _ route: MoveRoute, _ slot: GroupSlot) -> Bool {
+        let sequence = job.arrival.sequence
+        guard isCertainlyHere(job, route, slot), !isWanted(job, slot),
+            keep(sequence, as: job.departure.isOfTask ? .ready : .staying, slot) == .moved
+        else { return false }
+        route.lastRecalled = sequence
+        return true
     }
 
     private func isCopied(_ job: Departing, _ route: MoveRoute) -> Bool {

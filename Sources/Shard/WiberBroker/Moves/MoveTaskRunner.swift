@@ -47,10 +47,6 @@ package final class MoveTaskRunner: TopicComponent {
     private static let slack = Instant.Span.milliseconds(200)
     private static let passPause = Instant.Span.milliseconds(500)
 
-    private static let recallText =
-        "Some jobs have not moved: they were retried, canceled or purged on their way, or their"
-        + " destination was deleted."
-
     /// Tells what the consumer is doing with a job.
     package var claim: (Sequence, GroupSlot) -> Claim = { _, _ in .heldInOrder }
 
@@ -97,7 +93,7 @@ package final class MoveTaskRunner: TopicComponent {
         guard let walk = walks[slot] else { return }
         let recalled = courier.takeRecalledCount(slot)
         walk.movedCount -= Int64(clamping: recalled)
-        if recalled > 0 { walk.problem = Self.recallText }
+        if recalled > 0 { walk.problem = MoveTaskStore.recallText }
         guard let count = courier.taskJobCount(slot) else { return }
         let blocked = courier.blockedTaskJobs(slot)
         walk.blocked.formUnion(blocked.destinations)
@@ -121,6 +117,8 @@ package final class MoveTaskRunner: TopicComponent {
             task.state = .canceled
             return
         }
+        // An earlier leader may have logged a problem that this one has not seen.
+        let problem = problem ?? (task.problem.isEmpty ? nil : task.problem)
         task.state = problem == nil ? .completed : .failed
         let (delayed, dead) = groups.withTopic(slot) {
             ($0.forms.delayed.count, $0.forms.dead.count)

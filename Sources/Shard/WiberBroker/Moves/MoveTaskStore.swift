@@ -12,6 +12,11 @@ package final class MoveTaskStore: TopicComponent {
         let length: Int
     }
 
+    /// The problem of a task that has taken some jobs in vain.
+    static let recallText =
+        "Some jobs have not moved: they were retried, canceled or purged on their way, or their"
+        + " destination was deleted."
+
     private let shard: ShardContext
     private let groups: GroupTable
     private let clocks: TopicClocks
@@ -56,6 +61,19 @@ package final class MoveTaskStore: TopicComponent {
     /// Returns whether the last list, and thereby all that preceded it, is committed.
     func isCommitted(_ slot: GroupSlot) -> Bool {
         known[slot]?.sequence ?? .zero < groups.withTopic(slot) { $0.appliedNextSequence }
+    }
+
+    /// Logs that a job of the running task is about to stay, so that every leader fails the task.
+    ///
+    /// - Returns: `false` if the log takes no messages now. The topic is then marked as dirty later.
+    func prepareRecall(_ slot: GroupSlot) -> Bool {
+        if JobMutant.moveForgetsRecall.isOn { return true }
+        guard let list = list(slot) else { return false }
+        guard var task = list.active, task.state == .running, task.problem.isEmpty else {
+            return true
+        }
+        task.problem = Self.recallText
+        return store(task, slot)
     }
 
     /// Puts a task at the front of the list, in place of one with its ID.

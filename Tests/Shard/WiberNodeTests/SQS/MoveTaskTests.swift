@@ -90,6 +90,39 @@ struct MoveTaskTests {
         #expect(status == "FAILED" && desk.task.number("ApproximateNumberOfMessagesMoved") == 1)
     }
 
+    @Test func `a new leader knows that a job of the task has returned`() throws {
+        sqs.call("CreateQueue", Desk.policy("dlq"), queue: "second")
+        desk.kill(["held"], in: "second")
+        desk.kill(["a", "b"])
+        desk.lead("dlq", on: 0)
+        try desk.edit("q", ["quota_messages": "1"])
+        #expect(sqs.receive(#""VisibilityTimeout":20"#, queue: "dlq").bodies == ["held"])
+        desk.startTask()
+        harness.run(for: .seconds(2))
+        sqs.call("DeleteQueue")
+        harness.run(for: .seconds(2))
+        #expect(status == "RUNNING" && desk.info("dlq").jobs.waiting == 1)
+        harness.kill(0)
+        harness.run(for: .seconds(25))
+        #expect(status == "FAILED" && desk.task.text("FailureReason")?.contains("deleted") == true)
+    }
+
+    @Test func `a cancel returns the jobs that wait behind a dead job`() throws {
+        sqs.call("CreateQueue", queue: "last")
+        sqs.call("SetQueueAttributes", Desk.policy("last"), queue: "dlq")
+        try desk.edit("last", ["quota_messages": "1"])
+        desk.kill(["fits", "dead"], in: "dlq")
+        desk.kill(["a", "b"])
+        let start = desk.startTask(#","DestinationArn":"last""#)
+        harness.run(for: .seconds(2))
+        #expect(desk.info("dlq").moving == 3 && cancel(start).outcome == "OK")
+        harness.run(for: .seconds(2))
+        #expect(status == "CANCELLED" && desk.task.number("ApproximateNumberOfMessagesMoved") == 0)
+        try desk.edit("last", ["quota_messages": "none"])
+        #expect(sqs.receive(queue: "last").bodies == ["fits", "dead"])
+        #expect(sqs.receive(queue: "dlq").bodies == ["a", "b"])
+    }
+
     @Test func `a full source holds up no other, and gets its jobs in order`() throws {
         sqs.call("CreateQueue", Desk.policy("dlq"), queue: "second")
         desk.kill((1...300).map { "\($0)" })

@@ -116,9 +116,11 @@ final class MoveChecker {
             let isOwn = entry.form == nil && entry.sequence.rawValue < task.before
             return entry.departure?.isOfTask == true || isOwn && task.state == .completed
         }
-        guard let left else { return }
+        guard let left = left ?? (task.state == .completed ? log.recalledTaskJob : nil) else {
+            return
+        }
         fail(
-            "task \(task.id) is \(task.state), but \(queue.name) still has job \(left.number)."
+            "task \(task.id) is \(task.state), but \(queue.name) has kept job \(left.number)."
                 + " Its messages: \(history(of: left.number))"
         )
     }

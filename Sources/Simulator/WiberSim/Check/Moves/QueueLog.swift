@@ -48,6 +48,8 @@ final class QueueLog {
     /// The number of departing jobs that have got another form in this queue.
     private(set) var recallCount = 0
     private(set) var activeTask: MoveTask?
+    /// A job that the last task has taken, and that has then stayed in this queue.
+    private(set) var recalledTaskJob: Entry?
 
     func apply(_ chunk: Chunk, of queue: MoveQueue) -> Change {
         var change = Change()
@@ -58,6 +60,7 @@ final class QueueLog {
             } else if message.body.jobForm == .tasks, !message.body.isRemnant {
                 let list = MoveTasks(stored: message.body.payload, in: ByteString(queue.name))
                 if list.active == nil, activeTask != nil { change.endedTask = list.tasks.first }
+                if list.active != nil, activeTask == nil { recalledTaskJob = nil }
                 activeTask = list.active
             }
             return true
@@ -74,7 +77,10 @@ final class QueueLog {
     }
 
     private func add(_ entry: Entry) {
-        if entries.last(where: { $0.origin == entry.origin })?.departure != nil { recallCount += 1 }
+        if let departure = entries.last(where: { $0.origin == entry.origin })?.departure {
+            recallCount += 1
+            if departure.isOfTask { recalledTaskJob = entry }
+        }
         if entry.arrival != nil { arrivals.append(entry) }
         entries.append(entry)
     }

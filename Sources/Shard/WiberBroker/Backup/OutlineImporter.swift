@@ -21,6 +21,8 @@ final class OutlineImporter: TopicComponent {
         let page: Validated<OutlineBlock>
         /// The page's consumers, until they are in the log.
         var consumers: ConsumerState?
+        /// The positions of the topic's origins, until they are in the log.
+        var positions: CopyPositions?
         var removed: ArraySlice<Range<Sequence>>
         var isReading = false
     }
@@ -92,8 +94,9 @@ final class OutlineImporter: TopicComponent {
             task.consumers = ConsumerState()
             try? records.withUnsafeBytes { try task.consumers?.apply($0) }
         }
+        task.positions = task.consumers?.positions
         commits.finishChunk(slot)
-        guard finisher.begin(page, positions: task.consumers?.positions, slot) else {
+        guard finisher.begin(page, positions: task.positions, slot) else {
             return refuse("Its leader has changed between two pages of its outline.")
         }
         tasks[slot] = task
@@ -114,16 +117,22 @@ final class OutlineImporter: TopicComponent {
             guard skip(to: task.page.value.sequences.upperBound, slot) else {
                 return commands.refuse(task.origin, .badState, "A mirror is too far ahead of it.")
             }
-            logConsumers(&task, slot)
+            logPositions(&task, slot)
             let first = topics[slot].purge(.purge(before: task.page.value.sequences.lowerBound))
             removeMessages(&task, slot)
             retention.logPurge(slot)
             retention.logRemovals(slot)
-            if task.removed.isEmpty, groups.withTopic(slot, { $0.tail.firstSequence }) >= first,
-                finisher.finish(task.page.value, slot)
-            {
-                commits.wait(for: groups[slot].lastEntry.index, slot, answering: task.origin)
-                return commits.answerWaiters(slot)
+            let hasLoggedDeletions = groups.withTopic(slot) {
+                task.removed.isEmpty && $0.tail.firstSequence >= first && $0.removalQueueCount == 0
+            }
+            // The consumers come last, because a promotion can end this at any entry, and nothing
+            // would remove a work queue's message once its acknowledgement is in the log.
+            if hasLoggedDeletions, consumerLog.mayAppend(slot) {
+                logConsumers(&task, slot)
+                if finisher.finish(task.page.value, slot) {
+                    commits.wait(for: groups[slot].lastEntry.index, slot, answering: task.origin)
+                    return commits.answerWaiters(slot)
+                }
             }
         }
         tasks[slot] = task
@@ -153,9 +162,13 @@ final class OutlineImporter: TopicComponent {
         shard.work.charge(steps: present.count)
         let records = present.changes(to: new, from: page.start, to: page.end)
         if !records.isEmpty { consumerLog.append(StatePiece(records: records), slot) }
+    }
+
+    private func logPositions(_ task: inout PageImport, _ slot: GroupSlot) {
+        guard let positions = task.positions.take() else { return }
         let own = groups[slot].configuration.stream.copying.mirror?.key
-        for key in new.positions.originKeys where key != own {
-            guard let position = new.positions[key],
+        for key in positions.originKeys where key != own {
+            guard let position = positions[key],
                 position != consumerLog.appendedPositions(slot)[key]
             else { continue }
             consumerLog.append(position, for: key, slot)

@@ -3,8 +3,10 @@ import WiberBackup
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberReplica
 import WiberShardContext
 
+@testable import WiberBroker
 @testable import WiberNode
 
 @Suite("A promotion makes the topics agree (decision 112)")
@@ -44,6 +46,38 @@ struct ReconciliationTests {
         #expect(harness.messageCount("A/T") == 1)
         sites.promote()
         #expect(sites.count("T") == 1 && sites.count("DELAYED_T") == 0)
+    }
+
+    @Test func `a promotion in the middle of an outline keeps no acknowledged message`() throws {
+        let settings = #""durable_name":"c","ack_policy":"explicit","ack_wait":3600000000000"#
+        sites.add("W", #""retention":"workqueue""#)
+        sites.publish(
+            "$JS.API.CONSUMER.CREATE.W.c",
+            #"{"stream_name":"W","config":{\#(settings)}}"#
+        )
+        followMessagesOnly()
+        for sequence in 1...3 {
+            sites.publish("W.a")
+            harness.run(for: .seconds(1))
+            harness.tenantRequest(sites.primary, "$JS.API.CONSUMER.MSG.NEXT.W.c", "1")
+            // The first message stays, so that no purge covers the others.
+            if sequence > 1 { sites.publish(sites.primary.lastReplySubject, "+ACK") }
+        }
+        #expect(sites.count("W") == 3 && harness.messageCount("A/W") == 1)
+        // After a restart, the standby has to read the messages in order to delete them.
+        harness.kill(0)
+        harness.start(0)
+        #expect(harness.becomesReady(0))
+        sites.connect()
+        harness.run(for: .seconds(8))
+        let core = try #require(harness.machines[0].core)
+        let slot = try #require(core.replicas.groups.slot(named: Array("W".utf8), in: .tenant("B")))
+        let log = core.broker.consumerLog
+        harness.slowReads = .seconds(1)
+        sites.passesOutlines = true
+        #expect(harness.run { log.consumers(slot)?.all.first?.progress.cursor == Sequence(4) })
+        try sites.forcePromotion()
+        #expect(sites.count("W") == 1)
     }
 
     @Test(arguments: [false, true])

@@ -340,14 +340,15 @@ package final class ConsumerLog: TopicComponent {
 
     /// Writes a checkpoint if one is due in a topic that runs no logged consumers.
     ///
-    /// In other topics, the checkpoints of the consumers include the positions.
+    /// In other topics, the checkpoints of the consumers include the positions. After the last
+    /// position is deleted, the checkpoint is empty, and releases the entries before it.
     func checkpointPositions(_ slot: GroupSlot) {
         guard states[slot].deferred == nil else { return continueCheckpoint(slot) }
         guard states[slot].replayed.growth >= log.groups.segmentSize else { return }
         let replayed = states[slot].replayed
         let (count, positions) = (replayed.consumers.count, replayed.consumers.positions.count)
         guard replayed.lastEntry.stateFrom > .zero,
-            positions > 0 && count == 0 || groups[slot].configuration.hasStoredSettings,
+            count == 0 || groups[slot].configuration.hasStoredSettings,
             replayed.growth >= Self.growthPerPosition * (positions + count), isSettled(slot),
             mayAppend(slot)
         else { return }

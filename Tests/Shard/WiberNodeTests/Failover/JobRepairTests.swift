@@ -1,3 +1,4 @@
+import TestDisk
 import Testing
 import WiberAuth
 import WiberBase
@@ -59,6 +60,32 @@ struct JobRepairTests {
                 "back", "due",
             ]
         )
+    }
+
+    @Test func `a promoted queue without consumers frees its space`() throws {
+        var options = NodeHarness.Options()
+        options.nodes = 1
+        options.cleanup.reclaimBytesMin = 4 << 10
+        options.cleanup.restTime = .milliseconds(500)
+        let harness = NodeHarness(options)
+        #expect(harness.becomesReady(0))
+        harness.reloadTenants { _ in }
+        let sites = LaggingStandby(harness)
+        let first = try #require(try QueuePlan("mail", [:]).requests.first)
+        sites.publish("$JS.API." + first.subject, String(decoding: first.payload, as: UTF8.self))
+        sites.follow()
+        sites.promote()
+        for _ in 1...30 {
+            harness.tenantRequest(sites.standby, "mail.a", String(repeating: "x", count: 2_000))
+        }
+        func size() -> Int {
+            harness.segments("B_mail", 0).reduce(0) {
+                $0 + harness.machines[0].disk.bytes($1).count
+            }
+        }
+        #expect(harness.eventually { size() > 60_000 })
+        harness.tenantRequest(sites.standby, "$JS.API.STREAM.PURGE.mail")
+        #expect(harness.eventually { size() < 12_000 })
     }
 
     @Test(arguments: [false, true])

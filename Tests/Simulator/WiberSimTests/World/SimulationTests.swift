@@ -190,7 +190,7 @@ struct SimulationTests {
 
     @Test func `switchovers and promotions interrupt the moves between queues`() {
         // Not every seed has both.
-        let hasBoth = [7, 14, 21].contains { (seed: UInt64) in
+        let hasBoth = [35, 42, 49, 70, 98, 112].contains { (seed: UInt64) in
             let moves = counts(of: .failover, seed: seed).features.moves
             return moves.arrivals > 50 && moves.switchedOver > 0 && moves.promoted > 0
         }

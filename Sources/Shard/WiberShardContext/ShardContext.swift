@@ -15,6 +15,8 @@ package final class ShardContext {
     package let work: WorkMeter
     package let budgets = BudgetMonitor()
     package let tenancy = Tenancy()
+    /// The rate limits for the writes that no publish causes.
+    package private(set) lazy var ownWrites = OwnWrites(self)
     /// The monotonic time at which the shard was created.
     package let startedAt: Instant
     /// The `server_id` that clients see, which is the fingerprint of the store ID.

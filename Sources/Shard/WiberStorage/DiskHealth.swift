@@ -66,6 +66,15 @@ package final class DiskHealth {
         return fullDisk.isOnlyLow && usable > bytes &+ UInt64(log.groups.backlogBytes)
     }
 
+    /// Whether jobs may still change their form, which lets workers finish them and so frees space.
+    ///
+    /// They may use the margin of the quota, and three quarters of the reserve.
+    package var hasSpaceForMoves: Bool {
+        guard let fullDisk else { return true }
+        guard fullDisk.waiting.isSubset(of: [.reserve, .quota]) else { return false }
+        return headroom(keeping: diskReserve / 4 &+ UInt64(log.groups.backlogBytes), margin: 0) > 0
+    }
+
     /// The error text for publishers; empty while the disk is healthy.
     package var refusalText: String {
         fullDisk?.refusal(shard, reserve: diskReserve) ?? ""
@@ -174,9 +183,13 @@ package final class DiskHealth {
 
     /// The bytes that can be written until the quota or the reserve blocks publishes.
     package var headroom: UInt64 {
-        let free = diskSpace.map { $0.free - min($0.free, diskReserve) } ?? UInt64.max
+        headroom(keeping: diskReserve, margin: Self.quotaMargin(shard.diskLimits.quota ?? 0))
+    }
+
+    private func headroom(keeping reserve: UInt64, margin: UInt64) -> UInt64 {
+        let free = diskSpace.map { $0.free - min($0.free, reserve) } ?? UInt64.max
         guard let quota = shard.diskLimits.quota else { return free }
-        let threshold = quota - Self.quotaMargin(quota)
+        let threshold = quota - margin
         let estimate = usage.bytes &+ (log.appendedBytes &- usage.appendedBytes)
         return min(free, threshold - min(threshold, estimate))
     }

@@ -7,9 +7,13 @@ enum DeadlineHeaders {
     private static let latenessMax: UInt64 = 100_000_000
 
     /// Replaces the `Wiber-Expires` of a new job, if it has one, with the time that it stands for.
+    ///
+    /// An expired job leaves the quota without any worker, so its publisher could store without limit.
+    /// The dead jobs therefore have one quota of their own for jobs with this header.
     static func resolve(
         of body: MessageBody,
         now: Timestamp,
+        deadJobsFillQuota: @autoclosure () -> Bool,
         in rewrite: inout Rewrite
     ) throws(PublishRefusal) {
         guard let given = body.headers,
@@ -21,6 +25,13 @@ enum DeadlineHeaders {
                 .headerRefused,
                 "Invalid job: \(Header.expires) must be a duration such as 90s, 1h30m or 3d, or an"
                     + " RFC 3339 time, at most 100 years ahead."
+            )
+        }
+        guard !deadJobsFillQuota() else {
+            throw PublishRefusal(
+                .headerRefused,
+                "Invalid job: the queue's dead jobs have the size of its quota, so it takes no job"
+                    + " with \(Header.expires). Retry or cancel them."
             )
         }
         func resolved(_ headers: UnsafeRawBufferPointer) -> [UInt8] {

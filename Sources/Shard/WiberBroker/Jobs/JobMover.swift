@@ -86,8 +86,11 @@ package final class JobMover {
     }
 
     /// Returns why a move must wait for an operator, or `nil` if it need not.
+    ///
+    /// A death may use the disk's reserve, because the job would otherwise block its key.
     package func obstacle(isDeath: Bool, _ slot: GroupSlot) -> String? {
-        if disk.fullDisk != nil || groups.needsExhaustedReplica(slot) {
+        let hasSpace = isDeath ? disk.hasSpaceForMoves : disk.fullDisk == nil
+        if !hasSpace || groups.needsExhaustedReplica(slot) {
             return "A disk of the queue is full. Run `wiber doctor`."
         }
         // An error can be much larger than its job, so a death has the limit of a dead letter.
@@ -149,6 +152,9 @@ package final class JobMover {
                 admission.commits.finishChunk(slot)
                 purger.remove(sequence, length: UInt32(clamping: old.length), slot)
             }
+            if case .delayed = target {
+                shard.ownWrites.note(old.length, by: .request, for: groups[slot].account)
+            }
             recent.forget(sequence, slot)
             for watch in activeWatches(slot)
             where origin < watch.before && (watch.key.isEmpty || watch.key == key) {
@@ -184,7 +190,7 @@ package final class JobMover {
 
     /// Returns whether the queue's log takes a form now.
     func mayWrite(_ slot: GroupSlot) -> Bool {
-        admission.mayAdmit(slot, isUrgent: true) && consumerLog.mayAppend(slot)
+        admission.mayAdmit(slot, isUrgent: true, isMove: true) && consumerLog.mayAppend(slot)
             && !groups[slot].configuration.isInert && groups.withTopic(slot) { $0.mayReplace }
             && !shard.clock.refusesPublishes(as: shard.selfID)
             && !admission.subjects.awaitsWrite(slot)

@@ -39,6 +39,7 @@ final class DeadJobForwarder: TopicComponent {
     /// Continues as the topic's leader.
     func advance(_ slot: GroupSlot) {
         while let sequence = nextJob(slot), mover.mayWrite(slot),
+            mover.obstacle(isDeath: false, slot) == nil,
             groups.withTopic(slot, { $0.isLive(sequence) })
         {
             guard !shard.work.isExhausted else { return groups.markDirty(slot) }

@@ -95,11 +95,13 @@ final class PublishAdmission: TopicComponent {
     /// Returns whether this node may append messages to the topic now.
     ///
     /// Messages that are urgent do not wait for a replica that is catching up.
-    func mayAdmit(_ slot: GroupSlot, isUrgent: Bool = false) -> Bool {
+    /// A job that only changes its form, and so `isMove`, may use the disk's reserve.
+    func mayAdmit(_ slot: GroupSlot, isUrgent: Bool = false, isMove: Bool = false) -> Bool {
+        guard disk.fullDisk == nil || isMove && disk.hasSpaceForMoves && !reclaim.wouldMixJobs(slot)
+        else { return false }
         let group = groups[slot]
         return !shard.isStopping && group.acceptsProposals && !topicSync.mayBeDeleted(slot)
-            && !log.groups.mustWait(group.id) && disk.fullDisk == nil
-            && !groups.needsExhaustedReplica(slot)
+            && !log.groups.mustWait(group.id) && !groups.needsExhaustedReplica(slot)
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent) && !group.awaitsReopening
             && (isUrgent || !throttle.holdsPublishes(slot)) && !reclaim.holdsMessages(slot)

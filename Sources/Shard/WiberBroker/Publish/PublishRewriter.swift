@@ -81,7 +81,12 @@ final class PublishRewriter {
                 publish.body,
                 consumers: consumerLog.consumers(slot)
             )
-            try DeadlineHeaders.resolve(of: publish.body, now: context.now, in: &rewrite)
+            try DeadlineHeaders.resolve(
+                of: publish.body,
+                now: context.now,
+                deadJobsFillQuota: groups.withTopic(slot) { $0.deadJobsFillQuota },
+                in: &rewrite
+            )
         }
         var next: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }
         rules.addID(

@@ -5,6 +5,7 @@ import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberStorage
+import WiberTopic
 import WiberTransport
 
 /// Decides when a leader frees the dead entries of a topic early (decision 144).
@@ -100,6 +101,32 @@ final class ReclaimPolicy: TopicComponent {
         groups.markActive(slot)
         groups.retryLater(slot)
         return true
+    }
+
+    /// Returns whether a full disk would store the due jobs of a queue beside its delayed ones.
+    ///
+    /// Their segment could then not be freed when they are done (decision 160).
+    func wouldMixJobs(_ slot: GroupSlot) -> Bool {
+        guard disk.lacksSpace else { return false }
+        let start = log.groups.openSequence(groups[slot].id) ?? .zero
+        return groups.withTopic(slot) { $0.forms.delayed.first(from: start) } != nil
+    }
+
+    /// Returns whether a queue must close its newest segment to work off delayed jobs on a full disk.
+    func needsSegmentForDueJobs(_ slot: GroupSlot) -> Bool {
+        guard disk.lacksSpace, groups.withTopic(slot, { $0.forms.delayed.count }) > 0 else {
+            return false
+        }
+        if wouldMixJobs(slot) { return disk.hasSpaceForMoves }
+        let id = groups[slot].id
+        let size = log.groups.storedBytes(id) - log.groups.closedBytes(id, from: .zero)
+        guard size >= log.groups.segmentSize / Self.fullDiskDivisor,
+            let start = log.groups.openSequence(id)
+        else { return false }
+        return groups.withTopic(slot) { topic in
+            let end = max(start, topic.appliedNextSequence)
+            return 2 * topic.liveCount(from: start, to: end) < end.rawValue - start.rawValue
+        }
     }
 
     private func isTight(_ slot: GroupSlot) -> Bool {

@@ -49,7 +49,8 @@ final class SegmentCloser {
     func isDue(_ slot: GroupSlot, stateFrom: LogIndex) -> Bool {
         let isErasing = eraser.entryToOutlive(slot).map { $0 > lastStart(slot) } == true
         let goal = policy.goal(slot)
-        guard isErasing || goal != nil, !groups[slot].configuration.isRestoring else {
+        let isNeeded = isErasing || policy.needsSegmentForDueJobs(slot)
+        guard isNeeded || goal != nil, !groups[slot].configuration.isRestoring else {
             return false
         }
         let (group, state) = (groups[slot], states[slot] ?? State())
@@ -58,7 +59,7 @@ final class SegmentCloser {
         guard !isPending, log.groups.openSegment(group.id)?.start ?? .zero >= state.start,
             stateFrom == .zero || stateFrom >= state.start
         else { return false }
-        guard let goal, !isErasing else { return true }
+        guard let goal, !isNeeded else { return true }
 
         // A small gain may be only what the last closing has written itself.
         let deletedCount = groups.withTopic(slot) {

@@ -58,6 +58,8 @@ package final class NamedSchedules: TopicComponent {
     }
 
     private static let callsMax = 64
+    /// The approximate time after which a postponed run is tried again, in nanoseconds.
+    private static let pause: UInt64 = 1_000_000_000
     private static let timeout = Instant.Span.seconds(5)
     /// The number of schedules and their size in bytes at which a page ends.
     private static let pageMax = (count: 100, bytes: 128 << 10)
@@ -92,6 +94,13 @@ package final class NamedSchedules: TopicComponent {
 
     /// Acts on the timer of a schedule, or returns `false` if it must wait.
     func fire(_ sequence: Sequence, at now: Timestamp, _ slot: GroupSlot) -> Bool {
+        guard !writer.isHeldBack(slot) else {
+            // The delayed jobs behind this timer must not wait too. With a fixed pause, the same
+            // schedules would always come too late for the rate.
+            let pause = Self.pause / 4 + shard.random.next() % Self.pause
+            topics[slot].rearm(MessageTimer(sequence, at: Timestamp(now.rawValue &+ pause)))
+            return true
+        }
         guard let stored = writer.load(sequence, slot) else { return false }
         guard let next = stored.info.nextRun else { return true }
         guard next <= now else {
@@ -321,7 +330,12 @@ package final class NamedSchedules: TopicComponent {
         guard !grows || writer.hasSpace(for: new.settings, slot) else {
             throw .schedule("The queue or its account is full. Raise its limit, or remove jobs.")
         }
+        let account = groups[slot].account
+        // A pause only ever reduces the writes.
+        let pauses = new.isPaused && old?.info.isPaused == false
+        guard pauses || !shard.ownWrites.isOverRate(.request, in: account) else { throw .overRate }
         guard let stored = writer.store(new, replacing: old, slot) else { return nil }
+        shard.ownWrites.note(stored.length, by: .request, for: account)
         session.sequences[ByteString(name)] = stored.sequence
         return new
     }

@@ -4,6 +4,7 @@ import WiberConsumer
 import WiberJetStream
 import WiberReplica
 import WiberShardContext
+import WiberStorage
 import WiberTopic
 
 /// Checks and stores named schedules and their runs, as the leader of a job queue (decision 128).
@@ -16,6 +17,7 @@ struct ScheduleWriter {
     }
 
     private let shard: ShardContext
+    private let disk: DiskHealth
     private let groups: GroupTable
     private let clocks: TopicClocks
     private let consumerLog: ConsumerLog
@@ -30,6 +32,7 @@ struct ScheduleWriter {
     ) {
         self.retention = retention
         shard = lower.shard
+        disk = lower.storage.disk
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
         self.consumerLog = consumerLog
@@ -84,6 +87,11 @@ struct ScheduleWriter {
 
     // MARK: Writing
 
+    /// Returns whether a full disk or the account's rate limit postpones the due runs.
+    func isHeldBack(_ slot: GroupSlot) -> Bool {
+        disk.fullDisk != nil || shard.ownWrites.isOverRate(.timer, in: groups[slot].account)
+    }
+
     /// Returns whether a schedule can be written now.
     func mayWrite(_ slot: GroupSlot) -> Bool {
         admission.mayAdmit(slot, isUrgent: true) && consumerLog.mayAppend(slot)
@@ -121,6 +129,8 @@ struct ScheduleWriter {
         }
         let missed = min(info.missedRuns &- old.info.missedRuns, UInt64(Timetable.countedMax))
         shard.work.charge(steps: 256 * (1 + Int(missed)))
+        let length = old.length + (run == nil ? 0 : settings.payload.utf8.count)
+        shard.ownWrites.note(length, by: .timer, for: groups[slot].account)
         return store(info, replacing: old, run: run, slot)
     }
 

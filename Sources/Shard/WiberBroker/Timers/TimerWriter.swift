@@ -126,7 +126,8 @@ package final class TimerWriter: TopicComponent {
     }
 
     private func mayFire(_ slot: GroupSlot) -> Bool {
-        admission.mayAdmit(slot, isUrgent: true) && !groups[slot].configuration.isInert
+        admission.mayAdmit(slot, isUrgent: true, isMove: groups[slot].configuration.isJobQueue)
+            && !groups[slot].configuration.isInert
             && !groups[slot].configuration.stream.isSealed && !groups[slot].topic.limitsWait
             && !shard.clock.refusesPublishes(as: shard.selfID)
     }

@@ -1,5 +1,6 @@
 import WiberAuth
 package import WiberBase
+import WiberShardContext
 
 /// The resources that the clients of one account use on this node (decision 73).
 package final class AccountShare {

@@ -3,6 +3,7 @@ import WiberBroker
 import WiberConsumer
 import WiberDelivery
 import WiberJetStream
+import WiberReplica
 import WiberShardContext
 import WiberTopic
 
@@ -77,6 +78,11 @@ struct JobActions {
     private func move(_ job: StoredJob, to target: JobMover.Target) -> Outcome {
         let (mover, slot) = (task.broker.jobs.mover, task.slot)
         if let text = mover.obstacle(isDeath: false, slot) { return .refused(.noSpaceForJob(text)) }
+        if case .delayed = target,
+            task.shard.ownWrites.isOverRate(.request, in: task.groups[slot].account)
+        {
+            return .refused(.overRate)
+        }
         if let outcome = departure(of: job, verb: "retry") { return outcome }
         var needsID = job.form == .dead
         if JobMutant.deadJobRetakesID.isOn { needsID = false }

@@ -76,6 +76,11 @@ extension GroupLogs {
         return (active.header.baseIndex, active.end + groups[slot].unflushedBytes)
     }
 
+    /// The first sequence that a group's newest segment can have; `nil` if it has none.
+    public func openSequence(_ group: GroupID) -> Sequence? {
+        slots[group].flatMap { groups[$0].active?.header.baseSequence }
+    }
+
     /// The size at which a segment is closed, in bytes.
     public var segmentSize: Int { options.segmentSize }
 

@@ -88,6 +88,12 @@ extension TopicState {
         forms.counted(usage).excess(in: configuration, limitsWait: limitsWait)
     }
 
+    /// Whether the dead jobs that stay in a queue would leave no space in its quota, if they counted.
+    public var deadJobsFillQuota: Bool {
+        let usage = Usage(messages: forms.dead.count &+ 1, bytes: forms.dead.bytes)
+        return usage.excess(in: configuration, limitsWait: limitsWait) != nil
+    }
+
     /// Returns whether the quota has space for another message of `length` bytes.
     public mutating func hasQuota(forLength length: Int) -> Bool {
         let more = Usage(

@@ -11,7 +11,7 @@ import WiberShardContext
 package final class JobWaitRelay {
     private final class Wait {
         let subject: [UInt8]
-        let id: String
+        let request: JobRequest
         let reply: [UInt8]
         let account: AccountName
         let group: GroupID
@@ -24,12 +24,12 @@ package final class JobWaitRelay {
         /// The time at which the request is repeated, even for the same leader.
         var repeatAt = Instant.distantFuture
 
-        init(_ message: NATSPublish, id: String, to group: Group, until end: Instant) {
+        init(_ message: NATSPublish, _ request: JobRequest, to group: Group, until end: Instant) {
             subject = Array(message.subject)
             reply = message.reply.map { Array($0) } ?? []
             account = group.account
             self.group = group.id
-            self.id = id
+            self.request = request
             self.end = end
         }
     }
@@ -75,7 +75,7 @@ package final class JobWaitRelay {
             request.delay.isEmpty
         else { return false }
         let end = shard.now + Instant.Span(nanoseconds: request.wait)
-        let wait = Wait(message, id: request.id, to: groups[slot], until: end)
+        let wait = Wait(message, request, to: groups[slot], until: end)
         guard budget.admits(1, in: wait.account) else {
             responder.fail(.jobInfo, reply: wait.reply, in: wait.account, .tooManyJobWaits)
             return true
@@ -128,8 +128,7 @@ package final class JobWaitRelay {
     }
 
     private func send(_ wait: Wait, _ slot: GroupSlot) {
-        var request = JobRequest()
-        request.id = wait.id
+        var request = wait.request
         request.wait = wait.end > shard.now ? wait.end.since(shard.now).nanoseconds : 0
         wait.leader = groups[slot].leader
         wait.term = groups[slot].term

@@ -22,7 +22,10 @@ struct JobWaitTests {
         }
 
         func wait(for id: String, key: String = "acme", seconds: Int = 60, count: Int = 1) {
-            let json = #"{"id":"\#(id)","wait":\#(seconds)000000000}"#
+            ask(#"{"id":"\#(id)","wait":\#(seconds)000000000}"#, key: key, count: count)
+        }
+
+        func ask(_ json: String, key: String = "acme", count: Int = 1) {
             let line = "PUB $JS.API.JOB.INFO.mail.\(key) ack.\(client.name) \(json.utf8.count)"
             harness.send(
                 client,
@@ -30,6 +33,20 @@ struct JobWaitTests {
             )
             harness.run(for: .milliseconds(500))
         }
+    }
+
+    @Test func `a wait for an earlier job does not get the result of a later one`() throws {
+        let desk = JobDesk()
+        _ = desk.publish("x", "Wiber-Unique-Id: a")
+        #expect(desk.pull())
+        desk.answer("+TERM")
+        let created = try #require(desk.job("INFO", "a")?.created).rfc3339
+        _ = desk.publish("y", "Wiber-Unique-Id: a")
+        #expect(desk.pull())
+        desk.answer("+ACK")
+        let caller = Caller(desk)
+        caller.ask(#"{"id":"a","created":"\#(created)","wait":1000000000}"#)
+        #expect(caller.statuses.map(\.state) == [.dead])
     }
 
     @Test(arguments: [JobState.done, .dead, .canceled])

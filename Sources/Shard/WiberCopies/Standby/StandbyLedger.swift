@@ -186,12 +186,19 @@ struct StandbyLedger {
             guard let outline = topics[name]?.ready.first else { return nil }
             var reached = horizon
             if now.rawValue > outline.reached.start.rawValue &+ Self.patience {
-                let related = Self.destination(of: name).map { [$0] } ?? topics[name]?.destinations
-                reached = related?.compactMap { topics[$0]?.reachedRound }.min() ?? listed.number
+                let related = Self.destination(of: name).map { [$0] } ?? destinations(of: name)
+                reached = related.compactMap { topics[$0]?.reachedRound }.min() ?? listed.number
             }
             if Mutant.standbyAppliesAtOnce.isOn { reached = .max }
             return outline.reached.number <= reached ? (name, outline) : nil
         }
+    }
+
+    /// The queues in which a job of this one can be, also after it has left its dead-letter queue.
+    private func destinations(of name: ByteString) -> [ByteString] {
+        let direct = topics[name]?.destinations ?? []
+        guard direct.count == 1 else { return direct }
+        return direct + (topics[direct[0]]?.destinations ?? [])
     }
 
     /// The topic that gets the messages of this one, if this is a delay queue.

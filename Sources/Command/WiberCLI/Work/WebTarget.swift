@@ -152,8 +152,9 @@ final class WebTarget: JobTarget {
             let type = Self.isJSON(payload) ? "application/json" : "application/octet-stream"
             fields.add(name: "Content-Type", value: type)
         }
-        // The sequence tells apart the jobs that use one ID in turn. The specification forbids dots.
-        let id = [job.queue, job.key ?? "", job.id, "\(job.sequence)"]
+        // The time tells apart the jobs that use one ID in turn, also after a restore or in a new
+        // queue, which use sequences again. The specification forbids dots.
+        let id = [job.queue, job.key ?? "", job.id, "\(job.stored.nanoseconds)"]
             .map { Self.escaped($0, keeping: Self.token) }.joined(separator: "/")
         let time = Int(Date().timeIntervalSince1970)
         fields.add(name: "webhook-id", value: id)

@@ -106,7 +106,8 @@ struct WorkCommand: AsyncParsableCommand {
         let handler = TargetHandler(try makeTarget(log: log), stop: stop, log: log)
         let name = name ?? "\(Self.hostName):\(getpid())"
         try await WiberClient.withWorkerConnection(client.server, name: name, logger: log.logger) {
-            let queue = try $0.jetStream.queue(queue)
+            connection in
+            let queue = try connection.jetStream.queue(queue)
             let worker = JobWorker(queue, concurrency: concurrency, options: options) {
                 job in RawResult(try await handler.handle(job) ?? Payload())
             }
@@ -127,8 +128,26 @@ struct WorkCommand: AsyncParsableCommand {
                 }
             }
             defer { listening.cancel() }
-            do { try await running.value } catch is CancellationError {}
+            do {
+                try await running.value
+            } catch let error as WiberError where error.code == .consumerNotFound {
+                throw await Self.explained(error, of: queue.name, connection)
+            } catch is CancellationError {}
         }
+    }
+
+    /// A standby has no consumers, so a switchover would look like the loss of the queue.
+    private static func explained(
+        _ error: WiberError,
+        of queue: String,
+        _ connection: WiberClient
+    ) async -> any Error {
+        do {
+            _ = try await QueueSetup(connection).settings(of: queue)
+        } catch ClientError.failed(.badState, let text) {
+            return ClientError.failed(.badState, text)
+        } catch {}
+        return error
     }
 
     private func makeTarget(log: WorkLog) throws -> any JobTarget {

@@ -51,6 +51,8 @@ public struct RunningJob: Sendable {
     public var id: String { message.jobID ?? "@\(message.sequence)" }
     /// The job's position in its queue, which changes if it is rescheduled or sent back.
     package var sequence: UInt64 { message.sequence }
+    /// The time at which the job got that position.
+    package var stored: UnixTime { message.time }
     /// The name of the job's queue.
     public var queue: String { message.topic }
     /// The subject to which the job was published.

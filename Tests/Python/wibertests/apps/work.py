@@ -258,12 +258,16 @@ def check_web():
     application = start_application(port, [SECRET, OLD_SECRET])
     queue.result("a.b/1")
     wanted = {
-        "webhook-id": "mail/acme/a%2Eb%2F1/1", "Wiber-Queue": "mail", "Wiber-Job-Key": "acme", "Wiber-Job-Id": "a.b/1",
+        "Wiber-Queue": "mail", "Wiber-Job-Key": "acme", "Wiber-Job-Id": "a.b/1",
         "Wiber-Subject": "mail.acme.send", "Wiber-Attempt": "1", "Content-Type": "application/octet-stream",
         "Host": f"127.0.0.1:{port}", "Wiber-Header-Host": "evil", "traceparent": "00-1",
         "Authorization": "Bearer token",
     }  # fmt: skip
     expect({name: application.requests[0][name] for name in wanted}, wanted)
+    # A sequence would name another job after a restore, or in a new queue.
+    name, stored = application.requests[0]["webhook-id"].rsplit("/", 1)
+    expect(name, "mail/acme/a%2Eb%2F1")
+    assert abs(int(stored) / 10**9 - time.time()) < 3600, stored
 
     def add(job, **wish):
         return queue.add(job, json.dumps(wish))

@@ -152,6 +152,14 @@ package final class MQTTService: RoutedAdapter {
         for account in spaces.keys.sorted() { spaces[account]?.sweep() }
     }
 
+    /// For up to ten accounts, the last acknowledged message that nothing has stored or received.
+    package var dropped: [(account: AccountName, subject: [UInt8], age: Instant.Span)] {
+        let all = spaces.keys.sorted().compactMap { account in
+            spaces[account]?.dropped.last.map { (account, $0.subject, $0.age) }
+        }
+        return Array(all.prefix(10))
+    }
+
     package var metrics: [Metric] {
         [
             .gauge("wiber_mqtt_connections", "Open MQTT connections.", connections.count),

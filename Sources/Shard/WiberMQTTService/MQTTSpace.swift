@@ -10,6 +10,7 @@ final class MQTTSpace {
     let inbox: ReplyInbox
     let store: MQTTStore
     let setup: TopicSetup
+    let dropped: DroppedPublishes
     let leases = LeaseTable()
     let pendingFilters = PendingFilters()
     private(set) lazy var monitor = SessionMonitor(self)
@@ -22,6 +23,7 @@ final class MQTTSpace {
         inbox = ReplyInbox(account, context)
         store = MQTTStore(inbox)
         setup = TopicSetup(store)
+        dropped = DroppedPublishes(store)
         inbox.evict = { [unowned leases] number, reason, completion in
             guard let lease = leases[number] else { return completion() }
             lease.evict(because: reason, then: completion)
@@ -42,6 +44,8 @@ final class MQTTSpace {
 
     func sweep() {
         inbox.sweep()
-        if !context.shard.isStopping { monitor.sweep() }
+        guard !context.shard.isStopping else { return }
+        monitor.sweep()
+        dropped.sweep()
     }
 }

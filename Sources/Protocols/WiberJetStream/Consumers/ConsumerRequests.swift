@@ -9,12 +9,16 @@ public struct ConsumerQuery: Equatable, Sendable {
     public var explains: Bool
     /// The most consumers that the client wants, from Wiber's `wiber_limit`; `nil` for a full page.
     public var limit: Int?
+    /// The subject whose messages a listed consumer gets, from Wiber's `wiber_subject`; empty for any.
+    public var subject: ByteString
 
-    private static let table = FieldTable<(offset: Int64, explains: Bool, limit: Int64)>(
-        (0, false, 0),
+    private typealias Fields = (offset: Int64, explains: Bool, limit: Int64, subject: ByteString)
+
+    private static let table = FieldTable<Fields>(
+        (0, false, 0, ""),
         [
             Field("offset", \.offset, .signed), Field("wiber_explain", \.explains, .flag),
-            Field("wiber_limit", \.limit, .signed),
+            Field("wiber_limit", \.limit, .signed), Field("wiber_subject", \.subject, .text),
         ]
     )
 
@@ -24,6 +28,7 @@ public struct ConsumerQuery: Equatable, Sendable {
         offset = max(0, Int(Int32(clamping: fields.offset)))
         explains = fields.explains
         limit = fields.limit > 0 ? Int(clamping: fields.limit) : nil
+        subject = fields.subject
     }
 }
 

@@ -160,6 +160,11 @@ final class FilterIndex: Job {
         }
     }
 
+    /// Returns the consumers with a filter that matches a subject, each once.
+    func receivers(of subject: UnsafeRawBufferPointer) -> [ConsumerRunner] {
+        Set(match(subject).map(\.rawValue)).compactMap { consumers[$0] }
+    }
+
     private func match(_ subject: UnsafeRawBufferPointer) -> [SubscriptionID] {
         let matches = table.match(subject).plain
         context.scheduler.chargeInline(steps: table.takeSteps())

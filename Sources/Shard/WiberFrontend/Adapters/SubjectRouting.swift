@@ -85,6 +85,9 @@ package final class SubjectRouting {
     ///
     /// With `write`, the adapter stores the message itself, and is called at once for each topic
     /// that acknowledges it. A message that `isRepetition` goes only to those topics.
+    ///
+    /// - Returns: Whether the message has a receiver or a topic.
+    @discardableResult
     package func publish(
         _ clearance: Clearance,
         headers: [UInt8],
@@ -92,7 +95,7 @@ package final class SubjectRouting {
         from sender: RoutedClient?,
         isRepetition: Bool,
         write: ((TopicWrite) -> Void)?
-    ) {
+    ) -> Bool {
         let origin = MessageOrigin.cleared(
             clearance,
             from: sender?.isClosing == false ? sender?.client : nil,
@@ -100,7 +103,7 @@ package final class SubjectRouting {
             isRepetition: isRepetition
         )
         let (subjectEnd, reply) = (clearance.subject.count, clearance.reply ?? [])
-        (clearance.subject + reply + headers).withUnsafeBytes { parts in
+        return (clearance.subject + reply + headers).withUnsafeBytes { parts in
             payload.withUnsafeBytes { payload in
                 var message = NATSPublish(
                     subject: .init(rebasing: parts[..<subjectEnd]),
@@ -110,7 +113,8 @@ package final class SubjectRouting {
                     message.reply = .init(rebasing: parts[subjectEnd...].prefix(reply.count))
                 }
                 message.headers = .init(rebasing: parts.suffix(headers.count))
-                router.dispatch(message, from: origin)
+                let routing = router.dispatch(message, from: origin)
+                return routing.hasReceiver || routing.topic != nil
             }
         }
     }

@@ -377,8 +377,9 @@ final class ConsumerAPI {
     ) {
         let isNames = request.endpoint == .consumerNames
         let most = isNames ? Self.pageLimits.names : Self.pageLimits.infos
-        let (total, limit) = (topic.count, min(query.limit ?? most, most))
-        let page = Array(topic.sorted.dropFirst(query.offset).prefix(limit))
+        let listed = query.subject.isEmpty ? topic.sorted : topic.receivers(of: query.subject)
+        let (total, limit) = (listed.count, min(query.limit ?? most, most))
+        let page = Array(listed.dropFirst(query.offset).prefix(limit))
         let scanned = isNames || query.explains ? [] : page
         whenDue(request, scanned: scanned, topic, slot) { [unowned self] error in
             if let error { return responder.fail(request, error) }

@@ -184,7 +184,7 @@ final class PublishBurst {
                 add(message, subject, headers ?? block, id: id, to: context.groups[slot].id)
             }
         }
-        context.routing.publish(
+        let isHeard = context.routing.publish(
             clearance,
             headers: block,
             payload: message.publish.payload,
@@ -192,6 +192,8 @@ final class PublishBurst {
             isRepetition: !toSubscribers,
             write: message.publish.qos > .atMostOnce || unsupported != nil ? capture : nil
         )
+        guard toSubscribers, toTopics, message.isAnswered, message.failure == nil else { return }
+        space.dropped.note(clearance.subject, isHeard: isHeard || message.publish.isRetained)
     }
 
     private func add(

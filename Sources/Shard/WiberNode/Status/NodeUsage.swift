@@ -4,6 +4,7 @@ import WiberFrontend
 import WiberJSON
 import WiberLeafService
 import WiberLog
+import WiberMQTTService
 import WiberMeta
 import WiberPeerProtocol
 import WiberRepair
@@ -52,11 +53,23 @@ struct NodeUsage {
                 UInt64(clamping: lower.leaves?.disconnectedHubCount ?? 0)
             )
             if let count = lower.leaves?.oversizedCount { json.field("leaf_oversized", count) }
+            writeDroppedPublishes(into: &json)
             if let version = lower.shard.configuration.timeZones.version() {
                 json.field("time_zone_rules", version)
             }
         }
         return json.bytes
+    }
+
+    private func writeDroppedPublishes(into json: inout JSONWriter) {
+        guard let all = lower.mqtt?.dropped, !all.isEmpty else { return }
+        json.array("mqtt_dropped", all) { json, dropped in
+            json.object { json in
+                json.field("account", "\(dropped.account)")
+                json.field("subject", ByteString(bytes: dropped.subject.prefix(128)).text)
+                json.field("age_ms", dropped.age.nanoseconds / 1_000_000)
+            }
+        }
     }
 
     private func writeDisk(into json: inout JSONWriter) {

@@ -98,6 +98,15 @@ struct LongSearchTests {
         #expect(client.ackSubjects.map { $0.hasSuffix(".0") } == [true])
     }
 
+    @Test func `a list can have only the consumers of one subject`() {
+        let harness = NodeHarness.stream()
+        harness.addConsumer("C", more: #""filter_subject":"s.*""#)
+        harness.addConsumer("B", more: #""filter_subject":"s.b""#)
+        harness.addConsumer("A")
+        let page = harness.consumerAPI("NAMES.S", #"{"wiber_subject":"s.a"}"#)
+        #expect(page.contains(#""total":2"#) && page.contains(#""consumers":["A","C"]"#))
+    }
+
     @Test func `a list has only as many consumers as its client wants`() {
         let harness = NodeHarness.stream()
         for name in ["C", "A", "B"] { harness.addConsumer(name) }

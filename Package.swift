@@ -494,6 +494,7 @@ targets += folder(
             [
                 "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer", "WiberJSON",
                 "WiberJetStream", "WiberManagementAPI", "WiberNodeClient", "WiberSQS",
+                "WiberSubject",
             ]
         ),
         library(
@@ -749,7 +750,7 @@ targets += folder(
                 "WiberJetStream", "WiberLog", "WiberManagementAPI", "WiberMeta", "WiberMigration",
                 "WiberNIO", "WiberNode", "WiberNodeClient", "WiberSQS", "WiberOperations",
                 "WiberPeerProtocol",
-                "WiberProcess", "WiberServer", "WiberSettings", "WiberShardContext",
+                "WiberProcess", "WiberRemote", "WiberServer", "WiberSettings", "WiberShardContext",
                 "WiberSimCommand", "WiberStandby", "WiberTerminal", "WiberTime", "ArgumentParser",
                 "AsyncHTTPClient", "Crypto", "HTTPTypes", "Hummingbird", "Logging", "NIOCore",
                 "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",

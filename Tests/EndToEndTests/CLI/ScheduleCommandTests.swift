@@ -14,6 +14,13 @@ extension EndToEnd {
             let page = try HTTP.get("/api/queues/mail", port: cluster.nodes[0].httpPort)
             #expect(page.text.contains(#""delayed":0"#))
 
+            try cluster.expectFailure(
+                "wiber queue edit mail --subjects other.a",
+                saying: "schedule nightly adds jobs on mail.a"
+            )
+            let unnamed = try cluster.shell("wiber queue add jobs --sqs --fifo")
+            #expect(!unnamed.isSuccess && unnamed.output.contains("ends with .fifo"))
+
             func apply(_ edit: String) -> String {
                 "wiber export | sed \(edit) | wiber apply -f - --prune"
             }

@@ -15,7 +15,7 @@ extension QueueCommand {
             abstract: "Delete the jobs of one key, or of all keys.",
             discussion: """
                 This includes the delayed and the dead jobs. Running jobs may finish, but get no \
-                further attempt. Schedules stay. The command is safe to repeat.
+                further attempt. Schedules and results stay. The command is safe to repeat.
 
                 Examples:
                   wiber queue purge mail --key acme

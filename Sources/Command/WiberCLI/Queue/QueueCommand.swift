@@ -57,10 +57,7 @@ struct QueueCommand: ParsableCommand {
 
         private var settings: [String: String] {
             var standard = sqs ? QueueChanges.standard : [:]
-            let hasFIFOName = (fifoName ?? queue).hasSuffix(QueuePlan.fifoEnd)
-            if sqs, hasFIFOName || options.settings["fifo"] == "true" {
-                standard = QueueChanges.fifo
-            }
+            if sqs, hasFIFOName { standard = QueueChanges.fifo }
             // The two settings stand for the same limit.
             if options.settings["ordered"] == "true" { standard["key_in_flight"] = nil }
             return standard.merging(options.settings) { $1 }
@@ -72,7 +69,17 @@ struct QueueCommand: ParsableCommand {
             return name.topic.text
         }
 
-        func validate() throws { _ = try plan() }
+        private var hasFIFOName: Bool { (fifoName ?? queue).hasSuffix(QueuePlan.fifoEnd) }
+
+        func validate() throws {
+            if sqs, let isFIFO = options.settings["fifo"], isFIFO != "\(hasFIFOName)" {
+                throw ValidationError(
+                    "SQS clients know a FIFO queue by a name that ends with .fifo. Choose the name"
+                        + " accordingly, and leave out --fifo and --no-fifo."
+                )
+            }
+            _ = try plan()
+        }
 
         func run() async throws {
             var plan = try plan()

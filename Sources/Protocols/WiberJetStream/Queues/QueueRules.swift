@@ -141,6 +141,11 @@ package struct QueueRules {
         guard !queue.isFIFO || settings.scheduling.keepsKeyOrder else {
             throw refusal("is a FIFO queue, and must stay ordered. Create a new queue instead")
         }
+        guard !settings.sendsHeadersOnly else {
+            throw refusal(
+                "cannot deliver only headers: its jobs would be done without their payloads"
+            )
+        }
         guard settings.isDurable, !settings.isPush, settings.filters.isEmpty,
             settings.inactiveThreshold == 0, settings.reorderWindow == 0
         else {

@@ -4,6 +4,7 @@ import WiberJSON
 package import WiberJetStream
 import WiberNodeClient
 import WiberSQS
+import WiberSubject
 
 /// Creates, changes and deletes job queues, for the commands and the HTTP API.
 ///
@@ -179,7 +180,38 @@ package struct QueueSetup: Sendable {
                 )
             }
         }
+        if new.topic.subjects != old.topic.subjects { try await checkSchedules(against: new) }
         return (old, new)
+    }
+
+    /// Refuses subjects with which a schedule would miss all its runs.
+    private func checkSchedules(against plan: QueuePlan) async throws {
+        let name = plan.topic.name.text
+        var query = ScheduleQuery()
+        repeat {
+            let payload = ScheduleQuery.table.encode(query)
+            let request = ConsumerRequest(
+                .scheduleList,
+                topic: name,
+                consumer: nil,
+                payload: payload
+            )
+            let page = try SchedulePage.table.decode(await server.send(request).bytes)
+            for schedule in page.schedules where !schedule.isPaused {
+                let subject = schedule.settings.subject
+                if plan.topic.subjects.contains(where: {
+                    Subject.overlaps($0.utf8, Array(subject.utf8))
+                }) {
+                    continue
+                }
+                throw ClientError.failed(
+                    .badState,
+                    "Cannot change the subjects of queue \(name): schedule \(schedule.name) adds jobs"
+                        + " on \(subject). Keep that subject, or pause the schedule and change it later."
+                )
+            }
+            query.after = page.next
+        } while !query.after.isEmpty
     }
 
     /// Deletes a queue with all its jobs and schedules, but never an ordinary topic.

@@ -103,6 +103,19 @@ struct QueueOwnershipTests {
         }
     }
 
+    @Test func `an edit cannot take the payloads from a queue's deliveries`() throws {
+        let harness = NodeHarness.queue()
+        let update = try #require(try QueuePlan("mail", [:]).updates.last)
+        let text = String(decoding: update.payload, as: UTF8.self)
+            .replacing(#""config":{"#, with: #""config":{"headers_only":true,"#)
+        let reply = harness.administer(
+            at: 0,
+            .jetStream(subject: update.subject, payload: Array(text.utf8))
+        )
+        guard case .message(let json) = reply else { return #expect(Bool(false)) }
+        #expect(String(decoding: json, as: UTF8.self).contains("cannot deliver only headers"))
+    }
+
     @Test func `a request that would be misled or would lose jobs is refused`() {
         let harness = NodeHarness.queue()
         let refusals: [(reply: String, words: String)] = [

@@ -23,6 +23,9 @@ struct BackupCommand: AsyncParsableCommand {
             With --all or --all-accounts, a backup by an admin also has the stored users, with the \
             hashes of their passwords.
 
+            If a topic is lost, has no leader or is being restored, --all saves the others, and \
+            exits with status 1. An unfinished trial restore does not count.
+
             With --key-file, a backup in a directory or a bucket is encrypted.
 
             --verify accepts a backup directory or bucket, one topic-NAME.wbk file from such a \
@@ -50,7 +53,9 @@ struct BackupCommand: AsyncParsableCommand {
     ) var verify: String?
     @Flag(help: "Verify a backup that is not encrypted, although a key is given.")
     var allowUnencrypted = false
-    @Option(help: ArgumentHelp("Leave out unavailable-topics or users.", valueName: "what"))
+    @Option(
+        help: ArgumentHelp("Accept the lack of unavailable-topics or users.", valueName: "what")
+    )
     var without: [Omission] = []
     @OptionGroup(title: "Storage options") var store: StoreOptions
     @OptionGroup var client: ClientOptions
@@ -108,21 +113,29 @@ struct BackupCommand: AsyncParsableCommand {
         if all, !coversAll, api.servers.account == nil {
             coversAll = try await api.call(API.cluster.status).value.account == nil
         }
-        let (names, skipped) = try await selection(api, ofAllAccounts: coversAll)
+        let selection = try await selection(api, ofAllAccounts: coversAll)
+        let names = selection.topics
         var users = UserBackup()
         if topics.isEmpty, !without.contains(.users) {
             users = try await UserBackup(api, ofAllAccounts: coversAll)
         }
         guard !names.isEmpty || users.count > 0 else {
-            throw ClientError.failed(.notFound, "There are no topics to back up.")
+            let lines =
+                Self.sentences(on: selection.unavailable) + ["There are no topics to back up."]
+            throw ClientError.failed(.notFound, lines.joined(separator: "\n"))
         }
         let target = try target(at: destination)
         var report = BackupReport(doing: "Backing up")
         var run = BackupOperation(client: api, target: target) { report.show($0) }
         run.users = users
+        run.unavailable = selection.unavailable
         let saved = try await run.run(names, areOptional: topics.isEmpty)
+        let skipped = Self.sentences(on: run.unavailable)
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
+        }
+        for name in selection.trials {
+            Terminal.printError("Skipped topic \(name), which is an unfinished trial restore.")
         }
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         if run.users.savedCount > 0 { summary.add("Backed up", users: run.users.savedCount) }
@@ -135,6 +148,12 @@ struct BackupCommand: AsyncParsableCommand {
         if topics.isEmpty, skipped.isEmpty, run.users.omissions.isEmpty {
             await record(ofAllAccounts: coversAll, api)
         }
+        guard !skipped.isEmpty, !without.contains(.unavailableTopics) else { return }
+        Terminal.printError(
+            "wiber: The backup lacks \(Units.count(skipped.count, "topic")). To accept that, add"
+                + " `--without \(Omission.unavailableTopics.rawValue)`."
+        )
+        throw ExitCode(1)
     }
 
     /// Tells the cluster about a complete backup, for `backup_max_age`.
@@ -146,37 +165,44 @@ struct BackupCommand: AsyncParsableCommand {
         }
     }
 
-    /// Returns the topics to back up, and a sentence for each that the user has agreed to leave out.
+    private static func sentences(on unavailable: [BackupOperation.Topic: String]) -> [String] {
+        unavailable.map { "Topic \($0.key) \($0.value), so the backup lacks it." }.sorted()
+    }
+
+    private struct Selection {
+        var topics: [BackupOperation.Topic] = []
+        var unavailable: [BackupOperation.Topic: String] = [:]
+        /// The inert copies that are being restored, which have nothing that their backups lack.
+        var trials: [BackupOperation.Topic] = []
+    }
+
+    /// Chooses the topics, so that an unavailable one does not keep the others from being saved.
     private func selection(
         _ api: ManagementClient,
         ofAllAccounts coversAll: Bool
-    ) async throws -> (topics: [BackupOperation.Topic], skipped: [String]) {
+    ) async throws -> Selection {
         guard topics.isEmpty else {
             // The operation finds a queue by itself too, but only by starting the topic twice.
             let listed = (try? await BackupOperation.list(api, ofAllAccounts: false)) ?? []
             let named = topics.map { BackupOperation.Topic($0.text) }
             let queues = listed.filter { $0.report.partOf != nil }.map(\.topic)
-            return (
-                named + named.map(\.queue).filter { queues.contains($0) && !named.contains($0) }, []
-            )
+            let own = named.map(\.queue).filter { queues.contains($0) && !named.contains($0) }
+            return Selection(topics: named + own)
         }
-        let listed = try await BackupOperation.list(api, ofAllAccounts: coversAll).filter {
-            !$0.report.isSupervisor
+        let listed = try await BackupOperation.list(api, ofAllAccounts: coversAll)
+        // A delay queue is of no use without its topic.
+        let orphans = Set(listed.filter { $0.report.lack != nil }.map(\.topic.queue))
+        var selection = Selection()
+        for (topic, report) in listed where !report.isSupervisor && !orphans.contains(topic) {
+            if report.lack == nil {
+                selection.topics.append(topic)
+            } else if report.lost == nil, report.inert == "parked" {
+                selection.trials.append(topic)
+            } else {
+                selection.unavailable[topic] = report.lack
+            }
         }
-        let unavailable = listed.filter { $0.report.restoring != nil || $0.report.lost != nil }
-        let skipped = unavailable.map { topic, report in
-            "Topic \(topic) is \(report.lost == nil ? "being restored" : "lost"), so the backup lacks it."
-        }
-        guard skipped.isEmpty || without.contains(.unavailableTopics) else {
-            throw ClientError.failed(
-                .badState,
-                (skipped + [Omission.unavailableTopics.advice]).joined(separator: "\n")
-            )
-        }
-        return (
-            listed.map(\.topic).filter { name in !unavailable.contains { $0.topic == name } },
-            skipped
-        )
+        return selection
     }
 
     private func target(at destination: String) throws -> BackupTarget {

@@ -31,6 +31,8 @@ package struct BackupOperation {
     private var links: [(source: Topic, target: Topic)] = []
     /// The optional topics that were deleted before the backup reached them.
     package private(set) var deleted: [Topic] = []
+    /// The topics that cannot be saved, each with a predicate such as `is lost`.
+    package var unavailable: [Topic: String] = [:]
 
     /// The stored users, which follow the topics.
     package var users = UserBackup()
@@ -71,7 +73,8 @@ package struct BackupOperation {
 
     /// Backs up the topics in order, each after its delay queue.
     ///
-    /// If `areOptional` is true, a topic that has been deleted in the meantime is skipped.
+    /// If `areOptional` is true, a topic that has been deleted in the meantime is skipped, and so is
+    /// one that is ``unavailable``.
     ///
     /// - Returns: the summary of each topic.
     /// - Throws: ``ClientError``. The output is then an incomplete backup.
@@ -131,11 +134,17 @@ package struct BackupOperation {
     }
 
     private mutating func save(_ topic: Topic, isOptional: Bool) async throws {
-        guard let stream = try await open(topic, isOptional: isOptional) else {
-            return deleted.append(topic)
+        guard unavailable[topic] == nil else { return }
+        let stream: BackupStream
+        do {
+            stream = try await open(topic)
+        } catch let error as ClientError where isOptional {
+            return try await skip(topic, after: error)
         }
         let settings = stream.head.configuration
-        if settings.stream.hasDelayQueue, !saved.contains(topic.queue) {
+        if settings.stream.hasDelayQueue, !saved.contains(topic.queue),
+            unavailable[topic.queue] == nil
+        {
             // The delay queue was not named, or has just been created.
             stream.close()
             try await save(topic.queue, isOptional: false)
@@ -145,21 +154,27 @@ package struct BackupOperation {
         }
     }
 
-    /// Captures a topic; `nil` if it is optional and does not exist.
-    private func open(_ topic: Topic, isOptional: Bool) async throws -> BackupStream? {
+    /// Captures a topic.
+    private func open(_ topic: Topic) async throws -> BackupStream {
         var http = try client.http(timeout: ManagementClient.readWait)
         http.account = topic.account ?? client.servers.account
         let path = API.backups.read.row.target([topic.name.text])
         let response = try await http.follow(path)
         guard response.status != 200 else { return try await BackupStream(topic, response) }
         let failure = try await response.failure()
-        guard isOptional,
-            try await !Self.list(client, ofAllAccounts: topic.account != nil)
-                .contains(where: { $0.topic == topic })
-        else {
-            throw ClientError.failed(failure.code, "Cannot back up topic \(topic). \(failure)")
+        throw ClientError.failed(failure.code, "Cannot back up topic \(topic). \(failure)")
+    }
+
+    /// Notes a topic that is deleted or unavailable, and otherwise throws the error.
+    private mutating func skip(_ topic: Topic, after error: ClientError) async throws {
+        let listed = try await Self.list(client, ofAllAccounts: topic.account != nil)
+        guard let report = listed.first(where: { $0.topic == topic })?.report else {
+            return deleted.append(topic)
         }
-        return nil
+        guard let state = report.lack ?? (report.leader == nil ? "has no leader" : nil) else {
+            throw error
+        }
+        unavailable[topic] = state
     }
 
     private mutating func write(_ stream: BackupStream) async throws {
@@ -203,5 +218,12 @@ extension BackupProgress {
     mutating func add(_ totals: BackupTotals) {
         messages.done += totals.messages
         bytes.done += totals.bytes
+    }
+}
+
+extension TopicReport {
+    /// The reason why no backup can have the topic until an operator acts, as a predicate.
+    package var lack: String? {
+        lost != nil ? "is lost" : restoring == nil ? nil : "is being restored"
     }
 }

@@ -210,7 +210,8 @@ package struct Failover: Sendable {
             "Nothing was promoted, because of account \(standby.account). \(standby.scoped(text))"
                 + (text.contains("--force")
                     ? ""
-                    : " To promote anyway, run `wiber standby promote --force\(standby.option)`.")
+                    : " To promote anyway, run `wiber standby promote --force\(standby.option)`."
+                        + " \(AccountRole.forceRisk)")
         )
     }
 

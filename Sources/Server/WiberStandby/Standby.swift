@@ -129,6 +129,18 @@ package struct Standby: Sendable {
         return together(found.map(\.standby))
     }
 
+    /// Has all nodes try the remotes of each account that has JetStream.
+    static func ends(on servers: Servers) async throws -> [LinkCheck.End] {
+        let all = try await accounts(on: servers, only: scope(of: servers))
+        var ends: [LinkCheck.End] = []
+        for standby in all.map({ Standby($0, on: servers) }) {
+            guard let role = try await standby.storedReport()?.role else { continue }
+            let report = try await standby.client.call(API.standby.links).value
+            ends.append(LinkCheck.End(account: standby.account, site: role.site, report: report))
+        }
+        return ends
+    }
+
     // MARK: Advice
 
     /// The option that limits a command to this account, after a space; empty if none is needed.
@@ -278,7 +290,7 @@ package struct Standby: Sendable {
                 .notFound,
                 "Nothing was promoted, because account \(account) has no remote '\(remote)', so its"
                     + " primary may be running. Add the remote again, or run `wiber standby promote"
-                    + " --force\(option)`."
+                    + " --force\(option)`. \(AccountRole.forceRisk)"
             )
         }
         return remotes.contains { $0.name == remote && $0.state != "unreachable" }

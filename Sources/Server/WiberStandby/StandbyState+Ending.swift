@@ -19,7 +19,8 @@ extension StandbyState {
                 .unknown,
                 "The primary of account \(last.account) may still be closed, and the nodes keep trying"
                     + " to open it. To do so yourself, run `wiber standby promote"
-                    + " --force\(last.standby.option)` on the primary. \(last.role.note)"
+                    + " --force\(last.standby.option)` on the primary. \(AccountRole.forceRisk)"
+                    + " \(last.role.note)"
             )
         }
         return "Undid the switchover of account \(last.account). It remains the standby."
@@ -42,6 +43,7 @@ extension StandbyState {
         guard report.copyCount > 0 else { return text }
         return "\(text) Its topics remain as mirrors, which get only new messages. To make them"
             + " writable, run `wiber standby promote --force\(standby.option)`."
+            + " \(AccountRole.forceRisk)"
     }
 
     /// Refuses to delete a standby unless its primary answers now.

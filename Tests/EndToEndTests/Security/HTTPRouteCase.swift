@@ -33,6 +33,7 @@ struct HTTPRouteCase {
         return switch parts[1] {
         case "routes", "openapi.json", "console", "login", "topic-settings", "consumer-settings":
             "shared"
+        case "standby" where parts.last == "part": "cluster"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
         case "backups", "plans", "queues", "user-batches", "user-removals": "account"
@@ -92,6 +93,7 @@ struct HTTPRouteCase {
         Self("GET /api/nodes/{name}/leafz", name: "n1"),
         Self("GET /api/nodes/{name}/usage", name: "n1"), Self("GET /api/usage"),
         Self("GET /api/doctor"), Self("GET /api/config/part"),
+        Self("GET /api/standby/links"), Self("GET /api/standby/links/part"),
         Self("GET /api/mqtt/sessions", status: 404), Self("GET /api/standby", status: 404),
         Self("GET /api/standby/role"),
         Self("GET /api/topics"), Self("GET /api/topics/{name}"),

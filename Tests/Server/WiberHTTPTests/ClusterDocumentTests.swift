@@ -7,7 +7,7 @@ struct ClusterDocumentTests {
         let rows = API.rows.values.filter { $0.options.contains(.betweenNodes) }
         let paths = [
             "/api/connected", "/api/logs", "/api/series/part", "/api/stats", "/api/usage", "/connz",
-            "/leafz", "/timez",
+            "/leafz", "/timez", "/api/standby/links/part",
         ]
         let others = ["GET /api/config/part", "POST /api/config/part/reload"]
         #expect(rows.map(\.name).sorted() == (paths.map { "GET " + $0 } + others).sorted())

@@ -134,6 +134,7 @@ struct FindingKindTests {
             info.isPaused = kind == .queuePaused
             if kind == .noWorkers { info.noWorkerSince = FindingKindTests.now }
             if kind == .workersBlocked { info.blockedSince = FindingKindTests.now }
+            if kind == .jobsFailing { info.failingAttempts = 12 }
             if kind == .workersSilent { info.silentSince = FindingKindTests.now }
             scan.jobs.queues["orders"]?.info = info
         }
@@ -178,10 +179,17 @@ struct FindingKindTests {
             try report(#""time_zone_rules":"2026a","#)
         }
 
-        private mutating func reportUnreachableProvider() throws {
-            let provider = #"{"issuer":"https://a","reason":"it is down","has_keys":true}"#
-            try report(#""unreachable_providers":[\#(provider)],"#)
+        private mutating func exhaustRetryMemory() {
+            addConsumer(#""is_stuck":false"#, #","wiber_retries_lack_memory":true"#)
         }
+
+        private static let reportedFields: [Finding.Kind: String] = [
+            .leafOversized: #""leaf_oversized":2,"#,
+            .remoteUnusable: #""unusable_remotes":[{"name":"west","reason":"It is missing."}],"#,
+            .mqttDropped: #""mqtt_dropped":[{"account":"$G","subject":"a.b","age_ms":5}],"#,
+            .providerUnreachable:
+                #""unreachable_providers":[{"issuer":"https://a","reason":"it is down","has_keys":true}],"#,
+        ]
 
         /// The switch is exhaustive, so a new kind needs a case here.
         mutating func cause(_ kind: Finding.Kind) throws {
@@ -224,11 +232,11 @@ struct FindingKindTests {
             case .backlogSlow: addConsumer(#""trend":"shrinking","ack_rate":1.000"#)
             case .backlogHeld:
                 addConsumer(#""trend":"growing","ack_rate":1.000,"held_by_rate":999"#)
-            case .retriesFull:
-                addConsumer(#""is_stuck":false"#, #","wiber_retries_lack_memory":true"#)
+            case .retriesFull: exhaustRetryMemory()
             case .queueIncomplete: makeIncompleteQueue()
             case .runsMissed: makeQueue(missed: [("nightly", FindingKindTests.now)])
-            case .noWorkers, .workersBlocked, .workersSilent, .queuePaused: causeQueueProblem(kind)
+            case .noWorkers, .workersBlocked, .workersSilent, .queuePaused, .jobsFailing:
+                causeQueueProblem(kind)
             case .jobsDead: makeQueue(dead: 2)
             case .deadQueueMissing, .movesBlocked, .moveTaskFailed, .deadQueueJobs:
                 DeadQueueFindingTests.cause(kind, in: &state, &scan)
@@ -237,8 +245,8 @@ struct FindingKindTests {
             case .archiveBehind:
                 orders.lateArchive = ArchiveStatus(objects: 0, bytes: 0, end: .zero)
             case .hubDisconnected: try report(hubsDisconnected: 1)
-            case .leafOversized: try report(#""leaf_oversized":2,"#)
-            case .providerUnreachable: try reportUnreachableProvider()
+            case .leafOversized, .remoteUnusable, .mqttDropped, .providerUnreachable:
+                try report(try #require(Self.reportedFields[kind]))
             case .usersBehind, .usersDisabled, .usersOrphaned, .usersShadowed, .usersNearLimit:
                 try causeUserProblem(kind)
             case .rootKeyMissing, .rootKeyUnused: causeRootKeyProblem(kind)

@@ -57,7 +57,9 @@ struct SpaceHolderTests {
         let text = try text(.diskSpace, part: part)
         #expect(text.cause.hasSuffix(" 400 MiB in shop/mail."), "\(text.cause)")
         #expect(text.remedy.contains("purge") == (part == .messages))
-        #expect(text.remedy.contains("`wiber queue edit --dedup-window`") == (part == .ids))
+        // The results of a queue are messages, and end with the window too.
+        let endsWithWindow = part == .ids || part == .messages
+        #expect(text.remedy.contains("`wiber queue edit --dedup-window`") == endsWithWindow)
         #expect(text.remedy.hasSuffix(" You can also add disk space."))
     }
 
@@ -67,7 +69,7 @@ struct SpaceHolderTests {
         #expect(!disk.remedy.contains("purge"))
         let quota = try text(.diskQuota, part: .messages, otherMiB: 9_728)
         #expect(quota.cause.hasSuffix("refused. Messages take 400 MiB in shop/mail."))
-        #expect(quota.remedy.hasSuffix("deletes one. You can also raise disk_quota."))
+        #expect(quota.remedy.hasSuffix("--dedup-window`. You can also raise disk_quota."))
     }
 
     @Test func `no purge is advised for a node that has not answered`() {

@@ -91,6 +91,8 @@ export type Path =
   | ["series", "part"]
   | ["series"]
   | ["silences"]
+  | ["standby", "links", "part"]
+  | ["standby", "links"]
   | ["standby", "promote"]
   | ["standby", "role"]
   | ["standby"]
@@ -910,6 +912,26 @@ export interface LeafPageLink {
   subscriptions_list?: string[];
 }
 
+export interface LinkReport {
+  nodes: NodeOutcome[];
+  links: LinkReportLink[];
+}
+
+export interface LinkReportLink {
+  node: string;
+  remote: string;
+  url: string;
+  stored_users: LinkReportUsers;
+  problem?: string;
+  site?: number;
+  users: number;
+  may_export: boolean;
+  may_close: boolean;
+  may_copy_users: boolean;
+}
+
+export type LinkReportUsers = "undecided" | "ignored" | "copied";
+
 export interface LiveMessage {
   subject: string;
   reply_to?: string;
@@ -1205,6 +1227,7 @@ export interface QueueDocument {
   key_token: number;
   jobs: JobCountsDocument;
   oldest?: string;
+  failing_attempts?: number;
   schedules: number;
   workers: number;
   paused: boolean;
@@ -1900,6 +1923,8 @@ export interface UsageReport {
   topics_ahead: number;
   hubs_disconnected: number;
   leaf_oversized?: number;
+  mqtt_dropped?: UsageReportDroppedPublish[];
+  unusable_remotes?: UsageReportUnusableRemote[];
   time_zone_rules?: string;
   unreachable_providers?: UsageReportProvider[];
   users_revision?: number;
@@ -1944,6 +1969,12 @@ export interface UsageReportDiskPart {
   largest: UsageReportDiskHolder[];
 }
 
+export interface UsageReportDroppedPublish {
+  account: string;
+  subject: string;
+  age_ms: number;
+}
+
 export interface UsageReportMemory {
   total_bytes: number;
   needed_bytes: number;
@@ -1965,6 +1996,11 @@ export interface UsageReportSetup {
 }
 
 export type UsageReportUnit = "bytes" | "count";
+
+export interface UsageReportUnusableRemote {
+  name: string;
+  reason: string;
+}
 
 export interface UserBatch {
   users: UserCreation[];

@@ -78,12 +78,12 @@ function Item({ finding }: { finding: DoctorReportFinding }) {
 
 const pagesOfKinds: Record<string, string | undefined> = {
   clock_wrong: "time", topics_ahead: "time", hub_disconnected: "edge", leaf_oversized: "edge",
-  standby_stopped: "topics", standby_lagging: "topics", standby_orphaned: "topics",
+  mqtt_dropped: "topics", standby_stopped: "topics", standby_lagging: "topics", standby_orphaned: "topics",
   account_closed: "topics", failover_unfinished: "topics", old_primary_open: "topics",
 };
 
 const queueKinds = [
-  "no_workers", "workers_blocked", "workers_silent", "queue_paused",
+  "no_workers", "workers_blocked", "workers_silent", "jobs_failing", "queue_paused",
   "dead_queue_missing", "moves_blocked", "move_task_failed", "dead_queue_jobs",
 ];
 

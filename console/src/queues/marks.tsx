@@ -23,6 +23,10 @@ export function queueMark(queue?: QueueDocument): (Condition & { sentence: strin
     const sentence = `The workers of the queue ${name} have only handed jobs back for ${formatAge(queue.blocked_since)}.`;
     return { tone: "bad", label: "Workers blocked", sentence: `${sentence} The retrying jobs show the errors.` };
   }
+  if (queue.failing_attempts) {
+    const sentence = `The oldest job of the queue ${name} has had ${queue.failing_attempts} attempts without a success.`;
+    return { tone: "warn", label: "Failing jobs", sentence };
+  }
   if (!silent) return undefined;
   const sentence = `Jobs are waiting, and the workers of the queue ${name} have been silent for ${formatAge(silent)}.`;
   return { tone: "warn", label: "Workers silent", sentence: `${sentence} They may be busy, or they may have stopped.` };

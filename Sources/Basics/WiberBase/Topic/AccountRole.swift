@@ -37,6 +37,8 @@ public struct AccountRole: Equatable, Sendable {
 
     /// The limit for an epoch from another cluster, which leaves space for counting on.
     public static let epochEnd: UInt64 = 1 << 48
+    /// The sentence that must follow each advice to force a promotion.
+    public static let forceRisk = "That can lose data which only the other cluster has."
     /// The maximum length of ``note``, in bytes.
     public static let noteLengthMax = 1_024
 
@@ -113,14 +115,14 @@ public struct AccountRole: Equatable, Sendable {
                 + " with its remote."
         case .closed:
             "A switchover has closed this account. Finish or undo it on the standby. If the standby is"
-                + " lost, run `wiber standby promote --force` here."
+                + " lost, run `wiber standby promote --force` here. \(Self.forceRisk)"
         case .switching:
             "The standby closes its primary, and waits for the last data. To open the primary again, run"
                 + " `wiber standby promote --undo`."
         case .cancelling: "The standby is opening its primary again."
         case .promoting:
             "The topics are being prepared. To go on without those that do not answer, run"
-                + " `wiber standby promote --force`."
+                + " `wiber standby promote --force`. \(Self.forceRisk)"
         }
     }
 

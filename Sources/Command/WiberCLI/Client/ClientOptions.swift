@@ -17,6 +17,11 @@ struct ClientOptions: ParsableArguments {
     /// The servers for a command that honours `--account`, which only HTTP requests can.
     var serverWithAccount: Servers { get throws { try serverOptions.resolveWithAccount() } }
 
+    /// The servers of a second cluster, which takes the same login unless the arguments have one.
+    func otherCluster(at urls: String?, authority: String?, context: String?) throws -> Servers {
+        try serverOptions.resolveOther(at: urls, authority: authority, context: context)
+    }
+
     /// Runs `body` with a client of the library, which the server shows as `wiber COMMAND`.
     func connected<Result>(
         as command: String,

@@ -54,6 +54,27 @@ struct ServerOptions: ParsableArguments {
         cache.servers.withLock { $0 = servers }
         return servers
     }
+
+    /// Looks up the servers of a second cluster, whose URLs or context replace the login.
+    func resolveOther(at urls: String?, authority: String?, context: String?) throws -> Servers {
+        var options = security.values.compactMapValues(\.self)
+        if context != nil { options = options.filter { $0.key == .account } }
+        if urls?.contains("@") == true {
+            for key: ConnectionSettings.Key in [.user, .password, .token, .nkey, .credentials] {
+                options[key] = nil
+            }
+        }
+        options[.server] = urls
+        options[.context] = context ?? options[.context]
+        options[.authority] = authority ?? options[.authority]
+        options[.httpAuthority] = authority ?? options[.httpAuthority]
+        let environment = ProcessInfo.processInfo.environment
+        var other = try ConnectionSettings(options, environment: environment).resolve()
+        if context == nil, urls?.contains("@") != true {
+            other.credentials = try resolveWithAccount().credentials
+        }
+        return other
+    }
 }
 
 /// The options for credentials and TLS, which only the root command's help lists.

@@ -85,6 +85,7 @@ enum WorkerText {
         if queue.isPaused { return "PAUSED" }
         if queue.noWorkerSince != nil { return "NO WORKERS" }
         if queue.blockedSince != nil { return "BLOCKED" }
+        if queue.failingAttempts != nil { return "failing jobs" }
         return queue.silentSince == nil ? "ok" : "silent workers"
     }
 

@@ -3,6 +3,7 @@ import Foundation
 import WiberBase
 import WiberConfig
 import WiberManagementAPI
+import WiberRemote
 import WiberServer
 import WiberShardContext
 import WiberTerminal
@@ -61,12 +62,15 @@ struct ConfigCommand: ParsableCommand {
             let available = try AvailableMemory.read(from: ProcessInfo.processInfo.environment)
             do {
                 let cluster = try ClusterConfiguration.read(path)
-                // This is no error, because the nodes may run in another environment.
+                // These are no errors, because the nodes may run in another environment.
                 let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment)
                 let exposure = refusal.map { [$0] } ?? cluster.exposureWarnings
                 let plan = MemoryPlan(cluster.memory, clients: cluster.limits, available: available)
                 let budgets = plan.sizes
-                let problems = exposure + (plan.warning.map { [$0] } ?? [])
+                let unusable = cluster.remotes.compactMap { remote in
+                    remote.fileProblem.map { "Remote \(remote.name) is unusable here. \($0)" }
+                }
+                let problems = exposure + (plan.warning.map { [$0] } ?? []) + unusable
                 let warnings = cluster.warnings + problems.map { "\(path): warning: \($0)" }
                 switch output {
                 case .text:

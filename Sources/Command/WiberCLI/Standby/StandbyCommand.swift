@@ -18,11 +18,12 @@ struct StandbyCommand: ParsableCommand {
             reach, or the one in --account.
 
             Examples:
+              wiber standby check --other nats://east-1:9101
               wiber standby start east
               wiber standby status
               wiber standby promote
             """,
-        subcommands: [Start.self, Status.self, Promote.self, Stop.self]
+        subcommands: [Check.self, Start.self, Status.self, Promote.self, Stop.self]
     )
 
     struct Start: AsyncParsableCommand {
@@ -133,7 +134,10 @@ struct StandbyCommand: ParsableCommand {
         var clientsStopped = false
         @Flag(help: "Cancel a switchover that has not promoted yet, and open the primary again.")
         var undo = false
-        @Flag(help: "Promote although the primary is running, or the standby is incomplete.")
+        @Flag(
+            help:
+                "Promote even if the primary runs or the standby is incomplete. This can lose data."
+        )
         var force = false
         @Flag(help: "Keep the copied users, although they may lack the latest removals.")
         var keepUsers = false

@@ -41,6 +41,8 @@ public struct QueueInfo: Equatable, Sendable {
     public var dueRetries: UInt64 = 0
     /// The time of the oldest job that is waiting, running or retrying.
     public var oldest: Timestamp?
+    /// The number of that job's attempts, once it is high enough to warn.
+    public var failingAttempts: UInt64?
     /// The number of schedules.
     public var schedules: UInt64 = 0
     /// The number of workers, without those that have disconnected.
@@ -69,6 +71,7 @@ public struct QueueInfo: Equatable, Sendable {
             Field("jobs", \.jobs, .object(JobCounts.table), .always),
             Field("due_retries", \.dueRetries, .unsigned),
             Field("oldest", \.oldest, .optional(.time)),
+            Field("failing_attempts", \.failingAttempts, .optional(.unsigned)),
             Field("schedules", \.schedules, .unsigned, .always),
             Field("workers", \.workers, .unsigned, .always),
             Field("paused", \.isPaused, .flag, .always),

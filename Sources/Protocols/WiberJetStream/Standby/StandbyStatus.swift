@@ -36,6 +36,7 @@ public struct StandbyStatus: Equatable, Sendable {
         public static let ahead =
             "The primary has lost messages that this standby has. Back up both clusters. Then promote"
             + " the standby with --force, or delete the topic here to follow the primary again."
+            + " Either step loses the data that only one cluster has."
         /// The start of the problem of a topic whose subjects are taken on the standby.
         public static let blocked = "It cannot be promoted, because its subjects overlap those of"
 

@@ -8,6 +8,7 @@ import WiberManagementAPI
 import WiberNIO
 import WiberNode
 import WiberNodeClient
+import WiberRemote
 import WiberShardContext
 
 /// The routes that reload the nodes, and that compare their settings (decision 131).
@@ -26,6 +27,7 @@ struct ConfigurationRoutes: Sendable {
     let state: ConfigurationState
     private let host: ShardHost
     private let remote: RemoteDocuments
+    private let remotes: RemotePool
     private let reload: HostQueryService.Reload
     private let reloads = CallLimit(16)
     private let parts = CallLimit(64)
@@ -34,11 +36,13 @@ struct ConfigurationRoutes: Sendable {
         _ state: ConfigurationState,
         host: ShardHost,
         remote: RemoteDocuments,
+        remotes: RemotePool,
         reload: @escaping HostQueryService.Reload
     ) {
         self.state = state
         self.host = host
         self.remote = remote
+        self.remotes = remotes
         self.reload = reload
     }
 
@@ -98,6 +102,9 @@ struct ConfigurationRoutes: Sendable {
                 "The file is in force, but it lacks the root key of"
                 + " \(Wording.count(count, "stored user")). Add that key to `access_key_file`"
                 + " again, or replace the access keys that `wiber doctor` names."
+        }
+        if problem == nil, let (name, reason) = remotes.unusable.first {
+            problem = "The file is in force, but remote \(name) is unusable. \(reason)"
         }
         return NodeOutcome(node: state.node, problem: problem)
     }

@@ -66,7 +66,7 @@ struct Diagnosis {
         found = DeadQueueFindings(snapshot, consumers).revise(found)
         found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)
         found += UserFindings.all(in: snapshot, users, usage) + RootKeyFindings.all(users)
-        found += FailoverFindings.all(in: snapshot)
+        found += FailoverFindings.all(in: snapshot) + LinkFindings.all(in: snapshot, usage)
         all = Self.sorted(found)
         let silences = snapshot.notes.silences.filter { $0.until > snapshot.clusterTime }
         if case .hidden = usage { self.silences = [] } else { self.silences = silences }

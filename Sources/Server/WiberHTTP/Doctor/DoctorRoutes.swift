@@ -9,11 +9,13 @@ import WiberJetStream
 import WiberManagementAPI
 import WiberNIO
 import WiberNode
+import WiberRemote
 import WiberShardContext
 
 /// The routes that say what needs attention, and how much of its disk and budgets a node uses.
 struct DoctorRoutes: Sendable {
     private let host: ShardHost
+    private let remotes: RemotePool
     private let consumers: Survey<ConsumerScan?>
     /// The consumers of the topics that this node leads.
     private let ownConsumers: Survey<ConsumerScan?>
@@ -31,10 +33,12 @@ struct DoctorRoutes: Sendable {
     init(
         host: ShardHost,
         remote: RemoteDocuments,
+        remotes: RemotePool,
         configuration: ConfigurationRoutes,
         backupAgeMax: UInt64?
     ) {
         self.host = host
+        self.remotes = remotes
         state = configuration.state
         settings = Survey { try? await configuration.report() }
         scrapedSettings = Survey(patience: .zero, reuse: .seconds(10), fallbackTime: .seconds(900))
@@ -45,7 +49,9 @@ struct DoctorRoutes: Sendable {
         ownConsumers = Survey { try? await Self.scanOwnConsumers(host) }
         consumers = Survey { try? await Self.scanConsumers(host) }
         usage = Survey {
-            await UserFindings.settled { (try? await Self.collectUsage(host, remote)) ?? [:] }
+            await UserFindings.settled {
+                (try? await Self.collectUsage(host, remote, remotes)) ?? [:]
+            }
         }
         let cache = UserCensus.Cache()
         users = Survey {
@@ -56,7 +62,7 @@ struct DoctorRoutes: Sendable {
 
     func add(to router: APIRouter) {
         router.respond(to: API.monitoring.usage) { _ in
-            .json(host.completed(try await host.scan { $0.usageJSON() }))
+            .json(try await host.usage(with: remotes))
         }
         router.on(API.cluster.doctor) { call in
             try await diagnose(
@@ -77,8 +83,7 @@ struct DoctorRoutes: Sendable {
         let census = await userCensus(of: nil, showsNames: false) ?? UserCensus()
         let scan = await ownConsumers.result()?.value
         let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: true) }
-        let usage = try await host.scan { $0.usageJSON() }
-        let report = try UsageReport(json: host.completed(usage))
+        let report = try UsageReport(json: await host.usage(with: remotes))
         return Diagnosis(
             snapshot,
             // A scan that is still running would count the topics of other nodes as unchecked.
@@ -215,18 +220,19 @@ struct DoctorRoutes: Sendable {
 
     private static func collectUsage(
         _ host: ShardHost,
-        _ remote: RemoteDocuments
+        _ remote: RemoteDocuments,
+        _ remotes: RemotePool
     ) async throws -> [String: UsageReport?] {
         let cluster = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: false) }
             .cluster
-        let own = try await host.scan { $0.usageJSON() }
+        let own = try await host.usage(with: remotes)
         return await withTaskGroup(of: (String, [UInt8]?).self) { group in
             for name in cluster.nodes.filter(\.isUp).map(\.id) {
                 group.addTask {
                     (
                         name,
                         name == cluster.node
-                            ? host.completed(own)
+                            ? own
                             : await remote.document(API.monitoring.usage.row.path, from: name)
                     )
                 }
@@ -249,8 +255,9 @@ extension ShardHost {
         try await administer(.jetStream(subject: subject, payload: payload), in: account)
     }
 
-    /// Adds the facts that only the host knows to the shard's document for `/api/usage`.
-    fileprivate func completed(_ usage: [UInt8]) -> [UInt8] {
+    /// Returns the shard's document for `/api/usage`, with the facts that only the host knows.
+    fileprivate func usage(with remotes: RemotePool) async throws -> [UInt8] {
+        let usage = try await scan { $0.usageJSON() }
         let problems = authenticator.providers.problems
         guard var document = JSONObject(usage) else { return usage }
         document["setup"] = UsageReport.Setup(tls.settings, authenticator.policy).json
@@ -258,6 +265,8 @@ extension ShardHost {
             UsageReport.Provider(issuer: $0.issuer, reason: $0.reason, hasKeys: $0.hasKeys)
         }
         if !providers.isEmpty { document["unreachable_providers"] = providers.json }
+        let unusable = remotes.unusable.map(UsageReport.UnusableRemote.init(name:reason:))
+        if !unusable.isEmpty { document["unusable_remotes"] = unusable.json }
         return document.bytes
     }
 }

@@ -46,6 +46,7 @@ struct Finding: Sendable {
         case noWorkers = "no_workers"
         case workersBlocked = "workers_blocked"
         case workersSilent = "workers_silent"
+        case jobsFailing = "jobs_failing"
         case queuePaused = "queue_paused"
         case runsMissed = "runs_missed"
         case jobsUnmatched = "jobs_unmatched"
@@ -66,6 +67,8 @@ struct Finding: Sendable {
         case deadQueueJobs = "dead_queue_jobs"
         case hubDisconnected = "hub_disconnected"
         case leafOversized = "leaf_oversized"
+        case remoteUnusable = "remote_unusable"
+        case mqttDropped = "mqtt_dropped"
         case providerUnreachable = "provider_unreachable"
         case usersBehind = "users_behind"
         case usersDisabled = "users_disabled"
@@ -194,6 +197,7 @@ extension Finding.Kind {
         .noWorkers: ("queue", "without workers"),
         .workersBlocked: ("queue", "with blocked workers"),
         .workersSilent: ("queue", "with silent workers"),
+        .jobsFailing: ("queue", "with failing jobs"),
         .queuePaused: ("paused queue", ""),
         .runsMissed: ("queue", "with missed runs"),
         .jobsDead: ("queue", "with dead jobs"),
@@ -201,6 +205,13 @@ extension Finding.Kind {
         .movesBlocked: ("queue", "with blocked moves"),
         .moveTaskFailed: ("failed move task", ""),
         .deadQueueJobs: ("dead-letter queue", "with jobs"),
+    ]
+
+    private static let linkPhrases: [Self: (noun: String, rest: String)] = [
+        .hubDisconnected: ("node", "without a hub"),
+        .leafOversized: ("node", "with messages too large for a link"),
+        .remoteUnusable: ("node", "with an unusable remote"),
+        .mqttDropped: ("account", "with dropped MQTT messages"),
     ]
 
     private static let userPhrases: [Self: (noun: String, rest: String)] = [
@@ -243,7 +254,7 @@ extension Finding.Kind {
         case .jobsUnmatched: of("work queue", "with unmatched jobs")
         case .queueIncomplete, .noWorkers, .workersBlocked, .workersSilent, .queuePaused,
             .runsMissed, .jobsDead, .deadQueueMissing, .movesBlocked, .moveTaskFailed,
-            .deadQueueJobs:
+            .deadQueueJobs, .jobsFailing:
             Self.queuePhrases[self].map { of($0.noun, $0.rest) }
         case .retriesFull: of("consumer", "without memory for retries")
         case .backlogHeld: of("consumer", "with planned waits")
@@ -266,8 +277,8 @@ extension Finding.Kind {
         case .topicUnderReplicated: of("topic", "under-replicated")
         case .archiveBehind: of("topic", "behind with archiving")
         case .deadLetters: of("topic", "with dead letters")
-        case .hubDisconnected: of("node", "without a hub")
-        case .leafOversized: of("node", "with messages too large for a link")
+        case .hubDisconnected, .leafOversized, .remoteUnusable, .mqttDropped:
+            Self.linkPhrases[self].map { of($0.noun, $0.rest) }
         case .providerUnreachable: of("node", "without an identity provider")
         case .usersBehind, .usersDisabled, .usersOrphaned, .usersShadowed, .usersNearLimit,
             .rootKeyMissing, .rootKeyUnused:

@@ -24,6 +24,7 @@ enum QueueFindings {
                 all.append(info.noWorkerSince.map { noWorkers(in: topic.name, info, for: age($0)) })
                 all.append(info.silentSince.map { silent(in: topic.name, info, for: age($0)) })
                 all.append(info.blockedSince.map { blocked(in: topic.name, info, for: age($0)) })
+                all.append(info.failingAttempts.map { failing(in: topic.name, attempts: $0) })
                 all.append(paused(topic.name, info))
             }
             all.append(missed(in: topic.name, queue.missed.map { ($0.name, age($0.time)) }))
@@ -86,6 +87,19 @@ enum QueueFindings {
         }
     }
 
+    /// A notice, because one tenant's bad job is no fault of the cluster.
+    private static func failing(in queue: TopicName, attempts: UInt64) -> Finding {
+        Finding(severity: .notice, kind: .jobsFailing, topic: queue, weight: attempts) {
+            .init(
+                title: "The oldest job of queue \(queue) keeps failing",
+                cause:
+                    "It has had \(Wording.count(attempts, "attempt")), which have failed or timed out.",
+                remedy: "Check `wiber job ls \(queue.name)` and the workers' logs. A worker must"
+                    + " acknowledge or delete each job within its lease."
+            )
+        }
+    }
+
     private static func paused(_ queue: TopicName, _ info: QueueInfo) -> Finding? {
         guard info.isPaused else { return nil }
         return Finding(
@@ -126,7 +140,8 @@ enum QueueFindings {
                     "Queue \(queue) has missed runs of \(Wording.count(recent.count, "schedule"))",
                 cause:
                     "The last was a run of \(last.name), \(Wording.duration(milliseconds: last.age))"
-                    + " ago. The queue was unavailable or full.",
+                    + " ago. The queue was unavailable, full or over its account's rate, or no longer"
+                    + " takes the schedule's subject or size.",
                 remedy:
                     "`wiber schedule ls \(queue.name)` counts the missed runs. Publish their jobs"
                     + " if they are still needed, and check the queue's quota."

@@ -183,7 +183,8 @@ struct SpaceHolders {
         case .queue:
             "Let the workers finish the jobs. Delete the dead ones with `wiber job cancel QUEUE"
                 + " --state dead`, or all of them with `wiber queue purge`. Schedules count too, and"
-                + " `wiber schedule rm` deletes one."
+                + " `wiber schedule rm` deletes one. The results of finished jobs stay until you"
+                + " shorten `wiber queue edit --dedup-window`."
         case .delayQueue: "Delete delayed messages with `wiber topic purge`."
         case .mqtt: "Delete unused MQTT sessions or retained messages."
         }

@@ -11,23 +11,28 @@ enum TopicFindings {
     /// The number of refusals in close succession from which bad publishes get a warning.
     private static let streakMin: UInt64 = 10
 
+    /// The time after which an unfinished restore gets a warning, in nanoseconds.
+    private static let restorePatience: UInt64 = 3_600_000_000_000
+
     static func all(in snapshot: HealthSnapshot) -> [Finding] {
-        snapshot.topics.flatMap(all) + refusals(in: snapshot)
+        snapshot.topics.flatMap { all(of: $0, at: snapshot.clusterTime) } + refusals(in: snapshot)
     }
 
-    private static func all(of topic: HealthSnapshot.Topic) -> [Finding] {
+    private static func all(of topic: HealthSnapshot.Topic, at now: Timestamp) -> [Finding] {
         var availability = availability(of: topic)
         availability?.causes = topic.downNodes.map { .init(kind: .nodeDown, node: $0) }
         return [
             availability, copying(of: topic),
-            archiving(of: topic), reading(of: topic), restoring(of: topic),
+            archiving(of: topic), reading(of: topic), restoring(of: topic, at: now),
         ].compactMap(\.self)
     }
 
-    /// A notice, because a node cannot tell a slow restore from an interrupted one.
-    private static func restoring(of topic: HealthSnapshot.Topic) -> Finding? {
+    /// A notice at first, because a node cannot tell a slow restore from an interrupted one.
+    private static func restoring(of topic: HealthSnapshot.Topic, at now: Timestamp) -> Finding? {
         guard topic.isRestoring, topic.availability != .lost else { return nil }
-        return Finding(severity: .notice, kind: .restoreUnfinished, topic: topic.name) {
+        let age = now.rawValue - min(now, topic.created).rawValue
+        let severity: Finding.Severity = age < restorePatience ? .notice : .warning
+        return Finding(severity: severity, kind: .restoreUnfinished, topic: topic.name) {
             .init(
                 title: "The restore of topic \(topic.name) has not finished",
                 cause:

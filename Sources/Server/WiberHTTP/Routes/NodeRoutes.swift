@@ -117,6 +117,7 @@ package struct NodeRoutes: Sendable {
         OriginRoutes(host: host, calls: clients, remotes: remotes).add(to: router)
         PlanRoutes(host: host, api: api).add(to: router)
         StandbyRoutes(host: host, api: api).add(to: router)
+        LinkRoutes(host: host, node: node.name, others: remote, remotes: remotes).add(to: router)
         ActivationRoutes(host: host, api: api).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
@@ -132,11 +133,18 @@ package struct NodeRoutes: Sendable {
         UserRoutes(host: host, remote: remote, node: node.name).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)
-        let files = ConfigurationRoutes(configuration, host: host, remote: remote, reload: reload)
+        let files = ConfigurationRoutes(
+            configuration,
+            host: host,
+            remote: remote,
+            remotes: remotes,
+            reload: reload
+        )
         files.add(to: router)
         let doctor = DoctorRoutes(
             host: host,
             remote: remote,
+            remotes: remotes,
             configuration: files,
             backupAgeMax: settings.backupAgeMax
         )

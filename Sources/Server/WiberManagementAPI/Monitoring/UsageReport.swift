@@ -79,6 +79,22 @@ package struct UsageReport: Document {
         }
     }
 
+    /// The last MQTT message of an account that was acknowledged, but neither stored nor received.
+    package struct DroppedPublish: Document {
+        package let account, subject: String
+        package let ageMs: UInt64
+    }
+
+    /// A remote whose files the node cannot use.
+    package struct UnusableRemote: Document {
+        package let name, reason: String
+
+        package init(name: String, reason: String) {
+            self.name = name
+            self.reason = reason
+        }
+    }
+
     /// The facts about a node that the production checklist needs.
     package struct Setup: Document {
         /// The output of `uname -r`.
@@ -112,6 +128,10 @@ package struct UsageReport: Document {
     package let hubsDisconnected: UInt64
     /// The messages that were too large for a leaf node or a hub; `nil` after a day without one.
     package let leafOversized: UInt64?
+    /// Up to ten accounts; `nil` after a day without such a message.
+    package let mqttDropped: [DroppedPublish]?
+    /// `nil` if there are none.
+    package let unusableRemotes: [UnusableRemote]?
     /// The version of the rules for the time zones of schedules.
     package let timeZoneRules: String?
     /// `nil` if there are none.

@@ -9,6 +9,8 @@ package struct QueueDocument: Document {
     let keyToken: UInt64
     let jobs: JobCountsDocument
     let oldest: String?
+    /// The attempts of the oldest job, from the tenth on.
+    let failingAttempts: UInt64?
     let schedules, workers: UInt64
     package let paused: Bool
     let pausedUntil, noWorkerSince, silentSince, blockedSince: String?

@@ -35,6 +35,20 @@ package struct StandbyAPI: Sendable {
         "Returns the account's role and its saved topics.",
         access: .readAccount
     )
+    package let links = Route<NoBody, LinkReport>(
+        .get,
+        "/api/standby/links",
+        "Makes every node try each server of the account's remotes, as a standby would.",
+        access: .readAccount
+    )
+    package let linksPart = Route<NoBody, LinkReport>(
+        .get,
+        "/api/standby/links/part",
+        "Makes this node try each server of an account's remotes.",
+        access: .readCluster,
+        query: [RouteParameter("of", .text, "The account.")],
+        options: [.betweenNodes, .unpublished]
+    )
     package let changeRole = Route<RoleChange, StandbyRole>(
         .post,
         "/api/standby/role",

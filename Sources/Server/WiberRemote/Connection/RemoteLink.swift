@@ -20,6 +20,7 @@ actor RemoteLink {
     private static let probePause = Duration.seconds(5)
 
     private var probe: (task: Task<RemoteStatus, Never>, start: ContinuousClock.Instant)?
+    private var check: Task<[RemoteCheck], Never>?
     private var attempt: (task: Task<JetStream, any Error>, number: Int)?
     /// The time at which the attempt was found to have failed.
     private var failedAt: ContinuousClock.Instant?
@@ -37,6 +38,17 @@ actor RemoteLink {
             await RemoteStatus.probe(settings, as: clientName)
         }
         probe = (task, .now)
+        return await task.value
+    }
+
+    /// Tries each server as a standby would, and shares the result with all callers until then.
+    func checks() async -> [RemoteCheck] {
+        if let check { return await check.value }
+        let task = Task { [settings, clientName] in
+            await RemoteCheck.all(of: settings, as: clientName)
+        }
+        check = task
+        defer { check = nil }
         return await task.value
     }
 

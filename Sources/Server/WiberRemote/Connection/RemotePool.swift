@@ -67,6 +67,25 @@ package final class RemotePool: Sendable {
         }
     }
 
+    /// Tries each server of an account's remotes as a standby would, and returns the results by name.
+    package func checks(in account: AccountName) async -> [RemoteCheck] {
+        let own = links.withLock { ($0 ?? [:]).values.filter { $0.settings.account == account } }
+        let tasks = own.sorted { $0.settings.name < $1.settings.name }.map { link in
+            Task { await link.checks() }
+        }
+        var all: [RemoteCheck] = []
+        for task in tasks { all += await task.value }
+        return all
+    }
+
+    /// Reads the files of all remotes, and returns those that this node cannot use, by name.
+    package var unusable: [(name: String, reason: String)] {
+        let all = links.withLock { ($0 ?? [:]).values.map(\.settings) }
+        return all.sorted { $0.name < $1.name }.compactMap { remote in
+            remote.fileProblem.map { (remote.name, $0) }
+        }
+    }
+
     /// Replaces the remotes, and keeps the connections of unchanged ones.
     ///
     /// - Returns: The events that tell the shard; none if nothing has changed.

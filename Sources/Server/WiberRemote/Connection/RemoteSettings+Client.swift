@@ -18,14 +18,7 @@ extension RemoteSettings {
         options.logger = Logger(label: "wiber.remote") { _ in SwiftLogNoOpLogHandler() }
         options.inboxPrefix = inboxPrefix ?? options.inboxPrefix
         options.credentials = try login.map(Self.credentials)
-        options.tls = tls.map {
-            TLSOptions(
-                caFile: $0.authorityFile,
-                certificateFile: $0.certificateFile,
-                keyFile: $0.keyFile,
-                handshakeFirst: $0.isHandshakeFirst
-            )
-        }
+        options.tls = tlsOptions
         adjust(&options)
         do {
             let client = try await WiberClient.connect(
@@ -34,8 +27,42 @@ extension RemoteSettings {
             )
             return JetStream(client, domain: domain)
         } catch var error as WiberError {
-            for (option, key) in Self.keys { error.message.replace(option, with: key) }
+            error.message = Self.reason(for: error)
             throw error
+        }
+    }
+
+    /// Reads the remote's files without connecting, and returns why one cannot be used.
+    ///
+    /// A remote for the way back from a standby is first used in an emergency, so the check of a
+    /// file, a reload and the doctor all ask for this.
+    package var fileProblem: String? {
+        do {
+            _ = try login.map(Self.credentials)
+            if tls?.authorityFile ?? tls?.certificateFile ?? tls?.keyFile != nil {
+                _ = try tlsOptions?.makeContext()
+            }
+            return nil
+        } catch {
+            return Self.reason(for: error)
+        }
+    }
+
+    /// The text of a client's error, in the words of the configuration file.
+    static func reason(for error: any Error) -> String {
+        var text = (error as? WiberError)?.message ?? "\(error)"
+        for (option, key) in keys { text.replace(option, with: key) }
+        return text
+    }
+
+    private var tlsOptions: TLSOptions? {
+        tls.map {
+            TLSOptions(
+                caFile: $0.authorityFile,
+                certificateFile: $0.certificateFile,
+                keyFile: $0.keyFile,
+                handshakeFirst: $0.isHandshakeFirst
+            )
         }
     }
 

@@ -140,9 +140,7 @@ struct Reloader: Sendable {
             host.reload(mappings)
             changes.append("mappings")
         }
-        let news = remotes.reload(file.remotes)
-        host.reload(news)
-        if !news.isEmpty { changes.append("remotes") }
+        changes += reload(file.remotes)
         changes += local.reload(file) { host.reload($0) }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
         state.apply {
@@ -158,6 +156,19 @@ struct Reloader: Sendable {
             )
         }
         return file.limits
+    }
+
+    /// Replaces the remotes, also those that are unusable, and returns the name of a change.
+    private func reload(_ new: [RemoteSettings]) -> [String] {
+        let news = remotes.reload(new)
+        host.reload(news)
+        for (name, reason) in remotes.unusable {
+            logger.warning(
+                "cannot use a remote",
+                metadata: ["remote": "\(name)", "why": "\(reason)"]
+            )
+        }
+        return news.isEmpty ? [] : ["remotes"]
     }
 
     /// Replaces the users and the accounts together, and returns the names of those that differ.

@@ -11,6 +11,9 @@ import WiberTopic
 ///
 /// Only the count for one key visits jobs, in the subject index.
 final class JobCounter {
+    /// The number of attempts from which a job counts as failing.
+    private static let failingMin: UInt64 = 10
+
     private let task: QueueTask
     private let topic: StoredJobs
     private let completion: (QueueInfo) -> Void
@@ -54,6 +57,8 @@ final class JobCounter {
         topic.read(first) { [self] job in
             guard job != nil || !topic.isRemoved(first) else { return readOldest() }
             info.oldest = job?.status.stored
+            let attempts = job?.status(in: task.progress)?.attempts ?? 0
+            if attempts >= Self.failingMin { info.failingAttempts = attempts }
             addWorkers()
         }
     }

@@ -263,7 +263,7 @@ extension AccountRole {
 
     private static let closedRefusal = RoleRefusal(
         "This account is closed, and the other cluster may take writes. Run the command there. If that"
-            + " cluster is lost, run `wiber standby promote --force` here."
+            + " cluster is lost, run `wiber standby promote --force` here. \(forceRisk)"
     )
 
     /// Changes the state, and clears what belonged to the old one.

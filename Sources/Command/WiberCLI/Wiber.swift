@@ -134,6 +134,7 @@ private func run(_ arguments: [String]) async throws {
     } catch let error where Wiber.exitCode(for: error) != .success {
         throw UnknownOption(in: arguments, root: Wiber.self) ?? error
     }
+    (command as? any Interruptible)?.explainInterruption()
     guard var asynchronous = command as? any AsyncParsableCommand else { return try command.run() }
     try await asynchronous.run()
 }

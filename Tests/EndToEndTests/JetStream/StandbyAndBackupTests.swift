@@ -29,6 +29,11 @@ extension EndToEnd {
             try run("wibertests.recovery.findings", check)
         }
 
+        @Test(arguments: ["links", "drills", "readings"])
+        func `a mistake is reported before a disaster reveals it`(check: String) throws {
+            try run("wibertests.recovery.preparation", check)
+        }
+
         @Test func `backups and standbys carry stored users`() throws {
             try run("wibertests.recovery.users")
         }

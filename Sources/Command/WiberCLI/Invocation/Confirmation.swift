@@ -1,4 +1,5 @@
 import ArgumentParser
+import CSignals
 import Foundation
 import Glibc
 import WiberBase
@@ -33,6 +34,8 @@ struct Confirmation: ParsableArguments {
                 "This command would \(action). To confirm, add --yes."
             )
         }
+        wiber_silence_interruption(true)
+        defer { wiber_silence_interruption(false) }
         Terminal.write("Really \(action)? [y/N] ")
         let answer = readLine()
         if answer == nil { Terminal.write("\n") }

@@ -180,4 +180,5 @@ async def healthy():
     print(f"{checks} checks and {done} deliveries without a finding", flush=True)
 
 
-run_async({"faults": faults, "recovery": recovery, "healthy": healthy}[sys.argv[1]]())
+if __name__ == "__main__":
+    run_async({"faults": faults, "recovery": recovery, "healthy": healthy}[sys.argv[1]]())

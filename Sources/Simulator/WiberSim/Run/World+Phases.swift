@@ -247,18 +247,14 @@ extension World {
         if machines.contains(where: \.isWiped), !canElect(members) { return }
         probe(members, "liveness of all nodes")
         for client in clients { client.isIdle = true }
-        var isServed = run(within: Simulation.recoveryTimeout) { isSettled && areClientsServed }
-        // With one small segment per round trip, a healthy fetch can outlast the timeout.
-        if !isServed, settings.fetchesSlowly, isCatchingUp {
-            isServed = run(within: Simulation.recoveryTimeout) { isSettled && areClientsServed }
-        }
+        let isServed = Convergence.wait(in: self)
         checker.require(isServed, "convergence", unsettled)
         guard checker.violation == nil else { return }
         checkLogs()
         checkOrderedSubscribers()
     }
 
-    private var isCatchingUp: Bool { machines.contains { $0.core?.inspector.isCatchingUp == true } }
+    var isCatchingUp: Bool { machines.contains { $0.core?.inspector.isCatchingUp == true } }
 
     private var unsettled: String {
         var parts: [String] = []

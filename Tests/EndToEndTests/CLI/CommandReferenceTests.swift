@@ -9,8 +9,16 @@ extension EndToEnd {
             let path: [String]
             let help: String
             let subcommands: [String]
+            /// Its options, without the common ones.
+            let options: [Option]
 
             var title: String { (["wiber"] + path).joined(separator: " ") }
+        }
+
+        /// An option, and its lines in the help.
+        private struct Option {
+            let name: String
+            let text: String
         }
 
         private static let introduction = """
@@ -20,14 +28,27 @@ extension EndToEnd {
             them, change the help text and run
             `WIBER_REWRITE=1 ./dev test CommandReferenceTests`.
 
-            A command connects to a node's client port. Some commands also need the node's HTTP \
-            port, whose number they learn there.
+            A command connects to a node's client port. If its section says so, it also needs the \
+            node's HTTP port, whose number it learns there.
             """
 
         /// The options that only the first page describes, with their continuation lines.
         private static var commonOption: Regex<Substring> {
             /\n  (?:-h, --help|--version|--json|-s, --server <urls>|-o, --output <format>)  .*(?:\n {26}.*)*/
         }
+
+        /// Any option with its continuation lines, of which it captures the first long name.
+        private static var anyOption: Regex<(Substring, Substring)> {
+            /\n  (?:-\w, )*(--[a-z0-9-]+).*(?:\n {26}.*)*/
+        }
+
+        /// The option that skips a confirmation, which only the first page describes.
+        private static var yesOption: Regex<Substring> {
+            /\n  -y, -f, --yes, --force  Do not ask for confirmation.*/
+        }
+
+        /// The usual case, which a section does not state.
+        private static let clientPortOnly = "Does not need the HTTP port."
 
         /// The commands by their use of the HTTP port; the longest match of a command's path counts.
         private static let portUses = [
@@ -39,7 +60,7 @@ extension EndToEnd {
             "Needs the HTTP port, except to verify a backup.": ["backup"],
             "Needs the HTTP port only with `--account`.": ["topic ls", "topic info"],
             "May need the HTTP port to create a missing topic.": ["pub"],
-            "Does not need the HTTP port.": [
+            clientPortOnly: [
                 "sub", "req", "reply", "history", "delayed", "shell", "topic view", "topic promote",
                 "consumer", "queue", "job", "schedule", "kv", "object", "ping", "migrate", "bench",
                 "work",
@@ -90,7 +111,9 @@ extension EndToEnd {
                 .compactMap { $0.prefixMatch(of: /\s\s([a-z][a-z-]*)/).map { String($0.1) } }
             let help = lines.joined(separator: "\n").trimmingCharacters(in: .newlines)
             let below = try names.flatMap { try pages(from: path + [$0]) }
-            return [Page(path: path, help: help, subcommands: names)] + below
+            let options = help.replacing(commonOption, with: "").replacing(yesOption, with: "")
+                .matches(of: anyOption).map { Option(name: String($0.1), text: String($0.0)) }
+            return [Page(path: path, help: help, subcommands: names, options: options)] + below
         }
 
         /// The first page and a page for each group of the root's help, by their paths.
@@ -103,17 +126,22 @@ extension EndToEnd {
                 let names = group.2.matches(of: /\n  ([a-z][a-z-]*)/).map { String($0.1) }
                 let links = names.map { "[\($0)](\(file)#wiber-\($0))" }.joined(separator: ", ")
                 table += "\n| [\(title)](\(file)) | \(links) |"
-                let sections = try pages.filter { names.contains($0.path.first ?? "") }.map(section)
+                let members = pages.filter { names.contains($0.path.first ?? "") }
+                let sections = try members.indices.map {
+                    try section(members[$0], after: Array(members[..<$0]))
+                }
                 let head = """
                     # \(title)
 
                     This page is generated from `--help`, without the \
                     [common options](../commands.md#common-options).
+                    Most usage lines leave out the optional flags.
                     """
                 files[file] = ([head] + sections).joined(separator: "\n\n") + "\n"
             }
             let sample = try #require(pages.first { $0.path == ["ping"] })
             let options = sample.help.matches(of: commonOption).map { String($0.output) }.joined()
+            let yes = try #require(pages.compactMap { $0.help.firstMatch(of: yesOption) }.first)
             files["commands.md"] = """
                 \(introduction)
 
@@ -127,6 +155,11 @@ extension EndToEnd {
                 ```text\(options)
                 ```
 
+                A command that asks for confirmation also has this option:
+
+                ```text\(String(yes.output))
+                ```
+
                 ## wiber
 
                 ```text
@@ -137,18 +170,67 @@ extension EndToEnd {
             return files
         }
 
-        private static func section(_ page: Page) throws -> String {
+        /// The section of a command, which follows those of `earlier` in the same file.
+        private static func section(_ page: Page, after earlier: [Page]) throws -> String {
             var parts = ["\(page.path.count > 1 ? "###" : "##") \(page.title)"]
+            if let parent = earlier.first(where: { $0.path == Array(page.path.dropLast()) }) {
+                let entries = parent.help.matches(of: /\n  ([a-z-]+), ([a-z-]+(?:, [a-z-]+)*)/)
+                for entry in entries where String(entry.1) == page.path.last {
+                    parts.append("Aliases: `\(entry.2.replacing(", ", with: "`, `"))`.")
+                }
+            }
             if page.subcommands.isEmpty {
                 let uses = page.path.indices.compactMap { end -> String? in
                     let name = page.path[...end].joined(separator: " ")
                     return portUses.first { $0.value.contains(name) }?.key
                 }
-                parts.append(try #require(uses.last, "Add \(page.title) to portUses."))
+                let use = try #require(uses.last, "Add \(page.title) to portUses.")
+                if use != clientPortOnly { parts.append(use) }
             }
-            let help = page.help.replacing(commonOption, with: "")
-                .replacing(/\n\nOPTIONS:(?!\n  -)/, with: "")
-            return (parts + ["```text\n\(help)\n```"]).joined(separator: "\n\n")
+            var help = shortened(page)
+            var reference: [String] = []
+            if let (source, shared) = sharedOptions(of: page, with: earlier) {
+                for option in shared { help = help.replacing(option.text, with: "") }
+                let link = "[\(source.title)](#\(source.title.replacing(" ", with: "-")))"
+                let names = shared.map { "`\($0.name)`" }.joined(separator: ", ")
+                reference = ["It also has these options of \(link): \(names)."]
+            }
+            if page.help.contains(yesOption) { reference.append("It takes `--yes`.") }
+            help = help.replacing(/\n\n(?:[A-Z]+ )?(?:OPTIONS|ARGUMENTS):(?!\n  [<-])/, with: "")
+            return (parts + ["```text\n\(help)\n```"] + reference).joined(separator: "\n\n")
+        }
+
+        /// A help text without the parts that only repeat other parts of the reference.
+        private static func shortened(_ page: Page) -> String {
+            var text = page.help.replacing("OVERVIEW: ", with: "")
+            text = text.replacing(commonOption, with: "").replacing(yesOption, with: "")
+            // Each subcommand has examples of its own.
+            if !page.subcommands.isEmpty {
+                text = text.replacing(/\n\nExamples:(?:\n  .*)+/, with: "")
+            }
+            text = text.replacing(/(?s)\n\nSUBCOMMANDS:.*/, with: "")
+            text = text.replacing(/\n\nUSAGE: .* <subcommand>/, with: "")
+            text = text.replacing(/\n  <([a-z]+)> +The \1(?:'s name)?\.(?!.)(?!\n {26})/, with: "")
+            text = text.replacing(" [<options>]", with: "")
+            // Without `--server`, only the usage line shows whether a command has `--json`.
+            guard let usage = text.firstMatch(of: /USAGE: .*\[--server .*/) else { return text }
+            let short = String(usage.output).replacing(/\s\[--(?:\[.*?\]|[^\]])*\]/, with: "")
+            let line = short == "USAGE: \(page.title)" ? "" : "\n\n\(short)"
+            return text.replacing("\n\n\(usage.output)", with: line)
+        }
+
+        /// The earlier command that has most of a command's options, if it has at least four.
+        private static func sharedOptions(
+            of page: Page,
+            with earlier: [Page]
+        ) -> (Page, [Option])? {
+            var best: (Page, [Option])?
+            for other in earlier {
+                let texts = other.options.map(\.text)
+                let shared = page.options.filter { texts.contains($0.text) }
+                if shared.count > (best?.1.count ?? 3) { best = (other, shared) }
+            }
+            return best
         }
     }
 }

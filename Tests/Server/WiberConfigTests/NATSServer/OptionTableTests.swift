@@ -54,9 +54,11 @@ struct OptionTableTests {
 
         | Class | Meaning |
         |---|---|
-        | Honored | Wiber applies the key. If a limit is outside Wiber's range, it uses the nearest value. |
+        | Honored | Wiber applies every key that has no other mark. If a limit is outside Wiber's range, it uses the nearest value. |
         | No effect | The server starts, and logs the key once. |
         | Refused | The server does not start, unless the value is empty or turns the feature off. Ignoring the key would weaken security or durability, or lose messages. |
+
+        Commas separate the names of one key, and semicolons separate different keys.
 
         The page is generated from the table in the code. To update it, run
         `WIBER_REWRITE=1 ./dev test OptionTableTests`.
@@ -104,18 +106,25 @@ struct OptionTableTests {
     }
 
     private func section(_ title: String, _ block: OptionBlock) -> String {
-        let rows = block.options.map { option in
+        var rows: [(keys: String, note: String)] = []
+        for option in block.options {
             let names = (option.names + flags(of: option, under: title)).map { "`\($0)`" }
-            let kind =
+            let keys = names.joined(separator: ", ")
+            let mark =
                 switch option.treatment {
-                case .honored: "Honored"
-                case .ignored: "No effect"
-                case .refused: "Refused"
+                case .honored: ""
+                case .ignored: "**No effect.** "
+                case .refused: "**Refused.** "
                 }
-            return "| \(names.joined(separator: ", ")) | \(kind) | \(option.explanation) |\n"
+            let note = mark + option.explanation
+            if !mark.isEmpty, let index = rows.firstIndex(where: { $0.note == note }) {
+                rows[index].keys += "; " + keys
+            } else {
+                rows.append((keys, note))
+            }
         }
-        return "\n## \(title)\n\n| Keys and flags | Class | Notes |\n|---|---|---|\n"
-            + rows.joined()
+        return "\n## \(title)\n\n| Keys and flags | Notes |\n|---|---|\n"
+            + rows.map { "| \($0.keys) | \($0.note) |\n" }.joined()
     }
 
     private func flags(of option: ServerOption, under title: String) -> [String] {

@@ -158,7 +158,7 @@ extension Header {
     private static let scheduleSection = Section(
         "Schedules and jobs",
         "See [delayed messages](../how-to/delay-messages.md), [job IDs](job-ids.md) and the"
-            + "\n[schedules of job queues](schedules.md).",
+            + "\n[schedules of job queues](../how-to/run-jobs-on-a-schedule.md).",
         [
             .schedules, .schedule, .scheduleTarget, .scheduleSource, .scheduleTimeToLive,
             .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .uniqueID, .jobID,
@@ -209,7 +209,7 @@ extension Header {
 
     private static let deadSection = Section(
         "Dead letters",
-        "See [dead letters](../concepts/dead-letters.md).",
+        "See [dead letters](../how-to/handle-dead-letters.md).",
         [
             .deadLetter, .deadReason, .deadDetail, .deadDeliveries, .deadTopic, .deadConsumer,
             .deadSequence, .deadSubject, .deadTime, .deadOriginal, .deadReceipt, .redriveCount,

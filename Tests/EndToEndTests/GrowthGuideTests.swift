@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("The how-to pages for growing a cluster")
+    @Suite("The how-to page for growing a cluster")
     struct GrowthGuideTests {
         @Test func `a node without a configuration grows to three nodes, and then to four`() throws
         {
@@ -13,12 +13,13 @@ extension EndToEnd {
             }
             try reader.run("wiber topic add scratch --replicas 1 --server nats://10.0.0.1:4222")
 
-            let grown = try reader.follow("grow-a-single-node.md", savingOn: 1...3)
+            let page = "add-remove-and-replace-nodes.md"
+            let grown = try reader.follow(page, from: "## Grow a single node", savingOn: 1...3)
             #expect(grown.contains("3 topics have too few replicas"), "\(grown)")
             #expect(try reader.replicas(of: "orders") == ["n1", "n2", "n3"])
             #expect(try reader.replicas(of: "scratch").count == 1)
 
-            try reader.follow("add-remove-and-replace-nodes.md", upTo: "## Drain", savingOn: 4...4)
+            try reader.follow(page, upTo: "## Drain", savingOn: 4...4)
             let all = try ["orders", "events", "audit", "scratch"].flatMap(reader.replicas)
             #expect(all.count == 10)
             #expect(all.count { $0 == "n4" } == 2, "\(all)")
@@ -62,11 +63,13 @@ private final class GuideReader {
     @discardableResult
     func follow(
         _ page: String,
+        from start: String? = nil,
         upTo heading: String? = nil,
         savingOn machines: ClosedRange<Int>
     ) throws -> String {
         let path = Settings.projectRoot.appending(path: "docs/how-to/\(page)")
         var text = try String(contentsOf: path, encoding: .utf8)
+        if let start { text = text.components(separatedBy: start)[1] }
         if let heading { text = text.components(separatedBy: heading)[0] }
         var output = ""
         for block in text.components(separatedBy: "```") {

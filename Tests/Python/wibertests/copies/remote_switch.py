@@ -214,7 +214,7 @@ async def check(old, wiber, load):
 
 
 async def main():
-    plan, copy, finish, inspect = blocks("sh")
+    plan, copy, finish, inspect = blocks("sh")[:4]
     servers = start_old_cluster()
     old = await connect(OLD, user="app", password="pw")
     await fill(old)

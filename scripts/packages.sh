@@ -19,6 +19,8 @@ needed_by_console='/usr/bin/esbuild|esbuild
 /usr/share/javascript/dygraphs|libjs-dygraphs'
 needed_by_lint='/usr/bin/tsc|node-typescript
 /usr/share/doc/python3-venv|python3-venv'
+needed_by_site='/usr/bin/node|nodejs
+/usr/share/doc/python3-venv|python3-venv'
 needed_as_root='/sbin/ip|iproute2
 /sbin/nft|nftables
 /sbin/mkfs.ext4|e2fsprogs

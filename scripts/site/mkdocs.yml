@@ -1,6 +1,6 @@
-# The documentation site, which `./dev site` builds. docs/README.md defines its navigation.
+# The documentation site, which `./dev site` builds. docs/README.md and its entrances define the navigation.
 site_name: Wiber
-site_description: A distributed messaging server in one Swift binary
+site_description: A distributed messaging server and job queue in one Swift binary
 repo_url: !ENV WIBER_PROJECT
 docs_dir: ../../docs
 site_dir: ../../.build/site/pages
@@ -18,7 +18,8 @@ not_in_nav: /docs/decisions/0*
 theme:
   name: material
   font: false
-  features: [navigation.tabs, navigation.tabs.sticky, navigation.footer, content.code.copy, toc.follow]
+  features:
+    [navigation.tabs, navigation.tabs.sticky, navigation.sections, navigation.footer, content.code.copy, toc.follow]
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
@@ -27,10 +28,8 @@ theme:
       scheme: slate
       toggle: { icon: material/weather-sunny, name: Use light colors }
 
-plugins:
-  - search:
-      # Names such as max_ack_pending stay whole.
-      separator: '[\s\-,:;=/()\[\]"]+'
+# The plugin only collects the text. search.js ranks it.
+plugins: [search]
 
 markdown_extensions:
   - pymdownx.escapeall

@@ -4,7 +4,7 @@
 name: wiber
 
 x-node: &node
-  image: ${WIBER_IMAGE:-wiber:0.4.0-dev}
+  image: ${WIBER_IMAGE:-wiber:0.4.0}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -1,6 +1,6 @@
 """Runs commands from the container image as an engine would, with namespaces only. Needs root.
 
-    image = Image("wiber-0.4.0-dev-linux-amd64.oci.tar", "/tmp/empty-folder")
+    image = Image("wiber-0.4.0-linux-amd64.oci.tar", "/tmp/empty-folder")
     server = Container(image, ["-js"], network="/run/netns/a", mounts={"/data": image.volume("/data")})
     server.exec("wiber", "pub", "news", "hello").returncode
     server.stop()

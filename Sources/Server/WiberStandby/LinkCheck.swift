@@ -95,8 +95,15 @@ package struct LinkCheck: Document {
         func note(_ problem: String, on node: String) {
             if nodes[problem]?.contains(node) != true { nodes[problem, default: []].append(node) }
         }
+        let sharesUsers = target?.copiesUsers(of: source) == true
         for link in report.links where remotes.contains(link.remote) {
-            let problems = link.problems(to: target?.site, hasUsers: hasUsers)
+            var problems = link.problems(to: target?.site, hasUsers: hasUsers)
+            if sharesUsers, link.storedUsers == .ignored {
+                problems.append(
+                    "Removed users would return, because only the opposite direction copies them."
+                        + " Replace `stored_users: ignore` of remote \(link.remote) with a role."
+                )
+            }
             for problem in problems { note(problem, on: link.node) }
             direction.tried += 1
             if problems.isEmpty { direction.working += 1 }
@@ -126,6 +133,10 @@ extension LinkCheck.End {
     /// Whether a link has found stored users in the other account.
     fileprivate func hasUsers(at other: Self?) -> Bool {
         report.links.contains { $0.site == other?.site && $0.users > 0 }
+    }
+
+    fileprivate func copiesUsers(of other: Self?) -> Bool {
+        report.links.contains { $0.site == other?.site && $0.storedUsers == .copied }
     }
 }
 

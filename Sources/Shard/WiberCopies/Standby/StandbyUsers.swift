@@ -78,13 +78,15 @@ final class StandbyUsers {
     }
 
     /// Copies the changes up to the primary's last list of topics, which has had `summary`.
-    func follow(_ summary: UserSummary, of identity: UInt64, _ done: @escaping Completion) {
+    func follow(_ summary: UserSummary, of primary: AccountRole, _ done: @escaping Completion) {
         let route = shard.remotes.route(to: target.origin, in: account)
-        let new = Source(identity: identity, setting: route?.storedUsers ?? .undecided)
+        let new = Source(identity: primary.identity, setting: route?.storedUsers ?? .undecided)
         if new != source { restart() }
         source = new
         listed = summary
-        guard source.setting != .ignored else { return store(.own, done) }
+        // An old primary that ignored its successor's users would keep those that were removed there.
+        let sharesUsers = primary.users == .complete && role.users.areCopies && hasUsers
+        guard source.setting != .ignored || sharesUsers else { return store(.own, done) }
         guard let reason = obstacle else {
             // Without a pass, the problem was an obstacle that has gone.
             if version == nil, pass == nil { restart() }
@@ -98,7 +100,7 @@ final class StandbyUsers {
         store(state.areCopies ? .partial : .missing, done)
     }
 
-    private var isCopying: Bool { source.setting != .undecided }
+    private var isCopying: Bool { if case .copied = source.setting { true } else { false } }
 
     private func restart() {
         version = nil
@@ -110,6 +112,11 @@ final class StandbyUsers {
     /// The reason why no user can be copied.
     private var obstacle: String? {
         let start = "The primary's stored users are not copied. "
+        guard source.setting != .ignored else {
+            return start
+                + "The primary has taken over this cluster's users, so those that it removes would stay"
+                + " here. Replace the remote's `stored_users: ignore` with the highest role to copy."
+        }
         guard isCopying else {
             return start
                 + "Give the remote `stored_users`, with the highest role to copy or `ignore`."

@@ -149,7 +149,7 @@ final class Supervisor: Job, OriginCopier {
                 payload.lease.add(page.names.count * Self.bytesPerTopic)
                 try primaryList.add(page, payload.lease)
                 guard !primaryList.isPartial else { return list() }
-                users.follow(page.users ?? UserSummary(), of: primary.identity) {
+                users.follow(page.users ?? UserSummary(), of: primary) {
                     [unowned self] failure in
                     if let failure { endRound(failure) } else { fetch() }
                 }

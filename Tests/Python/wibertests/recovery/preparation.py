@@ -42,6 +42,11 @@ async def links():
     assert "shop, back: n1, n2, n3: Stored users would not be copied" in said and "audit, " not in said, said
     await east.run("user", "rm", "anna", "--account", "shop")
 
+    west.remote_keys, east.remote_keys = (("stored_users", "client"),), (("stored_users", "ignore"),)
+    west.follow(east, "switch-")
+    east.follow(west, "switch-")
+    assert "shop, back: n1, n2, n3: Removed users would return" in await check(west, east, status=1)
+
     east.remote_keys = (("tls", {"ca_file": "west-ca.pem"}),)
     east.cluster.configure(east.configuration((west, "switch-")))
     assert "west-ca.pem" in await east.run("config", "reload", status=1)
@@ -53,9 +58,11 @@ async def links():
     east.remote_keys = ()
     east.follow(west, "switch-")
     await agree(east)
-    east.cluster.stop("n3")
-    said = await check(west, east, "--account", "shop", status=1)
-    assert f"shop, out: n1: {east.urls[2]}: " in said and "shop, back: n3: Not checked" in said, said
+    # A silent node, and then one that refuses connections.
+    for fail in east.cluster["n3"].freeze, east.cluster["n3"].kill:
+        fail()
+        said = await check(west, east, "--account", "shop", status=1)
+        assert f"shop, out: n1: {east.urls[2]}: " in said and "shop, back: n3: Not checked" in said, said
 
 
 async def interrupt_restore(site, name, *words):

@@ -60,7 +60,9 @@ package final class SubjectRouting {
 
     /// Delivers a text client's publish, and stores it in a topic, or in a new one without a `slot`.
     package func publish(_ admitted: Admitted, in slot: GroupSlot?, from session: Session) {
-        if router.hub.subscriberCount > 0, router.route(admitted).hitCongestedLink {
+        if router.hub.subscriberCount > 0,
+            admitted.withFieldsAsHeaders(router.route).hitCongestedLink
+        {
             router.stall(session.connection)
         }
         guard let slot else { return router.intake.storeInNewTopic(admitted) }

@@ -37,9 +37,13 @@ package struct Admitted {
         (self.soleTopic, self.followingBytes) = (soleTopic, followingBytes)
     }
 
-    private init(_ other: Admitted, origin: MessageOrigin) {
+    private init(
+        _ other: Admitted,
+        origin: MessageOrigin,
+        messages: UnsafeBufferPointer<NATSPublish>
+    ) {
         (self.origin, subject, trace) = (origin, other.subject, nil)
-        (messages, options, isDelivery) = (other.messages, other.options, other.isDelivery)
+        (self.messages, options, isDelivery) = (messages, other.options, other.isDelivery)
     }
 
     var space: AccountSpace { origin.space }
@@ -59,7 +63,31 @@ package struct Admitted {
     var forObservers: Admitted {
         var origin = origin
         (origin.hops, origin.followsImports) = (nil, origin.link == nil)
-        return Admitted(self, origin: origin)
+        return Admitted(self, origin: origin, messages: messages)
+    }
+
+    /// Lends a text client's message with its ID and its event time as headers.
+    ///
+    /// A subscriber can be a topic beyond a leaf link, which needs them as much as the one here.
+    func withFieldsAsHeaders<Value>(_ body: (Admitted) -> Value) -> Value {
+        guard case .text(_, let id, let time) = origin.waiter, id != nil || time != nil else {
+            return body(self)
+        }
+        var fields: [(name: Header, value: [UInt8])] = []
+        if let id { fields.append((.id, Array(id))) }
+        if let time { fields.append((.eventTime, Array(time.rfc3339.utf8))) }
+        let block = NATSHeaders.rewritten(
+            messages[0].headers,
+            dropping: { _ in false },
+            adding: fields
+        )
+        return block.withUnsafeBytes { headers in
+            var message = messages[0]
+            message.headers = headers
+            return withUnsafePointer(to: message) {
+                body(Admitted(self, origin: origin, messages: .init(start: $0, count: 1)))
+            }
+        }
     }
 }
 

@@ -47,6 +47,18 @@ struct LeafRoutingTests {
         #expect(lab.send("PING", from: first, to: other)[0].sorted() == ["LS- s", "LS- s q"])
     }
 
+    @Test(arguments: [
+        ("PUBID mail a x", "Nats-Msg-Id: a"),
+        ("PUBAT mail 2026-01-01T00:00:00Z x", "Wiber-Event-Time: 2026-01-01T00:00:00"),
+    ])
+    func `a text publish crosses a link with its fields`(line: String, header: String) {
+        let lab = LeafLab().started()
+        let leaf = lab.leaf("edge")
+        lab.send("LS+ mail", from: leaf)
+        let got = lab.send(line, from: lab.harness.connect(to: 0), to: leaf)[0]
+        #expect(got.joined().contains(header), "\(got)")
+    }
+
     @Test func `isolated leaves learn only of the hub's own interest`() {
         let lab = LeafLab { $0.leaves?.isolatesLeaves = true }.started()
         let (first, second) = (lab.leaf("a"), lab.leaf("b"))

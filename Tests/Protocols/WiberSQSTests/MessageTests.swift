@@ -104,4 +104,13 @@ struct MessageTests {
         #expect(result.record("MessageAttributes").entries.map(\.name) == ["e", "Wiber-Job-Id"])
         #expect(MessageID.isUUID(result.bytes("MessageId") ?? []))
     }
+
+    @Test func `a tenant cannot take the message ID of another tenant's job`() throws {
+        func messageID(key: String, job: [UInt8]) throws -> [UInt8] {
+            let headers = Array("NATS/1.0\r\nWiber-Job-Id: ".utf8) + job + "\r\n\r\n".utf8
+            return try #require(try received(key: Array(key.utf8), headers).bytes("MessageId"))
+        }
+        let victim = try messageID(key: "acme", job: Array("order-17".utf8))
+        #expect(try messageID(key: "evil", job: victim) != victim)
+    }
 }

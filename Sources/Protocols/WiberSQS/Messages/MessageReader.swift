@@ -97,10 +97,10 @@ package struct MessageReader: Sendable {
             add(MessageAttribute(Header.sqsEncoding, text: Array("base64".utf8)))
         }
         var id = job.value(of: .jobID) ?? []
-        if !MessageID.isUUID(id) {
+        if !MessageID.isRandomUUID(id) {
             let own = MessageAttribute(Header.jobID, text: XMLText.repaired(id))
             if wants(own) { add(own) }
-            id = MessageID.uuid(((job.key ?? []) + [0x20] + id).withUnsafeBytes(hashes.digest))
+            id = MessageID.derived(from: id, key: job.key, hashes)
         }
         var map: Record = [:]
         for attribute in attributes {

@@ -156,6 +156,23 @@ package struct QueueRules {
         }
     }
 
+    /// Checks the settings that a request gives to a consumer, which has had `old` unless it is new.
+    ///
+    /// A restore keeps the priority groups in its backup, and so do later changes.
+    package func check(
+        _ new: ConsumerConfiguration,
+        replacing old: ConsumerConfiguration?
+    ) throws(APIError) {
+        try check(new)
+        guard topic.isJobQueue, new.priority.policy != .none, new.priority != old?.priority else {
+            return
+        }
+        throw refusal(
+            "cannot have priority groups, which SQS clients and running workers do not name. To"
+                + " prefer some jobs, use `wiber queue edit --message-priorities`"
+        )
+    }
+
     /// Refuses the requests that would lose the attempts, the retries and the cancels of jobs.
     package func check(_ endpoint: Endpoint) throws(APIError) {
         guard topic.isJobQueue, endpoint == .consumerDelete || endpoint == .consumerReset else {

@@ -42,7 +42,7 @@ struct ConsumerAdmission {
             throw APIError(400, 10_003, "a delay queue has no consumers: consume from its topic")
         }
         guard !isStandby || new.isVolatile else { throw APIError(400, 10_003, topic.inertText) }
-        try QueueRules(topic).check(new)
+        try QueueRules(topic).check(new, replacing: nil)
         let most = topic.stream.consumersMax
         guard most == 0 || count < most, accountAdmits(count + 1) else { throw .consumerLimit }
         try checkWorkQueue(new)
@@ -54,7 +54,7 @@ struct ConsumerAdmission {
         replacing old: ConsumerConfiguration,
         isPushBound: () -> Bool
     ) throws(APIError) {
-        try QueueRules(topic).check(new)
+        try QueueRules(topic).check(new, replacing: old)
         var base = old
         // JetStream fixes `max_waiting`, but a queue's consumer cannot be created again.
         if topic.isJobQueue { base.pull.waitingMax = new.pull.waitingMax }

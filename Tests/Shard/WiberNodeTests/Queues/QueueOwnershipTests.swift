@@ -103,17 +103,22 @@ struct QueueOwnershipTests {
         }
     }
 
-    @Test func `an edit cannot take the payloads from a queue's deliveries`() throws {
+    @Test(arguments: [
+        (#""headers_only":true"#, "cannot deliver only headers"),
+        (#""priority_policy":"overflow","priority_groups":["a"]"#, "cannot have priority groups"),
+    ])
+    func `an edit cannot keep a queue's jobs from its workers`(fields: String, error: String) throws
+    {
         let harness = NodeHarness.queue()
         let update = try #require(try QueuePlan("mail", [:]).updates.last)
         let text = String(decoding: update.payload, as: UTF8.self)
-            .replacing(#""config":{"#, with: #""config":{"headers_only":true,"#)
+            .replacing(#""config":{"#, with: #""config":{\#(fields),"#)
         let reply = harness.administer(
             at: 0,
             .jetStream(subject: update.subject, payload: Array(text.utf8))
         )
         guard case .message(let json) = reply else { return #expect(Bool(false)) }
-        #expect(String(decoding: json, as: UTF8.self).contains("cannot deliver only headers"))
+        #expect(String(decoding: json, as: UTF8.self).contains(error))
     }
 
     @Test func `a request that would be misled or would lose jobs is refused`() {

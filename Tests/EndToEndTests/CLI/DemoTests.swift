@@ -22,6 +22,27 @@ extension EndToEnd {
             return demo.output
         }
 
+        /// The kernel gives a reserved port to no other program, and no test takes one in its range.
+        @Test func `a demo lets the kernel choose its ports`() throws {
+            let scratch = try Cluster(nodes: 1)
+            let demo = try BackgroundCommand(
+                ["demo", "dedup"],
+                environment: ["TMPDIR": scratch.folder.path]
+            )
+            let ports = try obtain("the ports of the demo") { () -> [Int]? in
+                let names = try FileManager.default.contentsOfDirectory(atPath: scratch.folder.path)
+                guard let name = names.first(where: { $0.hasPrefix("wiber-demo-") }) else {
+                    return nil
+                }
+                let file = scratch.folder.appending(path: "\(name)/cluster.yaml")
+                let text = try String(contentsOf: file, encoding: .utf8)
+                let ports = text.matches(of: /port: (\d+)/).compactMap { Int($0.1) }
+                return ports.count == 9 ? ports : nil
+            }
+            #expect(ports.allSatisfy { $0 >= 32_000 }, "\(ports)")
+            _ = try demo.process.end(SIGINT)
+        }
+
         @Test func `failover elects another leader and loses nothing`() throws {
             let text = try output(of: "failover")
             let old = try #require(text.firstMatch(of: /Kill the leader, (n\d)/)?.1)

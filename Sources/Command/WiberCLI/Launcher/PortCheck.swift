@@ -34,20 +34,6 @@ enum PortCheck {
         guard lines.isEmpty else { throw PortInUse(lines: lines) }
     }
 
-    /// Picks unused ports at random.
-    ///
-    /// They lie below the ephemeral range, so that no outgoing connection takes one meanwhile.
-    ///
-    /// - Throws: ``PortInUse`` if too few are free.
-    static func free(_ count: Int) throws(PortInUse) -> [Int] {
-        var ports: [Int] = []
-        for port in (15_000..<32_000).shuffled() where !isInUse(port) {
-            ports.append(port)
-            if ports.count == count { return ports }
-        }
-        throw PortInUse(lines: ["Cannot find \(count) free ports from 15000 to 31999."])
-    }
-
     /// Whether any address of this machine has a listener on the port.
     ///
     /// Other bind errors are left to the node, which reports them in more detail.

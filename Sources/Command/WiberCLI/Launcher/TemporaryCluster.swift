@@ -4,6 +4,7 @@ import Synchronization
 import UnixSignals
 import WiberAdminClient
 import WiberManagementAPI
+import WiberNIO
 import WiberNodeClient
 import WiberProcess
 
@@ -57,10 +58,18 @@ final class TemporaryCluster: Sendable {
     let directory: String
     /// The nodes that should be running, by name; `nil` after the cluster is removed.
     private let processes = Mutex<[String: Child]?>([:])
+    /// These keep other programs from the ports, also while a node is down.
+    private let reserved: [ReservedPort]
     private let spawner = SpawnThread()
 
     private init(environments: [[String: String]]) throws {
-        let ports = try PortCheck.free(environments.count * 3)
+        let purposes: [ListenAddress.Purpose] = environments.flatMap { _ in
+            [.clients, .nodes, .http]
+        }
+        reserved = try purposes.map {
+            try ReservedPort(ListenAddress(host: "127.0.0.1", port: 0, purpose: $0))
+        }
+        let ports = reserved.map(\.address.port)
         nodes = environments.enumerated().map { index, environment in
             Node(
                 name: "n\(index + 1)",

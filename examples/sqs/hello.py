@@ -9,7 +9,7 @@ sqs = boto3.resource(
     aws_access_key_id="any",
     aws_secret_access_key="any",
 )
-queue = sqs.create_queue(QueueName="mail")
+queue = sqs.create_queue(QueueName="greetings")
 queue.send_message(MessageBody="Welcome, Ada")
 for message in queue.receive_messages(WaitTimeSeconds=20):
     print(f"{queue.url}: {message.body}")

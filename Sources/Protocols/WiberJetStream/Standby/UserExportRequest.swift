@@ -32,6 +32,8 @@ public struct UserSummary: Equatable, Sendable {
     public var isReadable = false
     /// A version after which no user has changed; 0 unless the users are readable.
     public var version: UInt64 = 0
+    /// Whether the primary has taken over users, and has since been told to keep its own.
+    public var areSeparated = false
 
     /// Creates the summary of a primary without stored users.
     public init() {}
@@ -41,7 +43,7 @@ public struct UserSummary: Equatable, Sendable {
         Self(),
         [
             Field("count", \.count, .unsigned), Field("readable", \.isReadable, .flag),
-            Field("version", \.version, .unsigned),
+            Field("version", \.version, .unsigned), Field("separated", \.areSeparated, .flag),
         ]
     )
 }

@@ -84,9 +84,13 @@ final class StandbyUsers {
         if new != source { restart() }
         source = new
         listed = summary
-        // An old primary that ignored its successor's users would keep those that were removed there.
-        let sharesUsers = primary.users == .complete && role.users.areCopies && hasUsers
-        guard source.setting != .ignored || sharesUsers else { return store(.own, done) }
+        // An old primary that did not follow its successor's users would keep the removed ones.
+        let sharesUsers =
+            role.isDemoted && hasUsers && primary.users.areCopies && !summary.areSeparated
+        guard source.setting != .ignored || sharesUsers else {
+            restart()
+            return store(.own, done)
+        }
         guard let reason = obstacle else {
             // Without a pass, the problem was an obstacle that has gone.
             if version == nil, pass == nil { restart() }
@@ -94,13 +98,14 @@ final class StandbyUsers {
         }
         restart()
         let state = meta.state.roles[account]?.users ?? .own
-        guard listed.count > 0 || hasUsers && (state.areCopies || listed.isReadable && isCopying)
-        else { return store(.own, done) }
+        let mayBeStale =
+            sharesUsers || hasUsers && (state.areCopies || listed.isReadable && isCopying)
+        guard listed.count > 0 || mayBeStale else { return store(.own, done) }
         problem = reason
         store(state.areCopies ? .partial : .missing, done)
     }
 
-    private var isCopying: Bool { if case .copied = source.setting { true } else { false } }
+    private var isCopying: Bool { source.setting.copies }
 
     private func restart() {
         version = nil
@@ -115,7 +120,8 @@ final class StandbyUsers {
         guard source.setting != .ignored else {
             return start
                 + "The primary has taken over this cluster's users, so those that it removes would stay"
-                + " here. Replace the remote's `stored_users: ignore` with the highest role to copy."
+                + " here. Replace the remote's `stored_users: ignore` with the highest role to copy,"
+                + " or set `ignore` on both clusters."
         }
         guard isCopying else {
             return start

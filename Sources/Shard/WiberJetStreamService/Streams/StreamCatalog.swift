@@ -108,6 +108,10 @@ final class StreamCatalog {
             users.isReadable = true
             users.version = meta.userJournal.version(of: account)
         }
+        let settings = shard.remotes.filter { $0.account == account }.map(\.storedUsers)
+        users.areSeparated =
+            role.users.areCopies && settings.contains(.ignored)
+            && !settings.contains(where: \.copies)
         guard users != UserSummary() else { return }
         json.object("wiber_users") { UserSummary.table.write(users, into: &$0) }
     }

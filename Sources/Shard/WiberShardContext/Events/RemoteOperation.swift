@@ -12,6 +12,9 @@ public struct RemoteRoute: Hashable, Sendable {
         case ignored
         /// Those without a role are copied, and those up to the given one.
         case copied(upTo: Role?)
+
+        /// Whether any users are copied.
+        package var copies: Bool { if case .copied = self { true } else { false } }
     }
 
     /// The name by which mirrors and sources refer to the remote.

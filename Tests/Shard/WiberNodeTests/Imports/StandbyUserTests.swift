@@ -242,6 +242,29 @@ struct StandbyUserTests {
         #expect(names(back.standby) == ["ann", "new", "zoe"])
     }
 
+    @Test(arguments: [RemoteRoute.Users.ignored, .undecided])
+    func `an old primary is incomplete if its successor has taken only some users`(
+        setting: RemoteRoute.Users
+    ) throws {
+        let link = connect(.copied(upTo: nil))
+        defer { withExtendedLifetime(link) {} }
+        change(link.primary, [.add(user("eve")), .add(user("boss", role: .admin))])
+        #expect(try settle(link).contains("boss"))
+        var request = RoleRequest(.promote)
+        request.isForced = true
+        changeRole(request, link)
+        link.run(seconds: 8)
+        remove("eve", on: link.standby)
+        let back = StandbyLink(from: link.standby, to: link.primary, permissions: Self.copying)
+        back.reload(storedUsers: setting)
+        back.run(seconds: 10)
+        #expect(try settle(back).contains("stored_users"))
+
+        link.reload(storedUsers: .ignored)
+        back.reload(storedUsers: .ignored)
+        #expect(try settle(back) == "")
+    }
+
     @Test(arguments: ["nonce", "outdated", "changes", "endless", "truncated"])
     func `a forged page adds no user, and the next true one is taken`(fault: String) throws {
         let link = connect(.undecided)

@@ -8,7 +8,8 @@ extension ConnectionID {
 
 /// Reports the messages that a topic has captured but not stored, if no client can get the error.
 ///
-/// These come from imported streams, from republishing topics, and from MQTT with QoS 0.
+/// These come from imported streams, from republishing topics, from MQTT with QoS 0, and from leaf
+/// links without a reply subject.
 final class UnstoredMessages {
     /// The time after a log line in which further messages for the same topic are only counted.
     private static let logPause = Instant.Span.seconds(10)
@@ -38,7 +39,7 @@ final class UnstoredMessages {
     var metric: Metric {
         .counter(
             "wiber_captured_messages_unstored_total",
-            "Imported, republished or MQTT QoS 0 messages that a topic refused or may have lost.",
+            "Messages that a topic refused or may have lost, and whose publisher cannot be told.",
             total
         )
     }

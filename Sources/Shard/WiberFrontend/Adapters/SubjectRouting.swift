@@ -60,10 +60,10 @@ package final class SubjectRouting {
 
     /// Delivers a text client's publish, and stores it in a topic, or in a new one without a `slot`.
     package func publish(_ admitted: Admitted, in slot: GroupSlot?, from session: Session) {
-        if router.hub.subscriberCount > 0,
-            admitted.withFieldsAsHeaders(router.route).hitCongestedLink
-        {
-            router.stall(session.connection)
+        if router.hub.subscriberCount > 0 {
+            let sizeMax = session.limits.payloadMax(within: router.shard.limits.clients)
+            let routing = admitted.withFieldsAsHeaders(upTo: sizeMax, router.route)
+            if routing.hitCongestedLink { router.stall(session.connection) }
         }
         guard let slot else { return router.intake.storeInNewTopic(admitted) }
         router.intake.store(admitted, at: slot)

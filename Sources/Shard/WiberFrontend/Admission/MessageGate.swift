@@ -69,7 +69,8 @@ package struct Admitted {
     /// Lends a text client's message with its ID and its event time as headers.
     ///
     /// A subscriber can be a topic beyond a leaf link, which needs them as much as the one here.
-    func withFieldsAsHeaders<Value>(_ body: (Admitted) -> Value) -> Value {
+    /// They are left out if the message would exceed `sizeMax` bytes, because a link would drop it.
+    func withFieldsAsHeaders<Value>(upTo sizeMax: Int, _ body: (Admitted) -> Value) -> Value {
         guard case .text(_, let id, let time) = origin.waiter, id != nil || time != nil else {
             return body(self)
         }
@@ -81,6 +82,7 @@ package struct Admitted {
             dropping: { _ in false },
             adding: fields
         )
+        guard block.count + messages[0].payload.count <= sizeMax else { return body(self) }
         return block.withUnsafeBytes { headers in
             var message = messages[0]
             message.headers = headers

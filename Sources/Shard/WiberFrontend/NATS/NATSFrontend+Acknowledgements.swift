@@ -72,6 +72,7 @@ extension NATSFrontend {
             return codec.didStore(run)
         }
         guard case .stored(let first, _) = reply, !isDelayed else {
+            if client.leaf != nil { reportUnheard(reply, to: numbers, of: client, in: group) }
             return client.visitReplies(numbers) { number, inbox in
                 // An unknown outcome gets no reply.
                 var stream = name(of: group)
@@ -100,6 +101,25 @@ extension NATSFrontend {
                 let json = NATSWriter.acknowledgement(sequence, in: buffer, after: start.count)
                 sender.reply(json, to: inbox, of: client)
             }
+        }
+    }
+
+    /// Logs the refused messages from a leaf link that have no reply subject.
+    ///
+    /// A topic on the other side may have acknowledged them to their publisher.
+    private func reportUnheard(
+        _ reply: PublishReply,
+        to numbers: Range<UInt64>,
+        of client: NATSClient,
+        in group: GroupID
+    ) {
+        switch reply {
+        case .failed(_, let text, _), .rejected(_, let text, _):
+            guard let slot = groups.slotOfGroup[group] else { return }
+            var unheard = numbers.count
+            client.visitReplies(numbers) { _, _ in unheard -= 1 }
+            for _ in 0..<unheard { publisher.reportUnstored(text, slot) }
+        case .stored, .duplicate, .stamped, .named, .valued: break
         }
     }
 

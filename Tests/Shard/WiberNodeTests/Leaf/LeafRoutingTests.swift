@@ -59,6 +59,26 @@ struct LeafRoutingTests {
         #expect(got.joined().contains(header), "\(got)")
     }
 
+    @Test func `a text publish of the largest size crosses a link without its ID`() {
+        let lab = LeafLab { $0.limits.clients.payloadBytes = 1_024 }.started()
+        let leaf = lab.leaf("edge")
+        lab.send("LS+ mail", from: leaf)
+        let line = "PUBID mail a " + String(repeating: "x", count: 1_024)
+        let got = lab.send(line, from: lab.harness.connect(to: 0), to: leaf)[0]
+        #expect(got.contains("LMSG mail 1024"), "\(got)")
+    }
+
+    @Test func `a refused message from a link is logged if it has no reply subject`() {
+        let lab = LeafLab().started()
+        lab.harness.addQueue()
+        let leaf = lab.leaf("edge")
+        let headers = "NATS/1.0\r\nNats-Msg-Id: @z\r\n\r\n"
+        let sizes = "\(headers.utf8.count) \(headers.utf8.count)"
+        lab.send("HMSG mail \(sizes)\r\n\(headers)", from: leaf)
+        lab.harness.run(for: .seconds(1))
+        #expect(lab.hasLogged("captured message not stored"))
+    }
+
     @Test func `isolated leaves learn only of the hub's own interest`() {
         let lab = LeafLab { $0.leaves?.isolatesLeaves = true }.started()
         let (first, second) = (lab.leaf("a"), lab.leaf("b"))

@@ -63,9 +63,7 @@ extension EndToEnd {
             let source = part.isEmpty ? node.data : node.data.appending(path: part)
             try FileManager.default.moveItem(at: source, to: cluster.folder.appending(path: "away"))
             #expect(try node.process?.wait(within: .seconds(15)) == .code(1))
-            // A node that has just started can still be writing, and then meets the loss there first.
-            let causes = ["deleted, renamed, replaced or unmounted", "No such file or directory"]
-            #expect(causes.contains { node.log.contains($0) }, "\(node.logTail)")
+            #expect(node.log.contains("deleted, renamed, replaced or unmounted"), "\(node.logTail)")
         }
     }
 }

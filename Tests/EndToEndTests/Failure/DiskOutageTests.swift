@@ -78,10 +78,7 @@ extension EndToEnd {
                 node.volume?.close()
             }
             #expect(try node.process?.wait(within: .seconds(15)) == .code(1))
-            // A node that has just started can still be writing, and then meets the loss there first.
-            let causes =
-                isReadOnly ? ["Read-only file system"] : ["unmounted", "No such file or directory"]
-            #expect(causes.contains { node.log.contains($0) }, "\(node.logTail)")
+            #expect(node.log.contains(isReadOnly ? "Read-only file system" : "unmounted"))
         }
     }
 }

@@ -10,6 +10,10 @@ import WiberLog
 /// Writes to an open file succeed after the file is deleted or its file system is detached, so no
 /// write reports these faults.
 extension PosixDisk {
+    /// The reason in the error for a file or a directory that is gone.
+    static let lossReason =
+        "it was deleted, renamed, replaced or unmounted while the node was running"
+
     /// The shortest time between two checks on the path of an acknowledgement, in nanoseconds.
     private static let logCheckInterval: UInt64 = 10_000_000
 
@@ -84,7 +88,7 @@ extension PosixDisk {
             return errno == EINTR || errno == ENOMEM ? nil : failure("stat", path)
         }
         var error = failure("find", path, ENOENT)
-        error.reason = "it was deleted, renamed, replaced or unmounted while the node was running"
+        error.reason = Self.lossReason
         return error
     }
 }

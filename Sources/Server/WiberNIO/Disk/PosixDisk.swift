@@ -20,8 +20,10 @@ public final class PosixDisk: Disk {
     let files = OpenFiles()
     let calls = DiskCalls()
     let cacheAllowance = Mutex(CacheAllowance())
-    /// Whether a call waits for a free file descriptor instead of failing, as in a running node.
-    let waitsForDescriptors = Atomic(false)
+    /// Whether a node runs on the disk.
+    ///
+    /// A call then waits for a free file descriptor, and a missing file counts as lost.
+    let isNodeRunning = Atomic(false)
     /// The earliest time of the next check in ``checkAfterSync(_:_:)``, in nanoseconds.
     let nextLogCheck = Atomic<UInt64>(0)
     private let threadsWithoutDescriptor = Atomic(0)
@@ -247,7 +249,7 @@ public final class PosixDisk: Disk {
                 let isExhausted = code == EMFILE || code == ENFILE
                 guard descriptor < 0, isExhausted || code == EINTR else { return descriptor }
                 if !isExhausted || files.closeOldest() { continue }
-                guard waitsForDescriptors.load(ordering: .relaxed) else {
+                guard isNodeRunning.load(ordering: .relaxed) else {
                     errno = code
                     return descriptor
                 }
@@ -283,7 +285,12 @@ public final class PosixDisk: Disk {
             operation: what,
             path: path.isEmpty ? root : path,
             code: code == EDQUOT ? ENOSPC : code,  // Treat an exceeded quota as a full disk.
-            reason: String(cString: strerror(code)) + (code == EMFILE ? " (raise `ulimit -n`)" : "")
+            reason: reason(for: code)
         )
+    }
+
+    private func reason(for code: Int32) -> String {
+        if code == ENOENT, isNodeRunning.load(ordering: .relaxed) { return Self.lossReason }
+        return String(cString: strerror(code)) + (code == EMFILE ? " (raise `ulimit -n`)" : "")
     }
 }

@@ -64,7 +64,7 @@ final class Watchdog: Sendable {
 
     func start(_ reports: Reports) {
         state.withLock { $0.reports = reports }
-        disk?.waitsForDescriptors.store(true, ordering: .relaxed)
+        disk?.isNodeRunning.store(true, ordering: .relaxed)
         ticker.async { self.tick() }
     }
 

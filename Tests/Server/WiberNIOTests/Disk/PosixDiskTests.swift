@@ -1,4 +1,5 @@
 import Glibc
+import Synchronization
 import Testing
 import WiberBase
 import WiberLog
@@ -80,6 +81,24 @@ struct PosixDiskTests {
         let error = #expect(throws: DiskError.self) { try disk.read("none", at: 0, count: 1) }
         #expect(error?.path == "none" && error?.code == ENOENT)
         #expect(error?.description.contains("No such file") == true)
+    }
+
+    @Test func `a running node explains a lost directory, whichever call finds it`() throws {
+        let root = makeRoot()
+        let disk = PosixDisk(root: root)
+        try disk.makeDirectory("wal")
+        disk.isNodeRunning.store(true, ordering: .relaxed)
+        #expect(rmdir(root + "/wal") == 0)
+        let errors = [
+            disk.fault(directories: ["wal"]),
+            #expect(throws: DiskError.self) { try disk.syncDirectory("wal") },
+            #expect(throws: DiskError.self) { try disk.create("wal/1") },
+            #expect(throws: DiskError.self) { try disk.rename("wal/1", to: "wal/2") },
+        ]
+        for error in errors {
+            #expect(error?.code == ENOENT)
+            #expect(error?.reason.contains("deleted, renamed, replaced or unmounted") == true)
+        }
     }
 
     @Test func `a write does not recreate a deleted file`() throws {

@@ -4,7 +4,7 @@
 name: wiber
 
 x-node: &node
-  image: ${WIBER_IMAGE:-wiber:0.4.0}
+  image: ${WIBER_IMAGE:-wiber:0.5.0-dev}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -16,7 +16,7 @@ extension EndToEnd {
             let nodes: [Node]
         }
 
-        /// A launcher that enables the test-only feature level 2, and so makes the new release.
+        /// A launcher that enables the test-only feature level 3, and so makes the new release.
         ///
         /// Without it, the same binary is the old release.
         private static let launcher = ["/usr/bin/env", "WIBER_TEST_FEATURE_LEVEL=1"]
@@ -95,53 +95,53 @@ extension EndToEnd {
         @Test func `a rolling upgrade loses nothing, and ends with the next feature level`() throws
         {
             let cluster = try Cluster.started(nodes: 3, topics: Self.topics)
-            try waitForLevel(1, on: cluster)
+            try waitForLevel(2, on: cluster)
             let first = cluster.nodes[0]
             let check = try obtain("a cluster that is ready for an upgrade") {
                 let check = try wiber(first, "upgrade", "check")
                 return check.isSuccess ? check : nil
             }
-            #expect(check.output.contains("feature level rises from 1 to 2"), "\(check.output)")
+            #expect(check.output.contains("feature level rises from 2 to 3"), "\(check.output)")
 
             try underLoad("A rolling upgrade", on: cluster) { load in
                 for node in cluster.nodes {
-                    #expect(try report(first).featureLevel == 1)
+                    #expect(try report(first).featureLevel == 2)
                     try restart(node, with: Self.launcher, load)
                 }
-                try waitForLevel(2, on: cluster)
+                try waitForLevel(3, on: cluster)
                 try waitForMore(load, at: first)
                 if Settings.isStrict { #expect(load.log.longestGap <= .milliseconds(300)) }
             }
             let metrics = try HTTP.get("/metrics", port: first.httpPort).text
-            #expect(metrics.contains("\nwiber_feature_level 2\n"))
-            #expect(try wiber(first, "cluster", "status").output.contains("feature level 2"))
+            #expect(metrics.contains("\nwiber_feature_level 3\n"))
+            #expect(try wiber(first, "cluster", "status").output.contains("feature level 3"))
         }
 
         @Test func `feature_level_max on one node holds the level, and allows a downgrade`() throws
         {
             let cluster = try Cluster.started(nodes: 3, topics: Self.topics)
-            try waitForLevel(1, on: cluster)
+            try waitForLevel(2, on: cluster)
             try underLoad("A rolling upgrade and back", on: cluster) { load in
                 for node in cluster.nodes {
-                    try cluster.configure(node.id == "n3" ? "feature_level_max: 1\n" : "")
+                    try cluster.configure(node.id == "n3" ? "feature_level_max: 2\n" : "")
                     try restart(node, with: Self.launcher, load)
                 }
                 let node = cluster.nodes[0]
                 try eventually("n3 is waited for") {
-                    try report(node).featureLevelWaitsFor == "n3 supports only level 1"
+                    try report(node).featureLevelWaitsFor == "n3 supports only level 1 to 2"
                 }
                 let status = try wiber(node, "cluster", "status").output
                 #expect(
                     status.contains(
-                        "feature level is not enabled yet: n3 supports only level 1"
+                        "feature level is not enabled yet: n3 supports only level 1 to 2"
                     ),
                     "\(status)"
                 )
                 try eventually("all nodes have reported their levels") {
-                    try report(node).nodes.map(\.featureLevelMax) == [2, 2, 1]
+                    try report(node).nodes.map(\.featureLevelMax) == [3, 3, 2]
                 }
                 for node in cluster.nodes { try restart(node, with: [], load) }
-                #expect(try report(node).featureLevel == 1)
+                #expect(try report(node).featureLevel == 2)
             }
         }
 
@@ -164,7 +164,7 @@ extension EndToEnd {
                 let text = command.output + command.errors
                 #expect(!command.isSuccess, "\(arguments): \(text)")
                 #expect(
-                    text.contains("at feature level 2, but this binary"),
+                    text.contains("at feature level 3, but this binary"),
                     "\(arguments): \(text)"
                 )
             }
@@ -174,11 +174,11 @@ extension EndToEnd {
             let cluster = try Cluster(nodes: 3)
             for node in cluster.nodes { node.launcher = Self.launcher }
             try cluster.startAll()
-            try waitForLevel(2, on: cluster)
+            try waitForLevel(3, on: cluster)
             let node = cluster.nodes[1]
             try node.terminate()
             try expectOldReleaseRefused(by: node, in: cluster)
-            try cluster.configure("feature_level_max: 1\n")
+            try cluster.configure("feature_level_max: 2\n")
             try node.start()
             try eventually("\(node.id) stops by itself") { !node.isRunning }
             #expect(node.process?.poll() == .code(1))
@@ -186,8 +186,8 @@ extension EndToEnd {
             let version = printed.split(whereSeparator: \.isWhitespace).last ?? ""
             let words =
                 "wiber: The data directory of n2 was written by wiber \(version) at feature level"
-                + " 2, but this binary (\(version)) supports only 1 because of its"
-                + " configuration. The level cannot be lowered. Set feature_level_max to 2 or higher, or"
+                + " 3, but this binary (\(version)) supports only 1 to 2 because of its"
+                + " configuration. The level cannot be lowered. Set feature_level_max to 3 or higher, or"
                 + " remove it."
             #expect(node.log.contains(words), "\(node.logTail)")
             try cluster.nodes[0].client().store("notes", "hello")
@@ -207,7 +207,7 @@ extension EndToEnd {
             try eventually("/healthz says why") {
                 let health = try HTTP.get("/healthz", port: node.httpPort)
                 return health.status == 503
-                    && health.text.contains("The cluster is at feature level 2, but node n2")
+                    && health.text.contains("The cluster is at feature level 3, but node n2")
             }
             try eventually("others say that they refused it") {
                 cluster.nodes.contains { $0.log.contains("peer handshake rejected") }

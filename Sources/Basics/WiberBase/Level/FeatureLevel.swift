@@ -14,12 +14,14 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     /// Orders by number.
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 
-    /// The level at which every cluster starts, with the formats of the first release (decision 136).
+    /// The level at which every cluster starts, with the formats of release 0.4 (decision 136).
     public static let base = FeatureLevel(rawValue: 1)
+    /// The level of all formats that release 0.5 adds.
+    public static let release05 = FeatureLevel(rawValue: 2)
     /// A level that only tests enable, so that upgrades stay tested (docs/testing.md).
     ///
     /// It gates one meta command, `markTestLevel`. Keep it one above the highest supported level.
-    public static let test = FeatureLevel(rawValue: 2)
+    public static let test = FeatureLevel(rawValue: 3)
 }
 
 /// The range of feature levels that a node supports.
@@ -30,7 +32,9 @@ public struct LevelRange: Hashable, Sendable, CustomStringConvertible {
     public let max: FeatureLevel
 
     /// The levels that this release supports.
-    public static let supported = LevelRange(.base, .base)
+    public static let supported = LevelRange(.base, .release05)
+    /// The levels that the previous release supports.
+    public static let previous = LevelRange(.base, .base)
     /// The supported levels and ``FeatureLevel/test``.
     public static let testing = LevelRange(.base, .test)
 

@@ -78,8 +78,8 @@ struct FaultInjector {
         case .quota: disks.limitDisk(fault, machineIndex, &random)
         case .addNode, .removeNode, .replaceNode, .loseNode:
             NodeFaults(world: world).changeNodes(fault, machineIndex, &random)
-        case .upgrade: world.changeRelease(world.machines[machineIndex], to: .testing)
-        case .downgrade: world.changeRelease(world.machines[machineIndex], to: .supported)
+        case .upgrade: stepRelease(of: world.machines[machineIndex], by: 1)
+        case .downgrade: stepRelease(of: world.machines[machineIndex], by: -1)
         case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe:
             DamageFaults(world: world).damage(fault, world.machines[machineIndex], &random)
         case .lostPromise:
@@ -94,6 +94,13 @@ struct FaultInjector {
         case .indexDamage: IndexFaults(world: world).damage(machineIndex, fault, &random)
         case .rotAlone: EntryFaults(world: world).rotAlone(fault, &random)
         }
+    }
+
+    /// Installs the release after or before a machine's own, if there is one, and restarts it.
+    private func stepRelease(of machine: Machine, by step: Int) {
+        let releases: [LevelRange] = [.previous, .supported, .testing]
+        let position = (releases.firstIndex(of: machine.levels) ?? 0) + step
+        world.changeRelease(machine, to: releases[min(max(position, 0), releases.count - 1)])
     }
 
     /// Chooses the machine that a fault hits, preferably a leader.

@@ -2,11 +2,11 @@ import WiberBase
 
 /// Mixed releases with different feature levels.
 extension World {
-    /// Gives each machine the current or the next release at random, if the scenario mixes them.
+    /// Gives each machine the previous, the current or the next release, if the scenario mixes them.
     func drawLevels() {
         guard settings.levelsVary else { return }
         for machine in machines {
-            machine.levels = random.chance(perMille: 600) ? .supported : .testing
+            machine.levels = random.pick([.previous, .previous, .supported, .testing]) ?? .previous
         }
     }
 

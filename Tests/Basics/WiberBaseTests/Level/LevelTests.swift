@@ -49,9 +49,9 @@ struct LevelTests {
         let conflict = LevelConflict(node: "n3", software: "1.0", levels: one, at: .test)
         #expect(
             conflict?.description
-                == "The cluster is at feature level 2, but node n3 (wiber 1.0) supports"
+                == "The cluster is at feature level 3, but node n3 (wiber 1.0) supports"
                 + " only 1. The level cannot be lowered. Start n3 with a release that"
-                + " supports level 2."
+                + " supports level 3."
         )
         #expect(LevelConflict(node: "n3", software: "", levels: two, at: .test) == nil)
         let newer = LevelRange(.test, .test)

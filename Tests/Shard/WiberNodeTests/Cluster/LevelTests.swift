@@ -25,6 +25,7 @@ struct LevelTests {
         let harness = NodeHarness(options)
         #expect(harness.publish(node: 0, "news", "a") != nil)
         #expect(harness.run { isReady(harness) })
+        #expect(harness.run { levels(harness).allSatisfy { $0 >= 2 } })
         return harness
     }
 
@@ -61,7 +62,7 @@ struct LevelTests {
             #expect(harness.history("news", nodeIndex) == history)
             #expect(harness.machines[nodeIndex].disk.bytes(paths[0]) == before)
         }
-        #expect(harness.run { levels(harness) == [2, 2, 2] })
+        #expect(harness.run { levels(harness) == [3, 3, 3] })
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
@@ -71,14 +72,16 @@ struct LevelTests {
             change(harness, nodeIndex, to: .new)
             #expect(harness.run { isReady(harness) })
             harness.run(for: .seconds(3))
-            #expect(levels(harness) == [1, 1, 1])
+            #expect(levels(harness) == [2, 2, 2])
         }
         #expect(
-            cluster(harness, 1).contains(#""feature_level_waits_for":"n1 supports only level 1""#)
+            cluster(harness, 1).contains(
+                #""feature_level_waits_for":"n1 supports only level 1 to 2""#
+            )
         )
         #expect(cluster(harness, 1).contains(#""version":"1.0","feature_level_min":1"#))
         change(harness, 0, to: .new)
-        #expect(harness.run { levels(harness) == [2, 2, 2] })
+        #expect(harness.run { levels(harness) == [3, 3, 3] })
         #expect(harness.run { isReady(harness) })
         #expect(
             harness.run { harness.machines.allSatisfy { $0.core?.meta.isTestLevelMarked == true } }
@@ -92,11 +95,11 @@ struct LevelTests {
         )
         for nodeIndex in harness.machines.indices { harness.kill(nodeIndex) }
         for nodeIndex in harness.machines.indices { harness.start(nodeIndex) }
-        #expect(harness.run { levels(harness) == [2, 2, 2] })
+        #expect(harness.run { levels(harness) == [3, 3, 3] })
         #expect(harness.publish(node: 1, "news", "b") != nil)
     }
 
-    @Test func `a command of a higher level is not written at level 1`() throws {
+    @Test func `a command of a higher level is not written at a lower one`() throws {
         let harness = harness()
         #expect(
             harness.run {
@@ -106,7 +109,7 @@ struct LevelTests {
         for nodeIndex in [0, 1] { change(harness, nodeIndex, to: .new) }
         harness.run(for: .seconds(5))
         let nodes = try #require(harness.machines[0].core?.meta.nodes)
-        #expect(nodes.map(\.levels?.max.rawValue) == [2, 2, 1])
+        #expect(nodes.map(\.levels?.max.rawValue) == [3, 3, 2])
         #expect(nodes.map(\.software) == ["1.1", "1.1", "1.0"])
         #expect(harness.machines[0].core?.meta.isTestLevelMarked == false)
         let nodeIndex = try #require(harness.machines.firstIndex { $0.core?.decidesMeta == true })
@@ -121,15 +124,15 @@ struct LevelTests {
         harness.kill(3)
         for nodeIndex in 0...2 { change(harness, nodeIndex, to: .new) }
         harness.run(for: .seconds(6))
-        #expect(levels(harness) == [1, 1, 1])
+        #expect(levels(harness) == [2, 2, 2])
         #expect(cluster(harness, 0).contains(#""feature_level_waits_for":"n4 is down""#))
         #expect(harness.administer(at: 0, .removeNode("n4")) == .done)
-        #expect(harness.run { levels(harness) == [2, 2, 2] })
+        #expect(harness.run { levels(harness) == [3, 3, 3] })
     }
 
     @Test func `a node whose release is too old is refused, and both sides say why`() throws {
         let harness = harness(.new)
-        #expect(harness.run { levels(harness) == [2, 2, 2] })
+        #expect(harness.run { levels(harness) == [3, 3, 3] })
         harness.run(for: .seconds(1))
         // The node's own data directory requires the newer release.
         change(harness, 1, to: .current)
@@ -148,7 +151,8 @@ struct LevelTests {
         harness.start(2)
         harness.run(for: .seconds(5))
         let core = try #require(harness.machines[2].core)
-        let expected = "The cluster is at feature level 2, but node n3 (wiber 1.0) supports only 1"
+        let expected =
+            "The cluster is at feature level 3, but node n3 (wiber 1.0) supports only 1 to 2"
         #expect(core.readiness()?.contains(expected) == true, "\(core.readiness() ?? "")")
         #expect(
             harness.logLines.contains {
@@ -171,7 +175,7 @@ struct LevelTests {
     ) throws {
         let harness = harness(.new, seed: seed)
         // If the superblock does not have the new level yet, the peers reject the node.
-        #expect(harness.run { levels(harness).contains(2) })
+        #expect(harness.run { levels(harness).contains(3) })
         let nodeIndex = Int(seed % 3)
         harness.cutPower(nodeIndex)
         harness.machines[nodeIndex].release = .current
@@ -180,7 +184,7 @@ struct LevelTests {
         let text =
             harness.machines[nodeIndex].failure ?? harness.machines[nodeIndex].core?.readiness()
             ?? ""
-        #expect(text.contains("feature level 2"), "\(text)")
+        #expect(text.contains("feature level 3"), "\(text)")
         let others = harness.machines.indices.filter { $0 != nodeIndex }
         #expect(
             harness.run { others.allSatisfy { harness.machines[$0].core?.meta.level == .test } }
@@ -192,13 +196,13 @@ struct LevelTests {
 
     @Test func `a node that is a release ahead works at the cluster's level, or waits`() throws {
         let harness = harness()
-        var ahead = Release(name: "1.2", levels: LevelRange(.base, FeatureLevel(rawValue: 3)))
+        var ahead = Release(name: "1.2", levels: LevelRange(.base, FeatureLevel(rawValue: 4)))
         change(harness, 2, to: ahead)
         #expect(harness.run { isReady(harness) })
-        ahead.levels = LevelRange(.test, FeatureLevel(rawValue: 3))
+        ahead.levels = LevelRange(.test, FeatureLevel(rawValue: 4))
         change(harness, 2, to: ahead)
         let failure = try #require(harness.machines[2].failure)
-        #expect(failure.contains("run a release that supports level 1"), "\(failure)")
+        #expect(failure.contains("run a release that supports level 2"), "\(failure)")
     }
 
     @Test func `nodes use the highest protocol version that both support`() throws {

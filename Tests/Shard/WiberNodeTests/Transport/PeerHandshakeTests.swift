@@ -158,7 +158,7 @@ struct PeerHandshakeTests {
         }
         #expect(!core.peers[1].saidGoodbye)
         expectRecovery(harness)
-        #expect(core.peers[1].incoming != link && core.store.writer.superblock.level == .base)
+        #expect(core.peers[1].incoming != link && core.store.writer.superblock.level == .release05)
     }
 
     @Test func `a first frame above 4 KiB is refused at its header`() {

@@ -47,9 +47,9 @@ struct LevelTests {
         #expect(format(of: disk) == Superblock.formatVersion)
 
         let text = refusal(disk, old)
-        #expect(text.contains("was written by wiber 1.1 at feature level 2"), "\(text)")
+        #expect(text.contains("was written by wiber 1.1 at feature level 3"), "\(text)")
         #expect(text.contains("(1.0) supports only 1 because of its configuration"), "\(text)")
-        #expect(text.contains("feature_level_max to 2 or higher"), "\(text)")
+        #expect(text.contains("feature_level_max to 3 or higher"), "\(text)")
         let (again, _) = try LogStore.open(disk, identity: new)
         #expect(again.writer.superblock.level == .test)
         #expect(try LogCheck.run(disk, levels: new.levels).findings.isEmpty)
@@ -107,7 +107,7 @@ struct LevelTests {
         let job = try #require(next)
         try job.run(on: disk)
         let text = refusal(disk, new)
-        #expect(text.contains("level 7, but this binary (1.1) supports only 1 to 2"), "\(text)")
+        #expect(text.contains("level 7, but this binary (1.1) supports only 1 to 3"), "\(text)")
         #expect(text.contains("Use wiber 1.1 or a newer release"), "\(text)")
         #expect(findings(disk).first?.contains("feature level 7") == true)
     }

@@ -46,7 +46,7 @@ struct LevelStateTests {
         #expect(raise(&state) == [])
         #expect(announce(&state, 3, new).count == 1)
         #expect(state.levelOfAll == .test)
-        #expect(raise(&state, FeatureLevel(rawValue: 3)) == [], "no node supports that level")
+        #expect(raise(&state, FeatureLevel(rawValue: 4)) == [], "no node supports that level")
         #expect(raise(&state) == [.levelRaised(.test)])
         #expect(raise(&state) == [], "it was raised")
         #expect(raise(&state, .base) == [], "it never falls")

@@ -15,8 +15,8 @@ extension EndToEnd {
             // The third node need not know the topic when the publish is acknowledged.
             _ = try cluster.leader(of: "notes")
             let commands: [(arguments: [String], holds: String)] = [
-                (["ping"], "n1"), (["cluster", "status"], "n2"), (["topics"], "notes"),
-                (["stats", "notes"], "notes"), (["stats"], "notes"),
+                (["ping"], "n1"), (["cluster", "status"], "n2"), (["topic", "ls"], "notes"),
+                (["topic", "info", "notes"], "notes"),
                 (["history", "notes"], "hello there"),
             ]
             for (index, command) in commands.enumerated() {
@@ -117,7 +117,7 @@ extension EndToEnd {
         @Test func `every command has help with an example`() throws {
             for command in [
                 ["serve"], ["cluster", "up"], ["cluster", "status"], ["ping"], ["pub"], ["sub"],
-                ["req"], ["reply"], ["history"], ["topics"], ["stats"], ["shell"], ["bench"],
+                ["req"], ["reply"], ["history"], ["topic", "ls"], ["shell"], ["bench"],
                 ["config", "check"],
                 ["data", "check"],
             ] {

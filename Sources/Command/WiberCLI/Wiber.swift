@@ -39,7 +39,7 @@ struct Wiber: AsyncParsableCommand {
                 name: "Topic",
                 subcommands: [
                     TopicCommand.self, ConsumerCommand.self, ApplyCommand.self, ExportCommand.self,
-                    RemoteCommand.self, Topics.self, Stats.self,
+                    RemoteCommand.self,
                 ]
             ),
             CommandGroup(

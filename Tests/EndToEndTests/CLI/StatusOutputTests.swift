@@ -45,14 +45,12 @@ extension EndToEnd {
             }
             let edited = try node.run("stream edit orders --max-msgs=-1 --max-age 168h -f")
             #expect(edited.output == "Updated topic orders. It captures: orders.>, returns.*\n")
-            let stats = lines(try node.run("stats orders"))
+            let stats = lines(try node.run("topic info orders"))
             #expect(stats.contains("Maximum age 7d"), "\(stats)")
             #expect(stats.contains("Maximum messages unlimited"), "\(stats)")
-            for words in ["topic ls", "topics", "stats"] {
-                let row = lines(try node.run(words)).last ?? ""
-                let pattern = /^orders 1,234 [\d.]+ KiB [\d.]+ \w+ 1,234 [\d.,]+ n1 n1 ok$/
-                #expect(row.contains(pattern), "\(row)")
-            }
+            let row = lines(try node.run("topic ls")).last ?? ""
+            let pattern = /^orders 1,234 [\d.]+ KiB [\d.]+ \w+ 1,234 [\d.,]+ n1 n1 ok$/
+            #expect(row.contains(pattern), "\(row)")
             let view = try node.run("topic view orders --from 7 --limit 1")
             #expect(view.isSuccess && view.output.contains("orders.eu"), "\(view)")
             #expect(try view.output == node.run("history orders --from 7 --limit 1").output)

@@ -63,7 +63,7 @@ extension TopicCommand {
 
 extension ClientOptions {
     /// Prints the list of topics.
-    func listTopics(of kind: TopicKind? = nil, hidesInternal: Bool = true) async throws {
+    func listTopics(of kind: TopicKind?, hidesInternal: Bool) async throws {
         try await guarded {
             let node = try TopicClient(servers: serverWithAccount)
             let all =

@@ -131,6 +131,8 @@ public struct Heartbeat: Sendable, Equatable {
     public var exhaustedBudgets = BudgetSet()
     /// Whether the sender is about to stop.
     public var isLameDuck = false
+    /// Whether the sender has no contact to some node; always `false` below feature level 2.
+    public var missesNode = false
     /// The extra silence that an overloaded sender asks for, in milliseconds (decision 140).
     public var graceMilliseconds: UInt16 = 0
     /// Creates a heartbeat.

@@ -218,6 +218,7 @@ public struct FrameReader: Sendable {
             throw .invalid(field: "space", value: UInt64(level))
         }
         (heartbeat.space, heartbeat.isLameDuck) = (space, flags & 8 != 0)
+        heartbeat.missesNode = flags & 32 != 0
         if flags & 2 != 0 { heartbeat.certificate = try CertificateExpiry(from: &reader) }
         if flags & 4 != 0 { heartbeat.exhaustedBudgets = BudgetSet(rawValue: try reader.integer()) }
         if flags & 16 != 0 { heartbeat.graceMilliseconds = try reader.integer() }

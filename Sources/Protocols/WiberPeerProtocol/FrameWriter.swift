@@ -207,6 +207,7 @@ public enum FrameWriter {
         if !budgets.isEmpty { flags |= 4 }
         if heartbeat.isLameDuck { flags |= 8 }
         if heartbeat.graceMilliseconds > 0 { flags |= 16 }
+        if heartbeat.missesNode { flags |= 32 }
         bytes.append(flags)
         bytes.append(heartbeat.formation.rawValue)
         bytes.appendInteger(heartbeat.level.rawValue)

@@ -241,7 +241,12 @@ package final class Broker {
 
     /// Returns whether the group has queued publishes, a purge or a restore block in progress.
     package func hasWaitingRequests(_ slot: GroupSlot) -> Bool {
-        publisher.hasQueued(slot) || purger.hasPurges(slot) || isImporting(slot)
+        publisher.hasQueued(slot) || hasLongTask(slot)
+    }
+
+    /// Whether a client waits for a purge or an import, which a change of the leader would fail.
+    package func hasLongTask(_ slot: GroupSlot) -> Bool {
+        purger.hasPurges(slot) || isImporting(slot)
     }
 
     private func isImporting(_ slot: GroupSlot) -> Bool {

@@ -23,6 +23,7 @@ package final class Cluster {
     package let leadership: Leadership
     package let firstElection: FirstElection
     package let placement: TopicPlacement
+    package let spreader: LeaderSpreader
     package let diskUsage: DiskUsage
     package let reports: TopicReports
     package let quotas: AccountQuotas
@@ -77,6 +78,7 @@ package final class Cluster {
         leadership = Leadership(lower, meta)
         firstElection = FirstElection(lower, topicSync)
         placement = TopicPlacement(lower, meta)
+        spreader = LeaderSpreader(lower, meta, leadership, placement)
         diskUsage = DiskUsage(lower)
         reports = TopicReports(lower, meta, leadership, diskUsage)
         quotas = AccountQuotas(lower, meta, reports, diskUsage)

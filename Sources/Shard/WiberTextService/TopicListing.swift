@@ -127,6 +127,9 @@ package final class TopicListing {
         let group = groups[slot]
         let leader = reports.leader(slot)
         status.leader = leader.map { peers.name(of: $0) }
+        status.preferredLeader = meta.state.topic(group.id)?.preferredLeader.map {
+            peers.name(of: $0)
+        }
         status.wantedReplicas = group.configuration.wantedReplicas(default: meta.defaultReplicas)
         status.isLost = group.isLost
         let report = reports.current(slot)

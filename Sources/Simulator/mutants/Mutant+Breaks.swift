@@ -84,7 +84,9 @@ extension Mutant {
             "invariant: Consumer state"
         case .positionWithoutChunk, .positionNotLogged, .positionsNotRestated, .mirrorMovesTime:
             "invariant: Copies"
-        case .checkpointWithoutMoves, .unlistedReplicaKept: "invariant: Metadata checkpoints"
+        case .checkpointWithoutMoves, .checkpointWithoutPreferences, .unlistedReplicaKept:
+            "invariant: Metadata checkpoints"
+        case .leadersSpreadAtOnce, .preferredLeaderIgnored: "invariant: Spread leaders"
         case .newerReplicaRemoved: "invariant: Explicit deletion"
         case .slotReusedEarly: "invariant: Slot reuse"
         case .deliveredBeforeCommit: "invariant: Committed deliveries"

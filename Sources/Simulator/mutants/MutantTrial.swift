@@ -132,7 +132,9 @@ extension Mutant {
         case .nodeNumberReused, .nodeNumberListed, .nodeForgottenEarly, .doneInTransfer:
             .nodes(.nodes)
         case .levelRaisedEarly: .nodes(.upgrades)
-        case .checkpointWithoutMoves, .unlistedReplicaKept, .newerReplicaRemoved, .slotReusedEarly:
+        case .leadersSpreadAtOnce, .preferredLeaderIgnored: .nodes(.spread)
+        case .checkpointWithoutMoves, .checkpointWithoutPreferences, .unlistedReplicaKept,
+            .newerReplicaRemoved, .slotReusedEarly:
             .nodes(.metadata)
         case .unformedVotes, .termsShared, .otherStoreAccepted: .nodes(.wipes)
         case .positionWithoutChunk, .positionNotLogged, .positionsNotRestated, .mirrorMovesTime:

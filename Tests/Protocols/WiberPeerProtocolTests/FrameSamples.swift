@@ -76,6 +76,7 @@ enum FrameSamples {
         .logEndsRequest(request: 26, .system, known: 27), .logEndsReply(request: 26, logEnds),
         .originChanged(GroupID(9)),
         .commandReply(CommandReply(request: 20, status: .refused, text: "no", code: "EXISTS")),
+        .heartbeat(partitioned),
     ]
 
     private static var logEnds: LogEnds {
@@ -223,6 +224,12 @@ enum FrameSamples {
         )
         (reply.wire, reply.levels, reply.software) = (WireVersions(14, 15), levels, "1.0.0")
         return reply
+    }
+
+    private static var partitioned: Heartbeat {
+        var partitioned = heartbeat(false)
+        partitioned.missesNode = true
+        return partitioned
     }
 
     private static func heartbeat(_ isDiskStalled: Bool) -> Heartbeat {

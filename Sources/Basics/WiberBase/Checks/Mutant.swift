@@ -453,6 +453,15 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A new leader takes over all consumers of a topic in one turn.
     case takeoverInOneTurn
 
+    // MARK: Spreading leaders
+
+    /// A node that has just returned gets leaderships.
+    case leadersSpreadAtOnce
+    /// A topic leaves the leader that an operator has chosen.
+    case preferredLeaderIgnored
+    /// A checkpoint of the metadata leaves out the preferred leaders.
+    case checkpointWithoutPreferences
+
     // MARK: Stored users
 
     /// A restarted node admits stored users before it has caught up with the metadata.

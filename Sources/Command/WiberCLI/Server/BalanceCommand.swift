@@ -15,7 +15,11 @@ extension ClusterCommand {
                 nodes were available get their missing replicas. A count that you chose, such as 1, \
                 is kept. Replicas then move from full nodes to emptier ones, four topics at a time. \
                 Finally, the leaders are spread. Each leader change pauses its topic for a few \
-                milliseconds. The cluster does not rebalance by itself.
+                milliseconds.
+
+                Without this command, the cluster moves no replicas, but it slowly spreads the \
+                leaders, except those that you chose with `wiber cluster transfer`. This command \
+                moves those too, and ends their preferences.
 
                 If you interrupt the command, the moves that have started still finish.
 

@@ -13,6 +13,9 @@ extension ClusterCommand {
                 milliseconds, and at most 800 ms. A publish that is in flight during the transfer \
                 may fail with ERR UNKNOWN.
 
+                The node becomes the topic's preferred leader. The cluster leaves the topic there, \
+                and returns it there after a restart. `wiber cluster balance` ends all preferences.
+
                 Examples:
                   wiber cluster transfer notifications n2
                 """

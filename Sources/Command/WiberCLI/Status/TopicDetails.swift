@@ -132,6 +132,7 @@ struct TopicDetails {
             ("Subscribers", "\(Units.count(topic.subscribers)) on this node"),
             ("Consumers", count(topic.consumers)),
             ("Leader", topic.leader.map { "\($0) (term \(Units.count(topic.term)))" } ?? "none"),
+            ("Preferred leader", topic.preferredLeader),
             ("Moving to", list(topic.movingTo)),
         ]
     }

@@ -29,6 +29,8 @@ public struct TopicStatus: Sendable {
     public var configuration: TopicConfiguration
     /// The ID of the leader's node, if known.
     public var leader: String?
+    /// The ID of the node that an operator has chosen as the leader, if any.
+    public var preferredLeader: String?
     /// The status of each replica.
     public var replicas: [Replica] = []
     /// The number of replicas that the topic should have; written only if it has fewer.
@@ -111,6 +113,7 @@ public struct TopicStatus: Sendable {
             }
             TopicSetting.report(configuration, general: true, into: &json)
             json.field("leader", leader)
+            if let preferredLeader { json.field("preferred_leader", preferredLeader) }
             json.array("replicas", replicas) { json, replica in
                 json.object { json in
                     json.field("node", replica.node)

@@ -65,6 +65,8 @@ package struct TopicReport: Document {
     /// The subjects that the topic captures, possibly with wildcards.
     package let subjects: [String]
     @Nullable package var leader: String?
+    /// The node that an operator has chosen as the leader, or `nil`.
+    package let preferredLeader: String?
     package let replicas: [Replica]
     /// The number of replicas that the topic should have, or `nil` if it has that many.
     package let wantedReplicas: Int?

@@ -41,6 +41,8 @@ struct AdminTask {
     var awaitsAllNodes = false
     /// Whether the outcome also names the nodes that have not applied it.
     var needsConfirmation = false
+    /// The new leader, if the command records a transfer that has already succeeded.
+    var newLeader: NodeID?
     /// Whether the command deletes messages, so that it waits for as long as its leader works.
     var isDeletion = false
     /// The way on which a deletion was last sent.

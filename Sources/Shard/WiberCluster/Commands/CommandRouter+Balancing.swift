@@ -8,8 +8,8 @@ import WiberTransport
 
 /// Carries out leadership transfers and `wiber cluster balance`.
 ///
-/// Balancing first makes the moves that `Balancer` plans, and then its leader changes. The cluster
-/// never balances on its own.
+/// Balancing first makes the moves that `Balancer` plans, and then its leader changes. Without a
+/// command, only leaders move, through ``LeaderSpreader``.
 extension CommandRouter {
     /// The time limit of a single leadership transfer.
     private static let transferTimeout = Instant.Span.seconds(3)
@@ -22,7 +22,7 @@ extension CommandRouter {
 
     // MARK: Leadership transfers
 
-    /// Makes `target` the leader of a group, and completes the admin command once it leads.
+    /// Makes `target` the leader of a group, and then records it as the preferred one.
     package func transfer(_ token: UInt64, _ group: GroupID, to target: NodeID) {
         start(token, .transfer(group, target), within: Self.transferTimeout)
     }
@@ -35,7 +35,7 @@ extension CommandRouter {
         let leader = groups[slot].leader
         // On a node without a replica, the leader is only a guess until a report confirms it.
         if leader == target, groups[slot].raft != nil || reports.received(slot) != nil {
-            return finish(token, .done)
+            return recordPreference(token, for: target, in: group)
         }
         guard !shard.diskPace.isOverdue(task.deadline, at: shard.now) else {
             let leaderText =
@@ -51,6 +51,31 @@ extension CommandRouter {
         leadership.requestTransfer(slot, to: target)
     }
 
+    /// Keeps ``LeaderSpreader`` from undoing a transfer, which it could only do from this level on.
+    private func recordPreference(_ token: UInt64, for leader: NodeID, in group: GroupID) {
+        guard meta.level >= .release05, group != .meta, peers.count > 1 else {
+            return finish(token, .done)
+        }
+        let command = MetaCommand.preferLeader(group, leader.node)
+        adminTasks[token] = AdminTask(
+            work: .command(.meta, command.encoded),
+            deadline: shard.now + Self.transferTimeout,
+            newLeader: leader,
+            nextAttempt: shard.now
+        )
+        groups.markDirty(.meta)
+    }
+
+    /// Returns the outcome of a transfer that has succeeded, given the outcome of its record.
+    func outcome(ofTransferTo leader: NodeID, recorded: AdminOutcome) -> AdminOutcome {
+        guard recorded.isLate else { return recorded }
+        let text =
+            "Node \(peers.name(of: leader)) leads the topic, but the cluster has not recorded that"
+            + " it should stay the leader. Run the command again when `wiber cluster status` shows"
+            + " a meta leader."
+        return .failed(.unknown, text)
+    }
+
     // MARK: Balancing
 
     /// Adds missing replicas, and then spreads replicas and leaders evenly over the nodes.
@@ -58,14 +83,14 @@ extension CommandRouter {
         start(token, .balancingMoves, within: .seconds(5))
     }
 
-    /// Spreads the leaders evenly over the nodes, and then reports `outcome`.
+    /// Ends all preferences for leaders, spreads the leaders evenly, and then reports `outcome`.
     package func balanceLeaders(_ token: UInt64, outcome: AdminOutcome) {
         let changes = balancer.leaderChanges { group in
             guard let slot = groups.slotOfGroup[group], let leader = groups[slot].leader else {
                 return nil
             }
             let voters = groups[slot].raft?.configuration.voters ?? groups[slot].members
-            return (leader, voters.map(\.node).filter(isAbleToLead))
+            return (leader, voters.map(\.node).filter(placement.isFitToLead))
         }
         start(token, .balance(changes, then: outcome), within: .seconds(9))
     }
@@ -112,8 +137,10 @@ extension CommandRouter {
         let remaining = targets.filter { group, target in
             groups.slotOfGroup[group].map { groups[$0].leader != target } ?? false
         }
-        guard !remaining.isEmpty else { return finish(token, outcome) }
+        let hasPreferences = meta.state.hasPreferredLeaders
+        guard !remaining.isEmpty || hasPreferences else { return finish(token, outcome) }
         guard !shard.diskPace.isOverdue(task.deadline, at: shard.now) else {
+            if hasPreferences { return finish(token, .failed(.noLeader, metaTimeoutText)) }
             let text =
                 "\(remaining.count) of \(targets.count) topics have not changed their leader yet."
                 + " Check `wiber cluster status`, then run the command again."
@@ -121,6 +148,7 @@ extension CommandRouter {
         }
         guard task.nextAttempt <= shard.now else { return }
         adminTasks[token]?.nextAttempt = shard.now + .milliseconds(100)
+        guard !hasPreferences else { return send(MetaCommand.clearPreferredLeaders.encoded, .meta) }
         // Pick at random, so that topics that cannot be transferred now do not block the others.
         for (group, target) in remaining.shuffled(using: &shard.random).prefix(Self.transfersMax) {
             guard let slot = groups.slotOfGroup[group] else { continue }
@@ -132,12 +160,5 @@ extension CommandRouter {
         Balancer(meta.state, defaultReplicas: meta.defaultReplicas) {
             peers.isStaying($0) && !peers.isStuck($0)
         }
-    }
-
-    private func isAbleToLead(_ node: NodeID) -> Bool {
-        guard meta.state.node(node)?.isDrained == false, !shard.clock.isUnfitToLead(node) else {
-            return false
-        }
-        return peers.isStaying(node) && !placement.cannotWrite(node)
     }
 }

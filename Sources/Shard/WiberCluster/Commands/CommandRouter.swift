@@ -188,7 +188,8 @@ package final class CommandRouter {
         guard let task = adminTasks.removeValue(forKey: token) else { return }
         if case .sent(let request?) = task.stage { tokenOfRequest[request] = nil }
         lastingTokens.remove(token)
-        shard.finishCommand(token, outcome)
+        let transfer = task.newLeader.map { self.outcome(ofTransferTo: $0, recorded: outcome) }
+        shard.finishCommand(token, transfer ?? outcome)
     }
 
     private func advance(_ token: UInt64) {

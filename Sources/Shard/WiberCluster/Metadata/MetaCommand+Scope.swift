@@ -5,7 +5,7 @@ extension MetaCommand {
     var changesOnlyTopic: Bool {
         switch self {
         case .createTopic, .updateTopic, .deleteTopic, .restored, .abandonRestore, .promote,
-            .storeAccount, .note, .failover, .changeUsers:
+            .storeAccount, .note, .failover, .changeUsers, .preferLeader, .clearPreferredLeaders:
             true
         case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel,
             .recovered, .lostTopic, .resize, .move, .settled, .drain, .addNode, .removeNode,

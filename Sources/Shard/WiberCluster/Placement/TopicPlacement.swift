@@ -131,6 +131,12 @@ package final class TopicPlacement {
         node.node == shard.selfID ? disk.fullDisk != nil : peers.liveness.isDiskStalled(node)
     }
 
+    /// Whether a node should get leaderships: it is up and staying, with a good disk and clock.
+    func isFitToLead(_ node: NodeID) -> Bool {
+        meta.state.node(node)?.isDrained == false && !shard.clock.isUnfitToLead(node)
+            && peers.isStaying(node) && !cannotWrite(node)
+    }
+
     // MARK: Moves
 
     /// Proposes the next move away from nodes that may no longer have a replica of the topic.

@@ -49,7 +49,8 @@ package struct PlacementAudit {
         case .form, .bindStore, .deleteTopic, .updateTopic, .settled, .drain, .addNode,
             .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic, .expireTopic,
             .announce, .raise, .markTestLevel, .recovered, .lostTopic, .abandonRestore,
-            .storeAccount, .promote, .note, .failover, .changeUsers:
+            .storeAccount, .promote, .note, .failover, .changeUsers, .preferLeader,
+            .clearPreferredLeaders:
             false
         }
     }

@@ -53,6 +53,11 @@ package final class ShardInspector {
         sweeper.onOversleep = report
     }
 
+    /// Reports each leadership that this node gives away to spread the leaders.
+    package func watchSpreading(_ report: @escaping (GroupID, _ target: NodeID) -> Void) {
+        cluster.spreader.onMove = report
+    }
+
     // MARK: Consumers
 
     /// The consumers in a replica's applied log, or `nil` while they are not loaded.

@@ -183,6 +183,7 @@ final class Sweeper {
         visitTopics()
         if let onOversleep { checkSleepingTopics(onOversleep) }
         cluster.reassigner.sweepMembers()
+        cluster.spreader.sweep { broker.hasLongTask($0) || repair.eraser.isErasing($0) }
         cluster.controller.sweepTags()
         if cluster.contact.review() { frontend.announcer.announceNow() }
         frontend.sweepSessions()

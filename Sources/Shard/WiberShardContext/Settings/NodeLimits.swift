@@ -47,6 +47,8 @@ public struct NodeLimits: Sendable {
     public var historyMessages: UInt64 = 1_000
     /// Topics that may wait for their automatic creation.
     public var pendingTopics = 1_024
+    /// How long a node must have been healthy, and a leader in office, before leaders are spread.
+    public var leaderSettling = Instant.Span.seconds(30)
 
     // MARK: The write-ahead log
 

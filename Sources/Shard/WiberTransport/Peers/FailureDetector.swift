@@ -100,6 +100,7 @@ package final class FailureDetector {
         shard.clock.fill(&heartbeat)
         heartbeat.certificate = ownCertificate
         heartbeat.isLameDuck = shard.isLameDuck || shard.isStopping
+        heartbeat.missesNode = heartbeat.level >= .release05 && peers.missesNode
         heartbeat.exhaustedBudgets = shard.budgets.exhausted
         heartbeat.graceMilliseconds = UInt16(clamping: peers.ownGrace.span.nanoseconds / 1_000_000)
         links.send(.heartbeat(heartbeat), to: index)
@@ -124,6 +125,7 @@ package final class FailureDetector {
         trackDiskStall(in: heartbeat, index)
         peers.setSpace(heartbeat.space, index)
         peers.setLameDuck(heartbeat.isLameDuck, index)
+        peers[index].missesNode = heartbeat.missesNode
         peerCertificates[node] = heartbeat.certificate
         peerBudgets[node] = heartbeat.exhaustedBudgets
         heartbeatsReceived += 1

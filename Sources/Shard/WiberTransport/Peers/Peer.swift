@@ -94,6 +94,8 @@ package final class Peer {
     package internal(set) var storeID = UniqueID.zero
     /// The node's progress in forming the cluster.
     package internal(set) var formation = Heartbeat.Formation.none
+    /// Whether the node has no contact to some other node.
+    package internal(set) var missesNode = false
     var stall = Stall()
 
     // MARK: Health

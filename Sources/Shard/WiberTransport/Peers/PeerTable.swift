@@ -104,6 +104,11 @@ package final class PeerTable {
         return peers[index].health == .alive && peers[index].openLink != nil
     }
 
+    /// Whether this node has no contact to some other node.
+    package var missesNode: Bool {
+        peers.contains { $0.isPresent && $0.id != shard.selfID && $0.health != .alive }
+    }
+
     /// Whether a node is alive; `true` for this node and unknown nodes.
     package func isUp(_ node: NodeID) -> Bool {
         index(of: node).map { peers[$0].health == .alive } ?? true

@@ -37,6 +37,7 @@ final class SafetyChecker {
     var groups: [GroupID: GroupRecord] = [:]
     /// The highest feature level that any node has applied.
     var level = FeatureLevel.base
+    let spread = SpreadChecker()
     var now: UInt64 = 0
     private var placements = PlacementAudit()
     private(set) var metadata = MetadataChecker()

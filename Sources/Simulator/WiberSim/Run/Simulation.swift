@@ -93,6 +93,7 @@ package enum Simulation {
         let scale = settings.scenario == .scale ? ScaleWorkload(in: world) : nil
         let sqs = settings.scenario == .sqs ? SQSWorkload(in: world) : nil
         let moves = settings.scenario == .redrives ? MoveWorkload(in: world) : nil
+        let spread = settings.scenario == .spread ? SpreadWorkload(in: world) : nil
         world.run(until: FaultPlan.end)
         moves?.pause()
         scale?.finish(world)
@@ -110,11 +111,9 @@ package enum Simulation {
         users?.finish(world)
         sqs?.finish(world)
         moves?.finish(world)
+        spread?.finish(world)
         for queue in queues { queue.finish(world) }
-        world.checker.copies.finish(world)
-        world.checker.features.timers.finish(world)
-        world.checker.archive.finish(world)
-        world.checker.diskUse.finish(world)
+        finishChecks(of: world)
         world.run(until: length)
         failover?.addSecondCluster()
         users?.addSecondCluster(to: world)
@@ -130,6 +129,13 @@ package enum Simulation {
             nodes: settings.nodes,
             faults: plan.faults
         )
+    }
+
+    private static func finishChecks(of world: World) {
+        world.checker.copies.finish(world)
+        world.checker.features.timers.finish(world)
+        world.checker.archive.finish(world)
+        world.checker.diskUse.finish(world)
     }
 
     private static func completeStatistics(of world: World) {

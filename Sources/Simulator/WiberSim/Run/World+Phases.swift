@@ -96,7 +96,7 @@ extension World {
                     }
             }.keys
         )
-        let epochs = quorum.map { machines[$0].epoch }
+        let (epochs, began) = (quorum.map { machines[$0].epoch }, now)
         // A node whose clock is an outlier hands its leaderships over.
         var outliers: Set<Int> = []
         _ = run(within: Simulation.stablePeriod) {
@@ -110,7 +110,7 @@ extension World {
         let after = isCalm ? leaders(among: quorum) : before
         for (group, (machineIndex, term)) in before.sorted(by: { $0.key < $1.key })
         where !moving.contains(group) && !checker.ended.contains(group)
-            && !outliers.contains(machineIndex)
+            && !outliers.contains(machineIndex) && !checker.spread.wasMoving(group, since: began)
         {
             let isKept = after[group].map { $0 == (machineIndex, term) } ?? false
             checker.require(

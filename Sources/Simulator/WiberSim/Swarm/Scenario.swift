@@ -90,6 +90,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case sqs
     /// Jobs move to dead-letter queues and back, while the queues fill up and are backed up.
     case redrives
+    /// Restarts and drains gather the leaders of many topics, while an operator chooses some leaders.
+    case spread
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -204,6 +206,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .jobs: Self.jobKinds
         case .sqs, .redrives: Self.jobKinds + [.clockJump, .clockJump]
         case .users: Self.userKinds
+        case .spread: [.shutdown, .shutdown, .kill, .powerCut, .pause, .isolate, .partial, .drain]
         case .scale: [.kill, .kill, .pause, .pause, .pause, .isolate, .partial, .reset, .shutdown]
         case .removals:
             [
@@ -246,7 +249,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
-            || hasConsumers || hasApps || [.jobs, .sqs, .redrives].contains(self)
+            || hasConsumers || hasApps || [.jobs, .sqs, .redrives, .spread].contains(self)
     }
 
     /// Whether MQTT devices connect.
@@ -282,6 +285,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             1_000_000_000
         case .scale: 1_200_000_000
         case .failover: 2_500_000_000
+        case .spread: 5_000_000_000
         }
     }
 
@@ -290,9 +294,11 @@ package enum Scenario: String, CaseIterable, Sendable {
 
     /// The typical interval between faults at `time`.
     ///
-    /// In ``wipes``, it is short while the cluster forms.
+    /// In ``wipes``, it is short while the cluster forms. In ``spread``, bursts of faults alternate
+    /// with quiet times, in which leaders move.
     func pause(at time: UInt64, _ mean: UInt64) -> UInt64 {
-        self == .wipes && time < 2_500_000_000 ? 100_000_000 : mean
+        if self == .spread { return time % 12_000_000_000 < 6_000_000_000 ? 500_000_000 : mean }
+        return self == .wipes && time < 2_500_000_000 ? 100_000_000 : mean
     }
 
     /// The maximum duration of a fault, in nanoseconds, or `nil` if it is chosen for each fault.
@@ -303,7 +309,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs, .users,
-            .scale, .sqs, .redrives:
+            .scale, .sqs, .redrives, .spread:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -355,12 +361,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.adaptSegmentsToNetwork()
         case .removals: settings.drawForRemovals(&random)
         case .relocations: settings.drawForRelocations(&random)
-        case .operations:
-            settings.keysMax = random.pick([1, 2, 5, nil] as [UInt64?]) ?? nil
-            settings.keysTimeToLive = random.pick([nil, nil, 3_000_000_000] as [UInt64?]) ?? nil
-            settings.limits.compactionPause = .milliseconds(random.draw(50...2_000))
-            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
-            settings.workload.pause = 10_000_000...200_000_000
+        case .operations: settings.drawForOperations(&random)
         case .absences:
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.log.segmentSize = 4 << 10
@@ -376,6 +377,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .sqs, .redrives: settings.drawForSQS(&random)
         case .users: settings.drawForUsers(&random)
         case .scale: settings.drawForScale(&random)
+        case .spread: settings.drawForSpread(&random)
         case .regions:
             settings.drawForFeatures(&random)
             settings.region = .hub
@@ -383,100 +385,5 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.drawForConsumers(&random)
             settings.workload.clients = 2
         }
-    }
-}
-
-extension Settings {
-    fileprivate mutating func drawForRemovals(_ random: inout RandomSource) {
-        keysMax = random.pick([1, 1, 2, 5, nil] as [UInt64?]) ?? nil
-        // Small segments close sooner, so that compaction has work to do.
-        if random.chance(perMille: 700) { log.segmentSize = 4 << 10 }
-        limits.compactionPause = .milliseconds(random.draw(50...2_000))
-        limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
-        workload.pause = 10_000_000...200_000_000
-        let timesToLive = [nil, nil, 1_000_000_000, 3_000_000_000, 8_000_000_000] as [UInt64?]
-        keysTimeToLive = random.pick(timesToLive) ?? nil
-        keysHold = random.pick([nil, nil, 20, 100] as [UInt64?]) ?? nil
-        if let most = keysMax, keysHold == nil,
-            random.chance(perMille: 500)
-        {
-            let others = Self.subjects - 1
-            keysQuota = Self.subjects * (most - 1) + random.draw(1...others)
-        }
-    }
-
-    fileprivate mutating func drawForRelocations(_ random: inout RandomSource) {
-        keysMax = random.pick([1, 2, 3])
-        log.segmentSize = 4 << 10
-        log.relocationGainMin = 16 << 10
-        limits.compactionPause = .milliseconds(random.draw(50...2_000))
-        limits.erasePause = .milliseconds(random.draw(50...500))
-        limits.replicaAbsence = .milliseconds(random.draw(100...1_000))
-        workload.pause = 10_000_000...200_000_000
-        workload.burst = min(workload.burst, 4)
-        workload.padding = min(workload.padding, 200)
-    }
-
-    fileprivate mutating func drawForHandovers(_ random: inout RandomSource) {
-        drawForQueues(&random)
-        keysPolicy = .workQueue
-        // Large messages soon leave the memory, so a new leader must read them from a slow disk.
-        workload.padding = 800
-        disk.job = 2_000_000...20_000_000
-        guard isFocused else { return }
-        keysPolicy = .interest
-        // With right clocks, true time shows whether a lease ends early.
-        drawRightClocks(&random)
-    }
-
-    fileprivate mutating func drawForFeatures(_ random: inout RandomSource) {
-        drawForConsumers(&random)
-        workload.clients = 2
-        // With right clocks, true time shows whether a timer fires early.
-        drawRightClocks(&random)
-    }
-
-    /// Keeps the cluster fast, because a run must have time for several changes of the roles.
-    fileprivate mutating func drawForFailover(_ random: inout RandomSource) {
-        network = Network()
-        disk = Storage()
-        drawForFeatures(&random)
-        workload.clients = 1
-    }
-
-    /// Keeps the network fast enough for leases of a second, with spikes that let requests overtake.
-    fileprivate mutating func drawForJobs(_ random: inout RandomSource) {
-        network = Network()
-        network.spikes = random.pick([0, 20]) ?? 0
-        network.spike = 5_000_000...60_000_000
-        drawForFeatures(&random)
-        workload = Workload(clients: 1, pause: 500_000_000...2_000_000_000, burst: 1)
-    }
-
-    fileprivate mutating func drawForSQS(_ random: inout RandomSource) {
-        drawForJobs(&random)
-        clock.drawMinorityWrong(&random)
-    }
-
-    /// Keeps the topics nearly idle, because users are only in the meta log.
-    fileprivate mutating func drawForUsers(_ random: inout RandomSource) {
-        drawForJobs(&random)
-        limits.clients.userLease = UserChecker.lease(forSeed: seed)
-        if seed % 4 == 2 { (spares, sparesOnlyJoin) = (2, true) }
-    }
-
-    /// Keeps the network and the disks fast, so that only the processors delay the elections.
-    fileprivate mutating func drawForScale(_ random: inout RandomSource) {
-        network = Network()
-        disk = Storage()
-        drawRightClocks(&random)
-        workload = Workload(clients: 2, pause: 200_000_000...1_000_000_000, burst: 2)
-        nanosecondsPerWork = random.pick([2, 20, 60, 120]) ?? 2
-        limits.turnWork = ScaleWorkload.turnWork
-    }
-
-    private mutating func drawRightClocks(_ random: inout RandomSource) {
-        clock = ClockPlan(nodes: nodes)
-        clock.offsets = clock.offsets.map { _ in random.draw(within: 3_000_000) }
     }
 }

@@ -214,7 +214,9 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        let untiered: [Scenario] = [.failover, .index, .jobs, .users, .scale, .sqs, .redrives]
+        let untiered: [Scenario] = [
+            .failover, .index, .jobs, .users, .scale, .sqs, .redrives, .spread,
+        ]
         if seed % 3 == 1, !untiered.contains(scenario) { drawForArchive() }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
@@ -434,6 +436,7 @@ package struct Settings {
             return common + IndexedTopic.allCases.map { $0.configuration(self, replicas: replicas) }
         }
         if scenario == .scale { return common + ScaleWorkload.topics(replicas: replicas) }
+        if scenario == .spread { return common + SpreadWorkload.topics(replicas: replicas) }
         if scenario == .features {
             return common + FeatureChecker.topics(self, replicas: replicas)
         }

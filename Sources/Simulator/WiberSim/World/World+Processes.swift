@@ -59,6 +59,7 @@ extension World {
         if let core = machine.core { checker.startedAtLevel(core, on: machine, self) }
         attachReference(machineIndex)
         watchSleepingTopics(machineIndex)
+        checker.spread.watch(machine, self)
         trace.note(.start, machineIndex, UInt64(machine.epoch), 0, now)
         trace.record("started", node: machine.name, [], now)
         network.resetLinks(of: machineIndex)

@@ -70,18 +70,27 @@ extension NodeRecord {
 }
 
 extension TopicRecord {
+    /// The flags of the fields that may follow the creation time.
+    private static let moveFlag: UInt8 = 1
+    private static let preferredLeaderFlag: UInt8 = 2
+
     func encode(into bytes: inout [UInt8]) {
-        var move = move
+        var (move, preferred) = (move, preferredLeader)
+        if Mutant.checkpointWithoutPreferences.isOn { preferred = nil }
         if Mutant.checkpointWithoutMoves.isOn { move = nil }
         MetaCommand.encode(group, claim, into: &bytes)
         bytes += MetaCommand.encode(configuration)
         MetaCommand.encode(firstReplicas, into: &bytes)
         MetaCommand.encode(replicas, into: &bytes)
         bytes.appendInteger(created.rawValue)
-        bytes.append(move == nil ? 0 : 1)
-        guard let move else { return }
-        bytes.appendInteger(move.id.rawValue)
-        MetaCommand.encode(move.target, into: &bytes)
+        bytes.append(
+            (move == nil ? 0 : Self.moveFlag) | (preferred == nil ? 0 : Self.preferredLeaderFlag)
+        )
+        if let move {
+            bytes.appendInteger(move.id.rawValue)
+            MetaCommand.encode(move.target, into: &bytes)
+        }
+        if let preferred { bytes.appendInteger(preferred.rawValue) }
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> TopicRecord {
@@ -95,11 +104,18 @@ extension TopicRecord {
         record.claim = claim
         record.replicas = try MetaCommand.nodeIDs(&reader)
         record.created = try reader.identifier()
-        if try reader.flag() {
+        let flags = try reader.integer(UInt8.self)
+        guard flags <= moveFlag | preferredLeaderFlag else {
+            throw .invalid(field: "flags", value: UInt64(flags))
+        }
+        if flags & moveFlag != 0 {
             record.move = Move(
                 id: try reader.identifier(),
                 target: try MetaCommand.nodeIDs(&reader)
             )
+        }
+        if flags & preferredLeaderFlag != 0 {
+            record.preferredLeader = try reader.identifier() as NodeID
         }
         return record
     }

@@ -64,6 +64,10 @@ public enum MetaCommand: Equatable, Sendable {
     case failover(FailoverCommand)
     /// Adds, edits or removes stored users.
     case changeUsers(UserCommand)
+    /// Records the node to which an operator has transferred a topic's leadership.
+    case preferLeader(GroupID, NodeID)
+    /// Ends the preferences of all topics, because an operator spreads the leaders.
+    case clearPreferredLeaders
     /// The only command of ``FeatureLevel/test``, which the meta leader writes once at that level.
     case markTestLevel
 
@@ -99,6 +103,8 @@ public enum MetaCommand: Equatable, Sendable {
         case note = 51
         case failover = 52
         case changeUsers = 53
+        case preferLeader = 54
+        case clearPreferredLeaders = 55
         case markTestLevel = 255
     }
 
@@ -106,14 +112,9 @@ public enum MetaCommand: Equatable, Sendable {
     public func encode(into bytes: inout [UInt8]) {
         bytes.append(Self.version)
         switch self {
-        case .form(let cluster, let nodes):
-            bytes.append(Tag.form.rawValue)
-            cluster.encode(into: &bytes)
-            bytes.appendInteger(UInt32(nodes.count))
-            for node in nodes { Self.encode(node, into: &bytes) }
+        case .form(let cluster, let nodes): Self.encode(forming: cluster, nodes, into: &bytes)
         case .bindStore(let node, let store):
-            bytes.append(Tag.bindStore.rawValue)
-            bytes.appendInteger(node.rawValue)
+            Self.encode(.bindStore, id: node.rawValue, into: &bytes)
             store.encode(into: &bytes)
         case .createTopic(let topic, let replicas):
             bytes += [Tag.createTopic.rawValue] + Self.encode(topic)
@@ -144,8 +145,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .abandonRestore(let id): Self.encode(.abandonRestore, id: id.rawValue, into: &bytes)
         case .promote(let groups): Self.encode(promoting: groups, into: &bytes)
         case .tagNode(let node, let tags):
-            bytes.append(Tag.tagNode.rawValue)
-            bytes.appendInteger(node.rawValue)
+            Self.encode(.tagNode, id: node.rawValue, into: &bytes)
             Self.encode(tags, into: &bytes)
         case .claimTopic(let group, let claim):
             bytes.append(Tag.claimTopic.rawValue)
@@ -168,8 +168,23 @@ public enum MetaCommand: Equatable, Sendable {
         case .note(let note): note.encode(after: Tag.note.rawValue, into: &bytes)
         case .failover(let command): bytes += [Tag.failover.rawValue] + command.encoded
         case .changeUsers(let command): bytes += [Tag.changeUsers.rawValue] + command.encoded
+        case .preferLeader(let group, let node):
+            Self.encode(.preferLeader, id: group.rawValue, into: &bytes)
+            bytes.appendInteger(node.rawValue)
+        case .clearPreferredLeaders: bytes.append(Tag.clearPreferredLeaders.rawValue)
         case .markTestLevel: bytes.append(Tag.markTestLevel.rawValue)
         }
+    }
+
+    private static func encode(
+        forming id: UniqueID,
+        _ nodes: [NodeRecord],
+        into bytes: inout [UInt8]
+    ) {
+        bytes.append(Tag.form.rawValue)
+        id.encode(into: &bytes)
+        bytes.appendInteger(UInt32(nodes.count))
+        for node in nodes { encode(node, into: &bytes) }
     }
 
     private static func encode(promoting groups: [GroupID], into bytes: inout [UInt8]) {
@@ -213,11 +228,7 @@ public enum MetaCommand: Equatable, Sendable {
                 move: try reader.identifier(),
                 members: try nodeIDs(&reader)
             )
-        case .drain:
-            let node: NodeID = try reader.identifier()
-            let flag = try reader.integer(UInt8.self)
-            guard flag <= 1 else { throw .invalid(field: "drain", value: UInt64(flag)) }
-            return .drain(node, flag == 1)
+        case .drain: return .drain(try reader.identifier(), try reader.flag())
         case .addNode:
             let record = try node(&reader)
             let replaced: NodeID = try reader.identifier()
@@ -233,6 +244,8 @@ public enum MetaCommand: Equatable, Sendable {
         case .note: return .note(try DoctorNote.decode(&reader))
         case .failover: return .failover(try FailoverCommand(&reader))
         case .changeUsers: return .changeUsers(try UserCommand.decode(&reader))
+        case .preferLeader: return .preferLeader(try reader.identifier(), try reader.identifier())
+        case .clearPreferredLeaders: return .clearPreferredLeaders
         case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
         case .abandonRestore: return .abandonRestore(try reader.identifier())

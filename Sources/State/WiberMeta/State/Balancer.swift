@@ -72,23 +72,25 @@ public struct Balancer {
 
     /// The leader changes that spread leadership evenly.
     ///
-    /// `candidates` gives a topic's leader and the replicas that could lead it. Each topic goes to the
-    /// candidate with the fewest topics so far, and stays with its leader among equals.
+    /// `candidates` gives a topic's leader and the replicas that could lead it.
     public func leaderChanges(
         candidates: (GroupID) -> (leader: NodeID, able: [NodeID])?
     ) -> [(group: GroupID, target: NodeID)] {
-        var led: [NodeID: Int] = [:]
-        var changes: [(group: GroupID, target: NodeID)] = []
-        for topic in topics {
-            guard let (leader, able) = candidates(topic.group) else { continue }
-            func rank(_ node: NodeID) -> (Int, Int, NodeID) {
-                (led[node] ?? 0, node == leader ? 0 : 1, node)
+        let led = topics.compactMap { topic in candidates(topic.group).map { (topic.group, $0) } }
+        var leaders = led.map(\.1.leader)
+        var load = LeaderLoad(leaders: leaders)
+        var hasMoved = true
+        while hasMoved {
+            hasMoved = false
+            for (index, (_, topic)) in led.enumerated() {
+                guard let next = load.successor(of: leaders[index], among: topic.able) else {
+                    continue
+                }
+                load.move(from: leaders[index], to: next)
+                (leaders[index], hasMoved) = (next, true)
             }
-            guard let best = able.min(by: { rank($0) < rank($1) }) else { continue }
-            led[best, default: 0] += 1
-            if best != leader { changes.append((topic.group, best)) }
         }
-        return changes
+        return zip(led, leaders).filter { $0.1.leader != $1 }.map { ($0.0, $1) }
     }
 
     private func wanted(_ topic: TopicRecord) -> Int {

@@ -7,7 +7,7 @@ extension MetaState {
         switch command {
         case .form, .bindStore, .settled, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
             nil
-        case .recovered, .lostTopic: nil
+        case .recovered, .lostTopic, .clearPreferredLeaders: nil
         case .storeAccount(let record): .badState(accounts.refusal(of: record))
         case .note(let note): .badState(notes.refusal(of: note))
         case .failover(let command): .badState(refusal(of: command))
@@ -16,7 +16,7 @@ extension MetaState {
             CommandRefusal.badState(refusal(byRoleOf: topic)) ?? refusal(ofNew: topic)
         case .deleteTopic(let group):
             refusal(ofUnknown: group) ?? .badState(refusal(ofStopping: group))
-        case .claimTopic(let group, _), .expireTopic(let group, _):
+        case .claimTopic(let group, _), .expireTopic(let group, _), .preferLeader(let group, _):
             refusal(ofUnknown: group)
         case .updateTopic(let group, let before, let after): refusal(of: after, before, group)
         case .move(let group, let nodes), .resize(let group, let nodes):

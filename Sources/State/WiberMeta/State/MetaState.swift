@@ -73,6 +73,8 @@ public struct MetaState: Equatable, Sendable {
         }
         .sorted { $0.group < $1.group }
     }
+    /// Whether an operator has chosen the leader of any topic.
+    public var hasPreferredLeaders: Bool { topics.values.contains { $0.preferredLeader != nil } }
     /// Whether the topic's replicas, or its move target, violate its placement.
     public func isMisplaced(_ group: GroupID) -> Bool { misplaced.contains(group) }
     /// The topics that have a placement constraint, oldest first.
@@ -144,6 +146,8 @@ public struct MetaState: Equatable, Sendable {
         case .note(let note): store(note)
         case .failover(let command): apply(command)
         case .changeUsers(let command): changeUsers(command, at: index)
+        case .preferLeader(let group, let node): prefer(node, toLead: [group])
+        case .clearPreferredLeaders: prefer(nil, toLead: Array(topics.keys))
         }
     }
 
@@ -360,6 +364,14 @@ public struct MetaState: Equatable, Sendable {
         return [.topicClaimed(group)]
     }
 
+    /// Sets or clears the preferred leader of topics, unless that node has no replica.
+    private mutating func prefer(_ node: NodeID?, toLead groups: [GroupID]) -> [MetaChange] {
+        for group in groups where node.map({ topics[group]?.hasReplica(on: $0) == true }) ?? true {
+            topics[group]?.preferredLeader = node
+        }
+        return []
+    }
+
     private mutating func expire(_ group: GroupID, _ claim: TopicClaim) -> [MetaChange] {
         topics[group]?.claim == claim && topics[group]?.configuration.hasStoredSettings == false
             ? delete(group) : []
@@ -442,6 +454,10 @@ public struct MetaState: Equatable, Sendable {
         addLoad(-1, to: topics[group]?.replicas ?? [])
         let holders = Set(nodes).sorted()
         topics[group]?.replicas = holders
+        if let node = topics[group]?.preferredLeader, !holders.contains(where: { $0.node == node })
+        {
+            topics[group]?.preferredLeader = nil
+        }
         addLoad(1, to: holders)
     }
 

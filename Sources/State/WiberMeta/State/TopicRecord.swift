@@ -38,6 +38,8 @@ public struct TopicRecord: Equatable, Sendable {
     public var claim = TopicClaim()
     /// The time of the meta entry that created the topic.
     public var created = Timestamp.zero
+    /// The node to which an operator has last transferred the leadership, while it has a replica.
+    public var preferredLeader: NodeID?
 
     /// A change of a topic's replica set.
     public struct Move: Equatable, Sendable {
@@ -58,6 +60,9 @@ public struct TopicRecord: Equatable, Sendable {
     ///
     /// A lost topic keeps its name and subjects until it is deleted or restored.
     public var isLost: Bool { replicas.isEmpty }
+
+    /// Whether the node with this number has a replica.
+    public func hasReplica(on node: NodeID) -> Bool { replicas.contains { $0.node == node } }
 
     /// The replica that campaigns first in a new topic, which rotates from one topic to the next.
     public var firstLeader: NodeID {

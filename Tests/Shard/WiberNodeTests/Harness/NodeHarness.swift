@@ -521,6 +521,7 @@ struct Release: Equatable {
     var levels: LevelRange
     var wire = WireVersions.supported
 
+    static let previous = Release(name: "0.9", levels: .previous)
     static let current = Release(name: "1.0", levels: .supported)
     /// A later release, which adds the test level.
     static let new = Release(name: "1.1", levels: .testing)

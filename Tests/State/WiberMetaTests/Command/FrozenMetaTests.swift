@@ -294,7 +294,10 @@ struct FrozenMetaTests {
             _ = state.apply(command, at: LogIndex(index), time: Timestamp(index))
             #expect(state != before, "\(command)")
         }
-        let checkpoint = try Recording.differences(of: "checkpoint", [state]) {
+        var preferring = state
+        _ = preferring.apply(.preferLeader(GroupID(5), NodeID(2)), at: LogIndex(20))
+        #expect(preferring != state)
+        let checkpoint = try Recording.differences(of: "checkpoint", [state, preferring]) {
             var encoder = CheckpointEncoder($0, deletedNames: [TopicName("old", in: .system)])
             $1 += encoder.nextPiece(size: .max)
         } decode: {

@@ -26,7 +26,7 @@ struct MetaCommandTests {
         .announce(NodeID(2), LevelRange(.base, FeatureLevel(rawValue: 2)), software: nil),
         .announce(NodeID(2), LevelRange(.base, .base), software: "1.1.0-rc.1"),
         .raise(FeatureLevel(rawValue: 2)), .recovered(from: sampleCluster), .lostTopic(full),
-        .markTestLevel,
+        .markTestLevel, .preferLeader(GroupID(9), NodeID(2)), .clearPreferredLeaders,
         .storeAccount(AccountRecord(name: .system, issuedAt: 5, token: "jwt")),
         .claimTopic(GroupID(9), TopicClaim(term: Term(3), round: 2)),
         .expireTopic(GroupID(9), TopicClaim(term: Term(.max), round: .max)),

@@ -27,6 +27,23 @@ jobs:
           persist-credentials: false
       - name: Let Git read the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install the tools for the cache
+        run: apt-get update && apt-get install --yes --no-install-recommends python3 zstd
+      - name: Identify the compiler
+        id: compiler
+        run: echo "checksum=$(swiftc --version 2>&1 | cksum | cut -d' ' -f1)" >>"$GITHUB_OUTPUT"
+      # An entry never changes, so each commit that passes adds one, and the next run takes the newest.
+      - name: Keep the build folder
+        uses: actions/cache@v5
+        with:
+          path: |
+            .build
+            console/dist
+            Package.resolved
+          key: build-${{ steps.compiler.outputs.checksum }}-${{ github.sha }}
+          restore-keys: build-${{ steps.compiler.outputs.checksum }}-
+      - name: Let the compiler see which files are unchanged
+        run: scripts/keep-times
       - name: Run the check
         run: .ci/run
       - name: Keep the output of each suite

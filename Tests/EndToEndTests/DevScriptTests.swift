@@ -68,6 +68,21 @@ extension EndToEnd {
             #expect(command.errors.contains("yams 99.0.0, swiftc 9.9-dev"))
         }
 
+        @Test func `a new checkout gets the earlier times of its unchanged files only`() throws {
+            let command = try run(
+                """
+                script=$PWD/scripts/keep-times
+                cd "$(mktemp -d)" && trap 'rm -rf "$PWD"' EXIT
+                git init --quiet && echo a | tee same changed >/dev/null && git add .
+                touch --date @1000 same changed && "$script"
+                echo b >changed
+                touch --date @2000 same changed && "$script"
+                stat --format '%n %Y' same changed
+                """
+            )
+            #expect(command.output.hasSuffix("same 1000\nchanged 2000\n"), "\(command)")
+        }
+
         @Test func `a soak goes on after a failure, and names the parts that did not run`() throws {
             let command = try run(
                 """

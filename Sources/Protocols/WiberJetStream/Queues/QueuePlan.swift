@@ -217,7 +217,13 @@ package struct QueuePlan: Sendable {
                 }
             }
         }
+        let oldWaitingMax = consumer.number("max_waiting")
         consumer = changes.applied(to: consumer)
+        // The server refuses this too, but only once a new queue has its topic.
+        let waitingMax = consumer.number("max_waiting") ?? 0
+        if let text = QueueRules.refusal(ofWaitingMax: waitingMax, old: oldWaitingMax) {
+            throw Invalid(text: text)
+        }
         if let text = topic.retentionRefusal { throw Invalid(text: text) }
         guard queue.isFIFO, !isOrdered else { return }
         throw Invalid(text: "A FIFO queue must stay ordered. Create a standard queue instead.")

@@ -158,15 +158,18 @@ package struct QueueRules {
 
     /// Checks the settings that a request gives to a consumer, which has had `old` unless it is new.
     ///
-    /// A restore keeps the priority groups in its backup, and so do later changes.
+    /// A restore keeps the priority groups and the `max_waiting` in its backup, and so do later
+    /// changes.
     package func check(
         _ new: ConsumerConfiguration,
         replacing old: ConsumerConfiguration?
     ) throws(APIError) {
         try check(new)
-        guard topic.isJobQueue, new.priority.policy != .none, new.priority != old?.priority else {
-            return
+        guard topic.isJobQueue else { return }
+        if let text = Self.refusal(ofWaitingMax: new.pull.waitingMax, old: old?.pull.waitingMax) {
+            throw APIError(400, 10_003, text)
         }
+        guard new.priority.policy != .none, new.priority != old?.priority else { return }
         throw refusal(
             "cannot have priority groups, which SQS clients and running workers do not name. To"
                 + " prefer some jobs, use `wiber queue edit --message-priorities`"
@@ -182,6 +185,13 @@ package struct QueueRules {
             "has the state of its jobs in this consumer, which cannot be deleted or reset. Use"
                 + " `wiber job retry`, `wiber queue purge` or `wiber queue rm`"
         )
+    }
+
+    /// Returns the reason why a queue cannot get this `max_waiting`; an unchanged one always passes.
+    static func refusal(ofWaitingMax new: UInt64, old: UInt64?) -> String? {
+        let ceiling = ConsumerConfiguration.Pull.waitingCeiling
+        guard new > ceiling, new != old else { return nil }
+        return "Invalid max_waiting: use a whole number from 1 to \(ceiling)."
     }
 
     private func refusal(_ text: String) -> APIError {

@@ -72,8 +72,7 @@ struct PullQueue {
         }
     }
 
-    /// The maximum number of requests, because a timer or a deletion may answer all in one turn.
-    private static let countMax: UInt64 = 1 << 16
+    private static let countMax = ConsumerConfiguration.Pull.waitingCeiling
     /// The number of messages up to which one request counts in ``demand``.
     private static let demandMax: UInt64 = 1 << 32
     /// The number of requests above which a job queue runs their timers in batches.

@@ -72,6 +72,11 @@ public struct ConsumerConfiguration: Equatable, Sendable {
 
     /// The limits on the requests to a pull consumer.
     public struct Pull: Equatable, Sendable {
+        /// The number of requests that can wait, even if ``waitingMax`` is higher.
+        ///
+        /// The limit exists because a timer or a deletion may answer all requests in one turn.
+        public static let waitingCeiling: UInt64 = 1 << 16
+
         /// The maximum number of requests that wait for messages.
         public var waitingMax: UInt64 = 0
         /// The maximum number of messages in one request.

@@ -35,6 +35,15 @@ struct QueueTurnTests {
         #expect(desk.worker.statuses == ["409 Exceeded MaxWaiting"])
     }
 
+    @Test func `JetStream refuses a max_waiting that a queue cannot honor`() throws {
+        let desk = JobDesk()
+        let plan = try QueuePlan("mail", ["key": "subject:2", "max_waiting": "54321"])
+        let update = try #require(plan.updates.last)
+        let body = String(decoding: update.payload, as: UTF8.self).replacing("54321", with: "65537")
+        #expect(desk.text(update.subject, body).contains("Invalid max_waiting"))
+        #expect(desk.text("CONSUMER.INFO.mail.workers").number(of: "max_waiting") == 10_000)
+    }
+
     @Test(arguments: ["1", "2"])
     func `an error keeps its lines, and cannot add a header`(attempts: String) {
         let desk = JobDesk(["attempts": attempts])

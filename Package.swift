@@ -215,8 +215,8 @@ targets += folder(
         tests(
             "WiberJetStreamTests",
             [
-                "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON", "WiberJetStream",
-                "WiberSettings",
+                "TestPages", "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON",
+                "WiberJetStream", "WiberSettings",
             ],
             exclude: ["Consumers/create-requests.txt"]
         ),
@@ -584,8 +584,9 @@ targets += folder(
         tests(
             "WiberConfigTests",
             [
-                "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberPeerProtocol",
-                "WiberSettings", "WiberShardContext", "WiberSubject", "WiberTime",
+                "TestPages", "WiberAuth", "WiberBase", "WiberConfig", "WiberNode",
+                "WiberPeerProtocol", "WiberSettings", "WiberShardContext", "WiberSubject",
+                "WiberTime",
             ]
         ),
         tests(
@@ -614,7 +615,10 @@ targets += folder(
                 "WiberNIO", "WiberTime", "Hummingbird", "NIOCore", "NIOEmbedded",
             ]
         ),
-        tests("WiberManagementAPITests", ["WiberBase", "WiberJSON", "WiberManagementAPI"]),
+        tests(
+            "WiberManagementAPITests",
+            ["TestPages", "WiberAuth", "WiberBase", "WiberJSON", "WiberManagementAPI"]
+        ),
         tests("WiberTerminalTests", ["WiberTerminal"]),
         tests("WiberSeriesTests", ["WiberBase", "WiberSeries"]),
         tests(
@@ -783,6 +787,8 @@ targets += [
         path: "Tests/TestDisk",
         swiftSettings: settings + [optimizedInDebug]
     ),
+    // Compares the files that tests generate, and rewrites them on request.
+    .target(name: "TestPages", path: "Tests/TestPages", swiftSettings: settings),
     // These make a plain `swift test` work.
     .target(name: "CTestSetup", path: "Tests/CTestSetup"),
     .target(
@@ -803,8 +809,12 @@ targets += [
         path: "examples/jobs/Sources/mailer"
     ),
     // These tests scan every source file, which takes minutes without optimization.
-    .testTarget(name: "TidyTests", swiftSettings: settings + [.unsafeFlags(["-O"])]),
-    tests("EndToEndTests", ["TestSetup", "WiberNATSProtocol", "Crypto"]),
+    .testTarget(
+        name: "TidyTests",
+        dependencies: ["TestPages"],
+        swiftSettings: settings + [.unsafeFlags(["-O"])]
+    ),
+    tests("EndToEndTests", ["TestPages", "TestSetup", "WiberNATSProtocol", "Crypto"]),
 ]
 
 let package = Package(

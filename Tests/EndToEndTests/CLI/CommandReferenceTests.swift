@@ -1,4 +1,5 @@
 import Foundation
+import TestPages
 import Testing
 
 extension EndToEnd {
@@ -77,24 +78,12 @@ extension EndToEnd {
             for page in pages where page.subcommands.isEmpty {
                 #expect(page.help.contains("Example"), "\(page.title) has no example")
             }
-            let folder = Settings.projectRoot.appending(path: "docs/reference")
-            let groups = folder.appending(path: "commands")
             let files = try Self.files(pages)
-            if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
-                try FileManager.default.createDirectory(
-                    at: groups,
-                    withIntermediateDirectories: true
-                )
-                for (name, text) in files {
-                    try Data(text.utf8).write(to: folder.appending(path: name))
-                }
-            }
+            for (name, text) in files { try GeneratedFile(reference: name).check(text) }
+            let groups = Settings.projectRoot.appending(path: "docs/reference/commands")
             let found = try FileManager.default.contentsOfDirectory(atPath: groups.path)
-            for name in Set(found.map { "commands/\($0)" }).union(files.keys) {
-                let text = try String(contentsOf: folder.appending(path: name), encoding: .utf8)
-                let isCurrent = text == files[name]
-                #expect(isCurrent, "docs/reference/\(name) is stale. Rerun with WIBER_REWRITE=1.")
-            }
+            let strays = found.filter { files["commands/\($0)"] == nil }
+            #expect(strays.isEmpty, "Delete the pages of the commands that do not exist.")
         }
 
         /// The help of a command and of all commands below it, in the order of the help.

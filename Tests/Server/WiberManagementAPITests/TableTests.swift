@@ -1,4 +1,5 @@
 import Foundation
+import TestPages
 import Testing
 import WiberBase
 import WiberJSON
@@ -17,15 +18,8 @@ struct Sample: Document {
 
 @Suite("The table of routes")
 struct TableTests {
-    private static let root = URL(filePath: #filePath).appending(path: "../../../..").standardized
-
     @Test func `the console's types are current`() throws {
-        let file = Self.root.appending(path: "console/src/api/generated.ts")
-        if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
-            try Data(ConsoleTypes.text.utf8).write(to: file)
-        }
-        let isCurrent = try String(contentsOf: file, encoding: .utf8) == ConsoleTypes.text
-        #expect(isCurrent, "console/src/api/generated.ts is stale. Rerun with WIBER_REWRITE=1.")
+        try GeneratedFile("console/src/api/generated.ts").check(ConsoleTypes.text)
     }
 
     @Test func `every published route is documented`() throws {

@@ -1,3 +1,4 @@
+import TestPages
 import Testing
 import WiberConsumer
 
@@ -52,7 +53,7 @@ struct JobStatePageTests {
             }
             page += "| \(name(of: state)) | \(cells.joined(separator: " | ")) |\n"
         }
-        try ReferencePage.expect(page + Self.end, in: "job-states.md")
+        try GeneratedFile(reference: "job-states.md").check(page + Self.end)
     }
 
     private func text(of step: JobMachine.Step) -> String {

@@ -1,4 +1,4 @@
-import Foundation
+import TestPages
 import Testing
 import WiberBase
 import WiberSettings
@@ -109,7 +109,7 @@ struct SettingPageTests {
             "None",
             "A digest of the settings from which an edit of a queue has started. It is not stored."
         )
-        try ReferencePage.expect(page, in: "headers.md")
+        try GeneratedFile(reference: "headers.md").check(page)
     }
 
     @Test func `the page of consumer settings is current`() throws {
@@ -129,7 +129,7 @@ struct SettingPageTests {
                 )
             }
         }
-        try ReferencePage.expect(page, in: "consumer-settings.md")
+        try GeneratedFile(reference: "consumer-settings.md").check(page)
     }
 
     private func table(_ section: Header.Section) -> String {
@@ -152,18 +152,4 @@ struct SettingPageTests {
     }
 
     private func row(_ cells: String...) -> String { "| \(cells.joined(separator: " | ")) |\n" }
-}
-
-enum ReferencePage {
-    static func expect(_ page: String, in name: String) throws {
-        let root = (1...5).reduce(URL(filePath: #filePath)) { url, _ in
-            url.deletingLastPathComponent()
-        }
-        let file = root.appending(path: "docs/reference/\(name)")
-        if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
-            try Data(page.utf8).write(to: file)
-        }
-        let isCurrent = try String(contentsOf: file, encoding: .utf8) == page
-        #expect(isCurrent, "\(name) is stale. Rerun with WIBER_REWRITE=1.")
-    }
 }

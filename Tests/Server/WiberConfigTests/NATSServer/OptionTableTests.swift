@@ -1,4 +1,5 @@
 import Foundation
+import TestPages
 import Testing
 
 @testable import WiberConfig
@@ -78,16 +79,8 @@ struct OptionTableTests {
     }
 
     @Test func `the reference page is current`() throws {
-        let root = (1...5).reduce(URL(filePath: #filePath)) { url, _ in
-            url.deletingLastPathComponent()
-        }
-        let file = root.appending(path: "docs/reference/nats-server-options.md")
         let page = Self.introduction + Self.blocks.map { section($0.title, $0.block) }.joined()
-        if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
-            try Data(page.utf8).write(to: file)
-        }
-        let isCurrent = try String(contentsOf: file, encoding: .utf8) == page
-        #expect(isCurrent, "\(file.lastPathComponent) is stale. Rerun with WIBER_REWRITE=1.")
+        try GeneratedFile(reference: "nats-server-options.md").check(page)
     }
 
     private func check(_ option: ServerOption, in file: String, _ name: String) {

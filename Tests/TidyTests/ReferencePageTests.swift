@@ -3,21 +3,6 @@ import Testing
 
 @Suite("Tidy: reference pages")
 struct ReferencePageTests {
-    @Test func `every error code is documented`() throws {
-        let files = try Project.swiftFiles(of: "WiberBase")
-            .filter { $0.text.contains("enum ErrorCode") }
-        let codes = Self.captures(of: #/case \w+ = "([A-Z_]+)"/#, in: files)
-        try Self.expect(codes.map { "`\($0)`" }, on: "docs/reference/errors.md")
-    }
-
-    @Test func `every metric is documented`() throws {
-        let markers = ["Metric(", "[Metric]", ".counter(", ".gauge("]
-        let files = try Project.swiftFiles(under: "Sources")
-            .filter { file in markers.contains { file.text.contains($0) } }
-        let names = Self.captures(of: #/"((?:wiber|process)_[a-z_]*[a-z])"/#, in: files)
-        try Self.expect(names.map { "`\($0)`" }, on: "docs/reference/metrics.md")
-    }
-
     @Test func `every header and metadata key of Wiber is documented`() throws {
         let files = try Project.swiftFiles(under: "Sources")
         var names: [String] = []

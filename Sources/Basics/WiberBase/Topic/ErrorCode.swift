@@ -1,76 +1,155 @@
 /// The reason why a request failed, for any client protocol.
 ///
-/// The text protocol sends the raw value. The other protocols map it to their own codes.
+/// The text protocol sends the raw value. The other protocols map it to their own codes. The
+/// comments of the cases are the text of `docs/reference/errors.md`, and links start there.
 public enum ErrorCode: String, Sendable, CaseIterable {
-    /// The command does not exist.
+    /// The first word of a line is not a command.
+    ///
+    /// Send `HELP` for the list.
     case unknownCommand = "UNKNOWN_COMMAND"
-    /// The command has too few or too many arguments.
+    /// The request, or one of its arguments or settings, is invalid.
+    ///
+    /// In a NATS publish, the expected-subject header is invalid, lacks the sequence header, or has
+    /// a wildcard whose leading tokens cover more than 4,096 subjects.
     case badArguments = "BAD_ARGUMENTS"
-    /// A numeric argument is malformed or out of range.
+    /// A number is malformed or out of range.
+    ///
+    /// Use a non-negative whole number.
     case badNumber = "BAD_NUMBER"
-    /// A topic name, subject or message ID contains invalid characters.
+    /// A topic name, subject or message ID is invalid.
+    ///
+    /// See the [syntax](text-protocol.md#syntax).
     case badName = "BAD_NAME"
-    /// An event time or a logical clock value cannot be read, or is implausible.
+    /// An event time, `Wiber-After` or `Wiber-Lamport` is malformed or implausible.
+    ///
+    /// Write a time in RFC 3339 format, or as nanoseconds since 1970.
     case badTime = "BAD_TIME"
-    /// The window of an event-time subscription is not a duration in the allowed range.
+    /// The window after `ORDER` is malformed or out of range.
+    ///
+    /// Use a duration from `1ms` to `1h`.
     case badWindow = "BAD_WINDOW"
-    /// The clock policy is strict, and the clocks do not agree; nothing was stored.
+    /// `clock.policy` is `strict`, and the clocks do not agree.
+    ///
+    /// Run `wiber time`, and [correct the clocks](../time.md).
     case clock = "CLOCK"
-    /// The line, its arguments or its payload exceed a size limit.
+    /// A line, a payload, the headers or a message ID is too long.
+    ///
+    /// Headers may have 64 KiB, and an ID 1,024 bytes. The text protocol has
+    /// [further limits](text-protocol.md#limits).
     case tooLong = "TOO_LONG"
-    /// The client did not finish a line in time.
+    /// A line was not finished within 60 seconds.
+    ///
+    /// End each request with a newline.
     case lineTimeout = "LINE_TIMEOUT"
     /// No topic has this name or captures this subject.
+    ///
+    /// Check the name, or create the topic. A message also gets this code if its topic was deleted
+    /// while it waited, or if a [mapping](configuration.md#subject-mappings) has dropped it.
     case noTopic = "NO_TOPIC"
-    /// The topic has no leader; nothing was stored.
+    /// No leader accepted the request in time, or the node cannot reach a majority.
+    ///
+    /// A publish waits for 2 seconds, or longer with slow disks or links. Retry, preferably on
+    /// another node. If the error persists, run `wiber cluster status`.
     case noLeader = "NO_LEADER"
-    /// The message may or may not have been stored.
+    /// The request may or may not have taken effect.
+    ///
+    /// The leader changed, or its reply was lost or late. A publish waits for 10 seconds. Retry it
+    /// with the same message ID. After any other change, check the state before you retry.
     case unknown = "UNKNOWN"
-    /// Too many requests are in progress.
+    /// Too much is queued, or the leader is still loading an index or its message IDs.
+    ///
+    /// Back off and retry.
     case overloaded = "OVERLOADED"
-    /// The last sequence is not the one that the publisher expects; nothing was stored.
+    /// The last sequence or the revision is not the expected one.
+    ///
+    /// Read the topic or the key again. The code also means that a new key exists already, or that
+    /// an object changed during a download.
     case conflict = "CONFLICT"
-    /// The last message's ID is not the one that the publisher expects; nothing was stored.
+    /// `Nats-Expected-Last-Msg-Id` does not match.
+    ///
+    /// Read the topic again.
     case idConflict = "ID_CONFLICT"
-    /// The topic does not allow TTLs; nothing was stored.
+    /// The topic does not allow `Nats-TTL`.
+    ///
+    /// See `--message-ttl`.
     case timeToLive = "TTL"
-    /// The TTL is invalid; nothing was stored.
+    /// `Nats-TTL` is invalid.
+    ///
+    /// Use a duration of at least one second, or `never`.
     case timeToLiveInvalid = "BAD_TTL"
-    /// The rollup would delete messages under a retention hold; nothing was stored.
+    /// A rollup or a deletion would remove messages that `keep_from` protects.
     case kept = "KEPT"
-    /// The topic does not allow rollups; nothing was stored.
+    /// The topic does not allow rollups, or the value is not `sub` or `all`.
+    ///
+    /// See `--rollup`.
     case rollup = "ROLLUP"
-    /// The publish breaks a rule of delays, schedules, counters or batches; nothing was stored.
+    /// The publish breaks a rule of delays, schedules, counters or batches.
+    ///
+    /// A NATS publisher gets [a more specific number](errors.md#errors-for-nats-publishers).
     case rejected = "REJECTED"
-    /// The topic is a mirror, or the publish has the header of a source; nothing was stored.
+    /// The topic is a mirror or is inert, or the publish has the header `Nats-Stream-Source`.
+    ///
+    /// Publish to the origin or the primary, or activate the
+    /// [inert topic](../concepts/guarantees.md#inert-topics). Only a source may set that header.
     case copy = "COPY"
-    /// The publisher expects another topic; nothing was stored.
+    /// `Nats-Expected-Stream` names another topic.
+    ///
+    /// Check the subject.
     case wrongTopic = "WRONG_TOPIC"
-    /// The topic is sealed; nothing was stored.
+    /// The topic or the bucket is sealed, and therefore read-only.
     case sealed = "SEALED"
-    /// The message is larger than the topic allows; nothing was stored.
+    /// The headers and the payload exceed the stream's `max_msg_size`.
+    ///
+    /// Send a smaller message.
     case messageSize = "MESSAGE_SIZE"
-    /// The topic is being restored; nothing was stored.
+    /// The topic is being restored.
+    ///
+    /// Wait for `wiber restore`, or run it again.
     case restoring = "RESTORING"
-    /// The topic was lost in a recovery of the cluster; nothing was stored.
+    /// The topic was lost in a recovery of the cluster.
+    ///
+    /// [Restore or delete it](../how-to/recover-from-a-lost-majority.md).
     case lost = "LOST"
-    /// The topic would exceed its quota; nothing was stored.
+    /// A topic, an account or the cluster would exceed a quota.
+    ///
+    /// That includes a limit with `discard: new`, and `max_topics`. Raise the quota, or free the
+    /// space that `wiber doctor` names. At an account's
+    /// [limit on storage](account-limits.md#storage), a NATS publisher gets 10002 (400).
     case quota = "QUOTA"
-    /// The leader's disk is full; nothing was stored.
+    /// The leader is out of disk space or over `disk_quota`, its disk hangs, or no majority of the
+    /// replicas has space.
+    ///
+    /// [Free space](../how-to/recover-from-a-full-disk.md).
     case diskFull = "DISK_FULL"
-    /// The disk failed.
+    /// The node could not read or repair the requested data.
+    ///
+    /// Ask another node, and check the [disk](../how-to/recover-from-a-damaged-disk.md) or the
+    /// [archive](../how-to/tier-storage.md#if-the-archive-is-unavailable), whichever the message
+    /// names.
     case storage = "STORAGE"
-    /// This release does not support the request.
+    /// The server's release or the cluster's feature level lacks the feature.
+    ///
+    /// In the text protocol, `CONNECT` came after another command. Open a new connection for NATS.
     case unsupported = "UNSUPPORTED"
-    /// The connection has reached one of its limits.
+    /// A limit on subscriptions, connections, topics or memory was reached.
+    ///
+    /// The message names the limit. For a NATS publisher, `ttl_memory` is full. Raise it, or purge
+    /// messages.
     case limit = "LIMIT"
-    /// There is no such subscription.
+    /// `UNSUB` named a topic without a subscription.
     case notSubscribed = "NOT_SUBSCRIBED"
     /// This node has no replica of the topic.
+    ///
+    /// The text protocol does not send this code.
     case notHere = "NOT_HERE"
-    /// The credentials are missing or wrong, and the connection is closed.
+    /// The credentials are missing, wrong or revoked, and the server closes the connection.
+    ///
+    /// In the text protocol, send `AUTH` first.
     case unauthorized = "UNAUTHORIZED"
-    /// The user's permissions do not allow the request.
+    /// The user may not make the request.
+    ///
+    /// Use another user, or change its [permissions](permissions.md). A publish also gets this code
+    /// if the user, or another account, may not use a header such as `Nats-Rollup`.
     case forbidden = "FORBIDDEN"
 
     // MARK: Only in the management API and the commands
@@ -90,32 +169,42 @@ public enum ErrorCode: String, Sendable, CaseIterable {
     /// No account has this name.
     case noAccount = "NO_ACCOUNT"
     /// The management API has no such path.
+    ///
+    /// The node may run an earlier release.
     case noRoute = "NO_ROUTE"
-    /// Something else that the request names does not exist, such as a source or a session.
+    /// Something else does not exist, such as a source or an MQTT session.
     case notFound = "NOT_FOUND"
     /// The name is already in use.
     case exists = "EXISTS"
     /// Another topic captures one of the subjects.
     case overlap = "OVERLAP"
     /// The available nodes cannot hold the requested replicas.
+    ///
+    /// Add nodes, or request fewer replicas.
     case placement = "PLACEMENT"
-    /// The request is valid, but the current state does not allow it; nothing was changed.
+    /// The current state does not allow the request, so nothing was changed.
+    ///
+    /// The message says what to do first.
     case badState = "BAD_STATE"
-    /// The change can delete data, and the request does not confirm that; nothing was changed.
+    /// The change can delete data, so it was not made.
+    ///
+    /// To go ahead, [add `?confirm=true`](http-api.md#changes-that-delete-data).
     case needsConfirmation = "NEEDS_CONFIRMATION"
-    /// The topic or the bucket has reached a limit, and refuses new messages.
+    /// The topic or the bucket has reached its maximum size, so nothing was stored.
     case full = "FULL"
-    /// An object or a backup is damaged.
+    /// A backup is damaged, or an object's chunks do not match its size or its digest.
     case corrupt = "CORRUPT"
-    /// The TLS handshake failed.
+    /// A command's TLS handshake failed.
     case tls = "TLS"
     /// A server cannot be reached.
     case unreachable = "UNREACHABLE"
-    /// The node cannot serve the request now, but another node may.
+    /// The node cannot serve the request now.
+    ///
+    /// Retry, or use another node.
     case unavailable = "UNAVAILABLE"
     /// A server's reply violates the protocol.
     case badReply = "BAD_REPLY"
-    /// A local file cannot be read or written.
+    /// A command cannot read or write a local file.
     case file = "FILE"
 }
 

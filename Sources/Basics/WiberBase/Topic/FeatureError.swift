@@ -1,70 +1,105 @@
 /// The reason why a publish with a delay, a priority, a schedule, an increment or a batch was not stored.
 ///
-/// The raw value is JetStream's `err_code`.
+/// The raw value is JetStream's `err_code`. The comments of the cases are the text of
+/// `docs/reference/errors.md`.
 public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
-    /// A job, `Wiber-Delay` or `Wiber-Priority` is invalid, or the topic cannot have the message later.
+    /// A job, `Wiber-Delay`, `Wiber-Expires` or `Wiber-Priority` is invalid, or the message cannot
+    /// be delayed.
+    ///
+    /// The description says why.
     case headerRefused = 10_003
-    /// `Wiber-Replaces` names a message that is due, cancelled or on another subject.
+    /// `Wiber-Replaces` names a message that is due, canceled or on another subject.
     case notWaiting = 10_071
     /// A rollup would delete an earlier message of its atomic batch.
+    ///
+    /// Put it first.
     case rollupInBatch = 10_111
     /// A condition depends on an earlier message of its atomic batch.
+    ///
+    /// Put it on the first one.
     case conditionInBatch = 10_164
     /// The topic has no counters.
+    ///
+    /// Create it with `allow_msg_counter`.
     case countersDisabled = 10_168
     /// A publish to a counter has no `Nats-Incr`.
     case incrementMissing = 10_169
     /// An increment has a payload.
+    ///
+    /// Remove it.
     case counterHasPayload = 10_170
-    /// An increment is not an integer, or has a condition or a rollup.
+    /// `Nats-Incr` is not an integer, the value is too long, or the publish has a condition or a
+    /// rollup.
     case incrementInvalid = 10_171
     /// The subject's last message is not the value of a counter.
+    ///
+    /// Purge the subject.
     case counterBroken = 10_172
     /// The topic does not allow atomic batches.
+    ///
+    /// Set `allow_atomic`.
     case atomicDisabled = 10_174
     /// A message of an atomic batch has no `Nats-Batch-Sequence`.
     case atomicSequenceMissing = 10_175
-    /// An atomic batch has a gap, or has expired.
+    /// An atomic batch has a gap, or was idle for 10 seconds.
+    ///
+    /// Send it again.
     case atomicIncomplete = 10_176
     /// An atomic batch uses a header that it cannot have.
+    ///
+    /// The description names it.
     case atomicHeaderUnsupported = 10_177
-    /// The ID of an atomic batch is too long.
+    /// The ID of an atomic batch exceeds 64 bytes.
     case atomicIDInvalid = 10_179
-    /// A message of a batch requires a higher API level.
+    /// `Nats-Required-Api-Level` is above Wiber's level.
     case levelRequired = 10_185
     /// The topic does not allow schedules.
+    ///
+    /// Set `allow_msg_schedules`.
     case schedulesDisabled = 10_188
-    /// `Nats-Schedule` cannot be read.
+    /// `Nats-Schedule` is invalid.
     case schedulePatternInvalid = 10_189
     /// `Nats-Schedule-Target` is not another subject of the topic.
     case scheduleTargetInvalid = 10_190
-    /// `Nats-Schedule-TTL` cannot be read.
+    /// `Nats-Schedule-TTL` is invalid.
     case scheduleTimeToLiveInvalid = 10_191
     /// A schedule has a rollup other than `sub`.
     case scheduleRollupInvalid = 10_192
-    /// An atomic batch has too many messages or bytes.
+    /// An atomic batch exceeds 1,000 messages or 8 MiB.
+    ///
+    /// Divide it.
     case atomicTooLarge = 10_199
     /// `Nats-Batch-Commit` is neither `1` nor `eob`.
     case atomicCommitInvalid = 10_200
-    /// An atomic batch repeats a message ID.
+    /// A `Nats-Msg-Id` of an atomic batch is a duplicate.
+    ///
+    /// After a retry, this means that the batch is stored.
     case atomicDuplicate = 10_201
     /// `Nats-Schedule-Source` is not another subject of the topic.
     case scheduleSourceInvalid = 10_203
     /// The topic does not allow fast ingest.
+    ///
+    /// Set `allow_batched`.
     case fastIngestDisabled = 10_205
     /// The reply subject of a fast ingest is malformed.
     case fastPatternInvalid = 10_206
-    /// The ID of a fast ingest is too long.
+    /// The ID of a fast ingest exceeds 64 bytes.
     case fastIDInvalid = 10_207
     /// The fast ingest has not started, or has ended.
+    ///
+    /// Start a new one.
     case fastIDUnknown = 10_208
-    /// The connection has too many open atomic batches.
+    /// The connection has too many open atomic batches, or they exceed 32 MiB.
+    ///
+    /// Commit some.
     case atomicTooMany = 10_210
     /// The connection has too many open fast ingests.
+    ///
+    /// Commit some.
     case fastTooMany = 10_211
     /// `Nats-Scheduler` does not name a schedule that the publish may cancel.
     case schedulerInvalid = 10_212
-    /// `Nats-Schedule-Time-Zone` is not an IANA name.
+    /// `Nats-Schedule-Time-Zone` is not an IANA name, such as `Europe/Berlin`.
     case timeZoneInvalid = 10_223
 
     /// JetStream's `code`, which is an HTTP status.

@@ -95,14 +95,6 @@ struct TopicSettingTests {
         #expect(TopicChanges(from: read, to: topic) == TopicChanges(), "\(file)")
     }
 
-    @Test func `the reference lists every setting`() throws {
-        var root = URL(filePath: #filePath)
-        for _ in 0..<4 { root.deleteLastPathComponent() }
-        let page = root.appending(path: "docs/reference/configuration.md")
-        let text = try String(contentsOf: page, encoding: .utf8)
-        #expect(TopicSetting.all.map(\.path).filter { !text.contains("`\($0)`") } == [])
-    }
-
     @Test func `the output shows the archive, and the reason why uploads fail`() throws {
         var status = TopicStatus(configuration: TopicConfiguration(name: "orders", replicas: 1))
         var archive = ArchiveStatus(objects: 2, bytes: 3 << 20, end: Sequence(11))

@@ -78,9 +78,10 @@ struct MetricPageTests {
 
     /// Returns the help text of each metric, by its name.
     private func helpTexts() throws -> [String: String] {
+        // `SwiftCode` needs the quotes of a line in pairs, so a single one is `\x22`.
         let name = #/"((?:wiber|process)_[a-z_]*[a-z])"/#
-        let helpAfter = #/"((?:wiber|process)_[a-z_]+)",\s*(?:help:\s*)?"([^"\\]+)"\s*[,)]/#
-        let helpBefore = #/let help = "([^"\\]+)"[^"]*"(wiber_[a-z_]+)", help/#
+        let helpAfter = #/"((?:wiber|process)_[a-z_]+)",\s*(?:help:\s*)?"([^\x22\\]+)"\s*[,)]/#
+        let helpBefore = #/let help = "([^\x22\\]+)"[^\x22]*"(wiber_[a-z_]+)", help/#
         var names: Set<String> = []
         var texts: [String: String] = [:]
         for file in try Project.swiftFiles(under: "Sources")

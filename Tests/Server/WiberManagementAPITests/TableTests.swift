@@ -22,15 +22,6 @@ struct TableTests {
         try GeneratedFile("console/src/api/generated.ts").check(ConsoleTypes.text)
     }
 
-    @Test func `every published route is documented`() throws {
-        let file = Self.root.appending(path: "docs/reference/http-api.md")
-        let page = try String(contentsOf: file, encoding: .utf8)
-        let missing = API.rows.values.filter {
-            !$0.options.contains(.unpublished) && !page.contains(" \($0.path)`")
-        }
-        #expect(missing.map(\.name).sorted() == [])
-    }
-
     @Test func `no monitoring route changes anything, and no open route has an account`() {
         for row in API.rows.values {
             if row.options.contains(.monitoring) { #expect(row.method == .get, "\(row.name)") }

@@ -3,7 +3,7 @@ package struct BackupAPI: Sendable {
     package let read = Route<NoBody, RawBody>(
         .get,
         "/api/topics/{name}/backup",
-        "Streams the blocks of a topic's backup.",
+        "Streams the blocks of a topic's backup, in the format of a `.wbk` file.",
         access: .manage
     )
     package let beginRestore = Route<RawBody, Done>(

@@ -139,7 +139,7 @@ package struct ClusterAPI: Sendable {
             RouteParameter("prefix", .text, "The start of the client IDs to list."),
             RouteParameter("offline", .flag, "List only the sessions without a connection."),
             RouteParameter("from", .unsigned, "The `next` of the previous page."),
-            RouteParameter("limit", .unsigned, "The maximum number of sessions, from 1 to 500."),
+            RouteParameter("limit", .unsigned, "From 1 to 500 sessions. The default is 100."),
         ],
         options: .monitoring
     )

@@ -99,7 +99,7 @@ package struct ConsumerAPI: Sendable {
                 .unsigned,
                 "The first sequence, or the `next` of the last page."
             ),
-            RouteParameter("limit", .unsigned, "The maximum number of messages."),
+            RouteParameter("limit", .unsigned, "From 1 to 256 messages. The default is 100."),
         ]
     )
     package let retry = Route<EmptyRequest, Done>(

@@ -25,7 +25,7 @@ package struct MessageAPI: Sendable {
         "Searches a topic's messages, one page at a time.",
         access: .readAccount,
         query: [
-            RouteParameter("text", .text, "The text to find."),
+            RouteParameter("text", .text, "The text to find, of at most 1,024 bytes."),
             RouteParameter("in", .choice(["all", "payload", "headers"]), "The part to search."),
             RouteParameter("match_case", .flag, "Distinguishes upper and lower case."),
             RouteParameter("subject", .text, "A filter, which may have wildcards."),

@@ -52,7 +52,7 @@ package struct MonitoringAPI: Sendable {
     package let logs = Route<NoBody, LogPage>(
         .get,
         "/api/logs",
-        "Returns the latest lines of the node's log.",
+        "Returns the latest 1,000 lines of the node's log.",
         access: .readCluster,
         query: [.logPosition],
         options: .betweenNodes

@@ -121,7 +121,7 @@ package struct QueueAPI: Sendable {
             ),
             RouteParameter("key", .text, "Lists only the jobs of this key."),
             RouteParameter("from", .unsigned, "The `next` of the last page."),
-            RouteParameter("limit", .unsigned, "The maximum number of jobs."),
+            RouteParameter("limit", .unsigned, "From 1 to 256 jobs."),
         ]
     )
     package let job = Route<NoBody, JobDocument>(
@@ -172,7 +172,7 @@ package struct QueueAPI: Sendable {
     package let workers = Route<NoBody, WorkerListDocument>(
         .get,
         "/api/queues/{name}/workers",
-        "Lists a queue's workers with their jobs.",
+        "Lists up to 100 of a queue's workers with their jobs.",
         access: .readAccount,
         query: [RouteParameter("offset", .unsigned, "The number of workers to skip.")]
     )

@@ -1,7 +1,8 @@
 /// The table of the management API's routes (decision 113).
 ///
-/// The router, the access rules, the commands' client, the OpenAPI document and the console's types
-/// all follow from it. Each stored property of a group is a row, or an array of rows.
+/// The router, the access rules, the commands' client, the OpenAPI document, the console's types
+/// and the reference all follow from it. Each stored property of a group is a row, or an array of
+/// rows.
 package enum API {
     package static let topics = TopicAPI()
     package static let messages = MessageAPI()

@@ -8,7 +8,7 @@ package struct TopicAPI: Sendable {
     package let list = Route<NoBody, [TopicReport]>(
         .get,
         "/api/topics",
-        "Lists the topics.",
+        "Lists the topics, sorted by name.",
         access: .readAccount,
         query: [
             RouteParameter("search", .text, "Lists only the topics that match this text."),
@@ -103,7 +103,7 @@ package struct TopicAPI: Sendable {
     package let removeSource = Route<NoBody, Done>(
         .delete,
         "/api/topics/{name}/sources/{source}",
-        "Stops copying from a source.",
+        "Stops copying from a source, and keeps its messages.",
         access: .manage,
         query: TopicAPI.selector + RouteParameter.confirmation
     )

@@ -1,4 +1,4 @@
-"""Recognizes the deliberate differences from nats-server, which docs/differences.md explains.
+"""Recognizes the deliberate differences from nats-server, which docs/compatibility.md explains.
 
 Each rule looks at the first step with different replies, and matches as narrowly as possible.
 """

@@ -51,7 +51,8 @@ def parse_options():
 
 def describe_setup(options):
     machine, version = describe_machine(options.directory), run(NATS_SERVER, "--version").split()[-1]
-    return f"Measured on {machine}, beside nats-server {version}. Rounds: {options.rounds}."
+    ours = run(BINARY, "--version").strip()
+    return f"Measured on {machine}: Wiber {ours}, beside nats-server {version}. Rounds: {options.rounds}."
 
 
 def measure_row(row, bench):

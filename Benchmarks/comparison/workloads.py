@@ -148,8 +148,9 @@ def sync_latency(bench, seconds):
 
 
 def one_at_a_time(bench):
+    """Publishes for as long as `./dev bench`. In a shorter run, background work would weigh on the few messages."""
     for server in bench.turns(("nats-sync", "wiber", "disk")):
-        yield server, sync_latency(bench, 0.1) if server == "disk" else bench.store(server, seconds=0.5, window=1)
+        yield server, sync_latency(bench, 0.1) if server == "disk" else bench.store(server, seconds=3, window=1)
 
 
 def to_worker(bench, **load):

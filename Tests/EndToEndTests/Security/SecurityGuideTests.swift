@@ -100,6 +100,8 @@ extension EndToEnd {
         private func page(_ name: String, for cluster: Cluster) throws -> String {
             let file = Settings.projectRoot.appending(path: "docs/\(name).md")
             var text = try String(contentsOf: file, encoding: .utf8)
+            // The commands of this section need `nsc`, and a cluster of their own.
+            text = text.components(separatedBy: "\n## Use operator mode\n")[0]
             for (port, node) in zip(9_101..., cluster.nodes) {
                 let ports = "\(node.port), rpc_port: \(node.rpcPort), http_port: \(node.httpPort)"
                 text.replace(" \(port) }", with: " \(ports) }")

@@ -25,7 +25,7 @@ from wibertests.rig.nodes import NATSServer
 from wibertests.rig.paths import ROOT
 from wibertests.rig.tasks import run_async
 
-GUIDE = (ROOT / "docs/how-to/switch-from-nats-server.md").read_text()
+GUIDE = (ROOT / "docs/how-to/switch-from-nats-server.md").read_text().split("\n## Migrate the streams\n")[1]
 OLD = [f"nats://127.0.0.1:{port}" for port in PORTS[:3]]
 WINDOW = {"duplicate_window": 600 * 10**9, "num_replicas": 3}
 STREAMS = {

@@ -10,28 +10,24 @@ extension EndToEnd {
         private static let pages = [
             "time",
             "concepts/copies",
-            "how-to/delay-messages",
-            "how-to/delete-messages",
-            "how-to/elect-a-leader",
-            "how-to/handle-dead-letters",
+            "how-to/consume-messages",
+            "how-to/manage-topics",
             "how-to/publish-and-read",
-            "how-to/run-a-job-queue",
             "how-to/run-jobs-in-any-language",
-            "how-to/run-jobs-on-a-schedule",
             "how-to/store-keys-and-values",
-            "how-to/store-objects",
             "how-to/use-a-nats-client",
-            "how-to/write-atomically",
         ]
 
         /// For each page, how the blocks start that the test cannot run or compare.
         private static let skipped = [
             // The output consists of measurements.
             "time": ["wiber demo time", "wiber time"],
-            // These run until Ctrl-C, or need other servers.
-            "how-to/publish-and-read": ["wiber sub 'orders.>'", "export WIBER_"],
-            // These need a secured cluster, or two terminals.
-            "how-to/use-a-nats-client": ["import asyncio\nimport os", "wiber reply", "wiber req"],
+            // This needs other servers.
+            "how-to/publish-and-read": ["export WIBER_"],
+            // These wait for a move, and show a UUID. wibertests.apps.dead_queues runs them.
+            "how-to/run-a-job-queue": ["wiber job ls sms-dead", "wiber queue move"],
+            // These need the application port. wibertests.apps.guides runs them.
+            "how-to/run-jobs-in-any-language": ["wiber queue add images", "for answer", "curl "],
         ]
 
         @Test(arguments: pages)
@@ -41,7 +37,7 @@ extension EndToEnd {
 
         @Test func `the job queue survives the death of its leader`() throws {
             let cluster = try Cluster.started(nodes: 3)
-            try follow("how-to/run-jobs-through-a-failover", on: cluster) {
+            try follow("how-to/run-a-job-queue", on: cluster) {
                 try cluster.leader(of: "jobs").kill()
             }
             #expect(cluster.nodes.count(where: \.isRunning) == 2)

@@ -1,4 +1,4 @@
-# The cluster of docs/how-to/follow-a-topic-in-a-browser.md, whose users come from provider.py.
+# The cluster of docs/how-to/connect-from-a-browser.md, whose users come from provider.py.
 nodes:
   - { id: n1, host: 127.0.0.1, port: 9101, app_port: 14101 }
   - { id: n2, host: 127.0.0.1, port: 9102, app_port: 14102 }

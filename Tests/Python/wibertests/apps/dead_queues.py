@@ -10,15 +10,13 @@ import subprocess
 import threading
 from pathlib import Path
 
-import boto3
-
+from wibertests.apps.guides import read_guide
 from wibertests.apps.support import start_cluster
 from wibertests.rig.checks import STACK, expect, run_check, until
 from wibertests.rig.connection import Connection
 from wibertests.rig.nodes import Cluster
-from wibertests.rig.paths import BINARY, ROOT
+from wibertests.rig.paths import BINARY
 from wibertests.rig.web import HTTPClient
-from wibertests.sqs.support import CONFIG, endpoint, forget_aws_settings
 
 
 class Site:
@@ -236,8 +234,7 @@ def check_backup():
 
 
 def check_guide():
-    """Follows docs/how-to/use-a-dead-letter-queue.md. `./dev soak opentofu` covers its last section."""
-    forget_aws_settings()
+    """Follows the section on dead-letter queues in docs/how-to/run-a-job-queue.md."""
     cluster = start_cluster(nodes=1)
     os.mkdir("bin")
     os.symlink(BINARY, "bin/wiber")
@@ -245,7 +242,7 @@ def check_guide():
         "PATH": f"{Path('bin').resolve()}:{os.environ['PATH']}",
         "WIBER_SERVER": cluster.urls[0],
     }
-    page = (ROOT / "docs/how-to/use-a-dead-letter-queue.md").read_text()
+    page = read_guide("run-a-job-queue.md", "Use a dead-letter queue")
 
     def without_ids(text):
         return re.sub(r"[0-9a-f-]{36}", "ID", text)
@@ -258,12 +255,6 @@ def check_guide():
             until(lambda: "has no" not in run(script), "the job's move")
         output = run(script)
         expect(output, without_ids(wanted) or output)
-    Path("wiber.yaml").write_text(re.search(r"(?s)```yaml\n(.*?)```", page)[1])
-    assert run("wiber apply -f wiber.yaml").startswith("No changes.")
-    login = {"aws_access_key_id": "any", "aws_secret_access_key": "any", "region_name": "us-east-1"}
-    sqs = boto3.client("sqs", endpoint_url=endpoint(cluster.first), config=CONFIG, **login)
-    exec(re.search(r"(?s)```python\n(.*?)```", page)[1], {"sqs": sqs, "json": json})
-    run("wiber queue task wait orders-dead")
 
 
 if __name__ == "__main__":

@@ -48,18 +48,24 @@ def is_ready(port):
     return is_open(port) and HTTPClient(PORTS[port]).send("GET /healthz").status == 200
 
 
+def read_guide(page, heading=None):
+    """The text of a how-to page, or only of its section with this heading."""
+    text = (ROOT / "docs/how-to" / page).read_text()
+    return text.split(f"\n## {heading}\n")[1].split("\n## ")[0] if heading else text
+
+
 class Guide:
     """The `sh` blocks of a page. Each must print the `text` block that follows it, if there is one.
 
     A block that starts with a file name in a comment is saved as that file.
     """
 
-    def __init__(self, page, example=""):
+    def __init__(self, page, example="", heading=None):
         directory = pathlib.Path("examples", example)
         directory.mkdir(parents=True)
         for path in (ROOT / directory).glob("*.*"):
             (directory / path.name).write_text(on_free_ports(path.read_text()))
-        blocks = re.findall(r"(?s)```(\w+)\n(.*?)```", on_free_ports((ROOT / "docs/how-to" / page).read_text()))
+        blocks = re.findall(r"(?s)```(\w+)\n(.*?)```", on_free_ports(read_guide(page, heading)))
         for _, text in blocks:
             if name := re.match(r"(?:#|//) (\w+\.\w+)\n", text):
                 pathlib.Path(name[1]).write_text(text)
@@ -143,8 +149,8 @@ def without_ids(text):
 
 
 def check_queue():
-    guide = Guide("run-a-job-queue-with-curl.md", "http")
-    guide.start_servers()
+    guide = Guide("run-jobs-in-any-language.md", heading="Run jobs over HTTP, with curl")
+    quick_start_cluster()
     while guide.steps:
         guide.run_next()
 
@@ -183,7 +189,7 @@ PLAIN_SOURCE = """([port, token]) => new Promise((opened) => {
 def check_browser():
     # This also tells the guide's first command where Glewlwyd is.
     provider = example_provider()
-    guide = Guide("follow-a-topic-in-a-browser.md", "browser")
+    guide = Guide("connect-from-a-browser.md", "browser", "Follow a topic with server-sent events")
     guide.start_servers()
     until(lambda: is_open(8000) and "is ready" in pathlib.Path("server-0.log").read_text(), "the servers")
     with Browser() as browser:

@@ -306,7 +306,7 @@ def check_page():
     node = start_cluster(SETTINGS, admin=TOKEN).first
     proxy = Proxy("nginx", [node] * 3)
     origin = f"https://127.0.0.1:{proxy.app}"
-    guide = (ROOT / "docs/how-to/follow-a-topic-in-a-browser.md").read_text()
+    guide = (ROOT / "docs/how-to/connect-from-a-browser.md").read_text()
     code = re.search(r"(?s)```js\n(.*?)```", guide)[1].replace("https://events.example.com", origin)
     with Browser() as browser:
         page = browser.open(f"{origin}/openapi.json", ignore_https_errors=True)

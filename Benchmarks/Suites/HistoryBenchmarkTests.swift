@@ -2,7 +2,8 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    /// Measures what a long history of updates costs, for docs/benchmarks.md (decision 38).
+    /// Measures what a long history of updates costs, for docs/benchmarks.md
+    /// (docs/design/segments.md#relocating-old-messages).
     ///
     /// `./dev check --all` uses a small fraction of the load of `./dev bench all`.
     @Suite("History benchmarks")

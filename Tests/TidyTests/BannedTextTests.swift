@@ -34,13 +34,14 @@ struct BannedTextTests {
                 "Shell.swift", "BenchLines.swift", "Benchmark.swift", "PublishPipeline.swift",
                 "LineClient.swift", "Connection+Handshake.swift", "TopicClient.swift",
             ],
-            instead: "ManagementClient, WiberClient or TopicClient (decision 107)"
+            instead:
+                "ManagementClient, WiberClient or TopicClient (docs/design/protocols.md#routes-and-commands)"
         ),
         Ban(
             text: "InProcessClient(",
             folders: ["Sources"],
             except: ["Caller.swift"],
-            instead: "a method of Caller (decision 107)"
+            instead: "a method of Caller (docs/design/protocols.md#routes-and-commands)"
         ),
         Ban(text: ".disabled(", folders: ["Tests"], instead: "a test that runs"),
         Ban(

@@ -1,6 +1,6 @@
 import Testing
 
-@Suite("Tidy: names are bytes (decision 50)")
+@Suite("Tidy: names are bytes")
 struct ByteNameTests {
     /// The targets that store, index or compare the names that clients choose.
     static let targets = [

@@ -27,21 +27,38 @@ struct DocumentTests {
         }
     }
 
-    @Test
-    func `decisions are numbered from 1 without gaps, are indexed, and have their four parts`()
-        throws
-    {
-        let files = try Project.markdownFiles().filter { $0.path.hasPrefix("docs/decisions/0") }
-        let indexFile = Project.root.appending(path: "docs/decisions/README.md")
-        let listed = Self.links(in: try String(contentsOf: indexFile, encoding: .utf8))
-        #expect(files.map(\.name).filter { !listed.contains($0) } == [], "not in the index")
-        for (index, file) in files.enumerated() {
-            let number = String(repeating: "0", count: 4 - "\(index + 1)".count) + "\(index + 1)"
-            #expect(file.name.hasPrefix(number + "-"), "\(file): expected number \(number)")
-            for part in ["## Context", "## Decision", "## Consequences", "## Alternatives"] {
-                #expect(file.text.contains(part), "\(file): has no \(part)")
+    /// This covers the citations in comments, and the pages that the product's messages name.
+    @Test func `every page and section that the code names exists`() throws {
+        let pages = try Dictionary(
+            uniqueKeysWithValues: Project.markdownFiles().map {
+                ($0.path, Self.anchors(in: $0.text))
+            }
+        )
+        var count = 0
+        for folder in [
+            "Sources", "Tests", "Benchmarks", "examples", "packaging", "scripts", "console",
+        ] {
+            let endings: Set = ["swift", "py", "sh", "ts", "tsx", "js", "yaml"]
+            for file in try Project.files(under: folder, endings: endings)
+            where file.mentions("docs/") {
+                for line in file.text.utf8.split(separator: 10).map(Substring.init)
+                where line.utf8.contains(47) && line.contains("docs/") {
+                    for match in line.matches(of: #/(docs/[\w/-]+\.md)(?:#([\w-]+))?/#) {
+                        let anchors = pages[String(match.1)]
+                        let exists = match.2.map { anchors?.contains(String($0)) == true }
+                        #expect(exists ?? (anchors != nil), "\(file): \(match.0) does not exist")
+                        count += 1
+                    }
+                }
             }
         }
+        #expect(count > 500)
+    }
+
+    @Test func `the index of the design lists every page`() throws {
+        let files = try Project.markdownFiles().filter { $0.path.hasPrefix("docs/design/") }
+        let index = try #require(files.first { $0.name == "README.md" })
+        #expect(Set(files.map(\.name)).subtracting(Self.links(in: index.text)) == ["README.md"])
     }
 
     @Test func `the licence is the full Apache licence`() throws {

@@ -28,13 +28,6 @@ struct ReferencePageTests {
         try Self.expect((names + families).map { "| `\($0)` |" }, on: "docs/reference/headers.md")
     }
 
-    @Test func `every invariant that a comment cites exists`() throws {
-        let files = try Project.swiftFiles().filter { $0.text.contains("invariants.md, ") }
-        let lists = Self.captures(of: #/invariants\.md((?:, "[\w ]+")+)/#, in: files)
-        let names = lists.flatMap { $0.split(separator: "\"") }.filter { $0 != ", " }
-        try Self.expect(names.map { "# \($0)\n" }, on: "docs/invariants.md")
-    }
-
     private static func captures(
         of pattern: Regex<(Substring, Substring)>,
         in files: [TextFile]

@@ -1,6 +1,7 @@
 import Testing
 
-/// Holds the walls around shared state that access control cannot express (decision 54).
+/// Holds the walls around shared state that access control cannot express
+/// (docs/design/code.md#folders-and-shared-state).
 @Suite("Tidy: walls in the shard")
 struct WallTests {
     @Test(arguments: [

@@ -1,4 +1,4 @@
-# A three-node cluster for development. See docs/how-to/run-in-containers.md.
+# A three-node cluster for development. See docs/how-to/install.md#run-a-container.
 #
 # The cluster has no users and no TLS, so its ports are published only to this machine.
 name: wiber

@@ -1,4 +1,4 @@
-"""Lets MkDocs publish the documents as they are written for GitHub (decision 135).
+"""Lets MkDocs publish the documents as they are written for GitHub (docs/design/builds.md#the-site).
 
 A page has the same path on the site as in the repository, so relative links work in both.
 """
@@ -21,7 +21,7 @@ from mkdocs.structure.nav import Link
 
 ROOT = Path(__file__).resolve().parents[2]
 INDEX = "docs/README.md"
-DECISIONS = "docs/decisions/0"
+DESIGN = "docs/design/"
 ENTRANCE = re.compile(r"^\| \[(.+?)\]\((.+?\.md)\)", re.MULTILINE)
 LISTED = re.compile(r"(?:-|\d+\.) \[(.+?)\]\((.+?\.md)\)")
 SEARCH = "scripts/site/search.js"
@@ -108,8 +108,8 @@ def sections(index, unlisted):
 def navigation(pages):
     """Gives each entrance a tab. Returns the tabs, and the pages that users rarely want."""
     lists = {INDEX, *entrances()}
-    decisions = {page for page in pages if page.startswith(DECISIONS)}
-    unlisted = pages - lists - decisions - {"README.md"}
+    design = {page for page in pages if page.startswith(DESIGN)} - {DESIGN + "README.md"}
+    unlisted = pages - lists - design - {"README.md"}
     tabs = [{"Home": [{"Overview": "README.md"}, {"Documentation": INDEX}]}]
     for page, title in entrances().items():
         tabs.append({title: [{"Overview": page}, *({name: part} for name, part in sections(page, unlisted).items())]})
@@ -117,7 +117,7 @@ def navigation(pages):
     tabs += [{name: part} for name, part in sections(INDEX, unlisted).items()]
     for page in sorted(unlisted):
         log.warning("No entrance lists %s. Add it to one of the pages in the table of %s.", page, INDEX)
-    return tabs, lists | decisions | for_contributors | {"CHANGELOG.md"}
+    return tabs, lists | design | for_contributors | {"CHANGELOG.md"}
 
 
 def indent_lists(markdown):

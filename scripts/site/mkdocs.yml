@@ -13,7 +13,7 @@ validation:
   unrecognized_links: warn
   anchors: warn
   omitted_files: warn
-not_in_nav: /docs/decisions/0*
+not_in_nav: /docs/design/*
 
 theme:
   name: material

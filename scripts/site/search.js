@@ -1,4 +1,4 @@
-// The site's search. It replaces the theme's web worker, and answers the same messages (decision 135).
+// The site's search. It replaces the theme's web worker, and answers the same messages (docs/design/builds.md#the-site).
 // It ranks pages by BM25 over word stems, and adds the score of each page's best section.
 
 importScripts("lunr.js");

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The subjects that a topic's messages can have, which decide who may read it (decision 42).
+/// The subjects that a topic's messages can have, which decide who may read it
+/// (docs/design/security.md#permissions).
 extension TopicConfiguration {
     /// The length of `stream.inheritedSubjects` beyond which it becomes `>`.
     private static let inheritedSubjectsMax = 64

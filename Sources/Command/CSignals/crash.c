@@ -1,4 +1,4 @@
-// Reports a fatal signal (decision 117).
+// Reports a fatal signal (docs/design/monitoring.md#crashes-and-pauses).
 //
 // The handler must not allocate, lock or use stdio, because the thread may have crashed inside any
 // of those. Everything that needs them is prepared by `wiber_report_crashes`.

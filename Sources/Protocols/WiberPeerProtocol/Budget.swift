@@ -1,6 +1,7 @@
 /// A resource that all topics and clients of a node share.
 ///
-/// It is exhausted while it refuses or delays work, which a full cache does not (decision 122).
+/// It is exhausted while it refuses or delays work, which a full cache does not
+/// (docs/design/resources.md#memory-budgets).
 ///
 /// The raw value is the position of the budget's bit in a ``BudgetSet``.
 public enum Budget: UInt8, Sendable, CaseIterable {

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The disk space of one replica of a topic in bytes, by what holds it (decision 144).
+/// The disk space of one replica of a topic in bytes, by what holds it
+/// (docs/design/disk-space.md#measuring-disk-use).
 ///
 /// The ``total`` is measured. The log's part of it is divided by estimates, which add up to it.
 public struct DiskUse: Equatable, Sendable {

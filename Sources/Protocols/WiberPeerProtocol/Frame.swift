@@ -77,7 +77,7 @@ public enum Frame: Sendable, Equatable {
     case originChanged(GroupID)
 }
 
-/// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").
+/// A heartbeat, which a node sends to each peer every 50 ms (docs/design/elections.md#heartbeats).
 ///
 /// It also measures the round-trip time and the clock offset.
 public struct Heartbeat: Sendable, Equatable {
@@ -133,7 +133,8 @@ public struct Heartbeat: Sendable, Equatable {
     public var isLameDuck = false
     /// Whether the sender has no contact to some node; always `false` below feature level 2.
     public var missesNode = false
-    /// The extra silence that an overloaded sender asks for, in milliseconds (decision 140).
+    /// The extra silence that an overloaded sender asks for, in milliseconds
+    /// (docs/design/elections.md#paced-failover).
     public var graceMilliseconds: UInt16 = 0
     /// Creates a heartbeat.
     public init(
@@ -158,7 +159,7 @@ public struct Heartbeat: Sendable, Equatable {
 }
 
 /// A batch of publishes that a node forwards to the topic's leader
-/// (docs/invariants.md, "Forwarding").
+/// (docs/design/publishing.md#forwarding).
 public struct ForwardPublish: Sendable, Equatable {
     /// The batch's ID, which is unique among the sender's requests.
     public var request: UInt64

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// A part of a large frame, between whose parts other frames can be sent (decision 58).
+/// A part of a large frame, between whose parts other frames can be sent
+/// (docs/design/write-ahead-log.md#large-messages).
 ///
 /// The parts carry the frame's ``Frame/contents`` in order, and the last one adds the rest of the
 /// frame. A peer link has at most one incomplete large frame.

@@ -2,7 +2,8 @@ import WiberBase
 
 /// The cluster at the other end of a leaf node connection, from which interest or a message came.
 ///
-/// Neither is ever sent back to its origin, on any connection of any node (decision 79).
+/// Neither is ever sent back to its origin, on any connection of any node
+/// (docs/design/protocols.md#leaf-nodes).
 ///
 ///     byte  size  field
 ///     0     1     role   1 for a hub, 0 for a leaf

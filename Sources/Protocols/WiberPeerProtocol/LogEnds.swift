@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The last entries of a node's replicas in one account, as far as they are applied (decision 111).
+/// The last entries of a node's replicas in one account, as far as they are applied
+/// (docs/design/copies.md#link-health).
 ///
 ///     byte  size  field
 ///     0     8     digest

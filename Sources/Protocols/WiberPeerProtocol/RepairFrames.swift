@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// Asks another replica for entries that the sender cannot read
-/// (docs/invariants.md, "Repair from replicas").
+/// (docs/design/repair.md#repair-from-replicas).
 public struct RepairRequest: Sendable, Equatable {
     /// The request's ID, which is unique among the sender's requests.
     public var request: UInt64

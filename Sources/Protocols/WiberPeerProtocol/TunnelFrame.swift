@@ -1,6 +1,7 @@
 import WiberBase
 
-/// A piece of a byte stream between two nodes, which carries a relayed read (decision 44).
+/// A piece of a byte stream between two nodes, which carries a relayed read
+/// (docs/design/security.md#peers-and-tunnels).
 ///
 ///     byte  size  field
 ///     0     8     tunnel        chosen by the node that opens the tunnel

@@ -4,7 +4,7 @@ import WiberSubject
 /// One setting of a topic, as a row of ``all``.
 ///
 /// The configuration file, the HTTP API, JetStream, the commands, `wiber apply` and the console all
-/// derive their handling of a setting from its row (decision 104).
+/// derive their handling of a setting from its row (docs/design/code.md#topic-settings).
 public struct TopicSetting: Sendable {
     /// The values that a setting takes.
     public enum Kind: Equatable, Sendable {

@@ -3,7 +3,7 @@ import Synchronization
 public import WiberAuth
 import WiberBase
 
-/// Verifies the tokens of a node's identity providers (decision 103).
+/// Verifies the tokens of a node's identity providers (docs/design/security.md#identity-providers).
 ///
 /// Without a provider, it has no thread and no connection.
 public final class IdentityProviders: Sendable {

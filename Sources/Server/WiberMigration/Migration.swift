@@ -5,7 +5,8 @@ import WiberJSON
 import WiberJetStream
 import WiberNodeClient
 
-/// Moves the streams of a remote into this cluster (decisions 66 and 94).
+/// Moves the streams of a remote into this cluster (docs/design/copies.md#passive-reads,
+/// docs/design/standby.md#following-a-primary).
 ///
 /// It keeps no state of its own. Each step finds out from both clusters what is left to do.
 package struct Migration {

@@ -8,7 +8,8 @@ import WiberNodeClient
 import WiberRemote
 import WiberTopic
 
-/// The topic in this cluster that stands by for a stream of the origin (decision 94).
+/// The topic in this cluster that stands by for a stream of the origin
+/// (docs/design/standby.md#following-a-primary).
 struct StandbyTopic {
     let name: String
     let jetStream: JetStream

@@ -3,7 +3,8 @@ import WiberBase
 package import WiberNIO
 import WiberNode
 
-/// Samples a node's traffic, and the topics and consumers that it leads (decision 84).
+/// Samples a node's traffic, and the topics and consumers that it leads
+/// (docs/design/monitoring.md#samples).
 package final class SeriesRecorder: Sendable {
     private static let ticksPerSweep = 30
 

@@ -8,7 +8,8 @@ package import WiberShardContext
 
 /// The adapter for applications that use plain HTTP, which exists only on a node with such a port.
 ///
-/// It stores nothing. A receipt and an event ID have all that another node needs (decision 102).
+/// It stores nothing. A receipt and an event ID have all that another node needs
+/// (docs/design/protocols.md#the-application-port).
 package final class AppService: RoutedAdapter {
     package let routing: SubjectRouting
     private let context: AppContext

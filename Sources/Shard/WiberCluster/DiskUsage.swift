@@ -6,7 +6,7 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Measures the disk space of each local replica (decision 144).
+/// Measures the disk space of each local replica (docs/design/disk-space.md#measuring-disk-use).
 ///
 /// It reads the sizes from the log store and the stores of files, and asks no writer. Whatever a
 /// component appends to a topic's log therefore counts for that topic and for its account.

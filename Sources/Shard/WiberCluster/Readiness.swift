@@ -6,7 +6,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTransport
 
-/// Decides whether this node is ready to serve, and explains why not (decision 116).
+/// Decides whether this node is ready to serve, and explains why not
+/// (docs/design/elections.md#readiness-and-redialing).
 package final class Readiness {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -10,7 +10,8 @@ package import WiberStorage
 import WiberTopic
 package import WiberTransport
 
-/// Runs the consumers of the topics that this node leads (decision 33).
+/// Runs the consumers of the topics that this node leads
+/// (docs/design/consumers.md#state-in-the-log).
 ///
 /// A leader takes over a topic's consumers once it has applied an entry of its own term, and drops
 /// them when it stops leading. On the other replicas, the service keeps the copies of volatile

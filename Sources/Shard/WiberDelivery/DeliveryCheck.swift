@@ -2,7 +2,7 @@ import WiberBase
 
 /// Checks the bookkeeping that the consumers of a node share, in tests and in the simulator.
 ///
-/// See docs/invariants.md, "Delivery bookkeeping".
+/// See docs/design/consumers.md#delivery-bookkeeping.
 struct DeliveryCheck {
     /// The entries that any check counts for, because a node has many turns without deliveries.
     private static let baseSize = 512

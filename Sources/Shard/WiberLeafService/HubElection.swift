@@ -7,7 +7,8 @@ import WiberSubject
 import WiberTopic
 import WiberTransport
 
-/// Chooses the one connection that a cluster uses to reach a hub (decision 79).
+/// Chooses the one connection that a cluster uses to reach a hub
+/// (docs/design/protocols.md#leaf-nodes).
 ///
 /// Every node would store a message that a topic captures, so the hub must send it to only one. A
 /// node claims the hub by subscribing to a private subject, which the other nodes learn of like any

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// Decides when a leaf looks for a better node of its hub than the one that it has dialed (decision 111).
+/// Decides when a leaf looks for a better node of its hub than the one that it has dialed
+/// (docs/design/copies.md#link-health).
 struct HubWatch {
     enum Step {
         /// The leaf must send a `PING`, so that further silence means something.

@@ -125,7 +125,8 @@ extension LeafLink {
         return LeafScanner.next(in: bytes, payloadMax: most)
     }
 
-    /// Whether a subject is that of a response to a mirror or a source (decision 93).
+    /// Whether a subject is that of a response to a mirror or a source
+    /// (docs/design/copies.md#external-origins).
     private static func isForCopy(_ subject: Slice<UnsafeRawBufferPointer>) -> Bool {
         subject.first == UInt8(ascii: "$") && subject.starts(with: Sourcing.replyStart.utf8)
     }

@@ -7,7 +7,8 @@ package import WiberShardContext
 import WiberSubject
 import WiberTransport
 
-/// The leaf node connections of this node, both to its leaves and to its hubs (decision 79).
+/// The leaf node connections of this node, both to its leaves and to its hubs
+/// (docs/design/protocols.md#leaf-nodes).
 package final class LeafService {
     /// The numbers of events since the start.
     struct Counters {

@@ -11,7 +11,7 @@ package import WiberShardContext
 /// The adapter for MQTT 3.1.1 and 5, which exists only on a node with an MQTT port.
 ///
 /// It keeps sessions, queued messages and retained messages in three topics of each account, and
-/// uses them through the JetStream API (decision 78).
+/// uses them through the JetStream API (docs/design/protocols.md#mqtt-storage).
 package final class MQTTService: RoutedAdapter {
     package let routing: SubjectRouting
 

@@ -129,7 +129,7 @@ package final class Repair {
         }
     }
 
-    /// The lengths and limits of the bounded queues (docs/invariants.md, "Bounded queues").
+    /// The lengths and limits of the bounded queues (docs/design/resources.md#bounded-queues).
     package var queueLimits: [QueueLimit] { fetcher.queueLimits + repairServer.queueLimits }
 
     /// The metrics of all components.

@@ -7,7 +7,7 @@ package import WiberRaft
 package protocol ReplicaDelegate: AnyObject {
     // MARK: Elections
 
-    /// Whether this node may stand for election (docs/invariants.md, "Cluster formation").
+    /// Whether this node may stand for election (docs/design/membership.md#cluster-formation).
     var mayCampaign: Bool { get }
     /// Whether this node may vote for another one.
     func mayVote(for node: NodeID) -> Bool

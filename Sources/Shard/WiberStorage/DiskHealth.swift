@@ -6,8 +6,8 @@ package import WiberShardContext
 /// Tracks whether the disk is full, near its quota or hung.
 ///
 /// In any of these states, the node refuses publishes and hands leadership to other replicas if it
-/// can. Reads continue, and publishing resumes when the cause is gone (docs/invariants.md, "Write
-/// errors").
+/// can. Reads continue, and publishing resumes when the cause is gone
+/// (docs/design/write-ahead-log.md#write-errors).
 ///
 /// A part of the quota is reserved for writes in progress. Near its quota, a node still replicates
 /// the topics that other nodes lead, as long as the disk has space.

@@ -4,7 +4,8 @@ package import WiberShardContext
 
 /// Owns the node's ``LogStore``, and hands its jobs to the host's disk threads.
 ///
-/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check
+/// (docs/design/publishing.md#fixed-costs).
 package final class LogScheduler {
     private let shard: ShardContext
     /// Reads from disk on the calling thread.
@@ -160,7 +161,7 @@ package final class LogScheduler {
     /// The time at which an idle log gets a closing batch, once after its last write.
     ///
     /// The closing batch records where the log ends, so that earlier damage cannot pass for a torn
-    /// tail (docs/invariants.md, "Torn writes").
+    /// tail (docs/design/write-ahead-log.md#torn-writes).
     private var closingBatchDeadline: Instant {
         !hasLogJob && store.writer.needsClosingBatch
             ? logJobSince + shard.limits.closingBatchDelay : .distantFuture

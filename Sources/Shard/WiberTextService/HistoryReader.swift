@@ -11,7 +11,7 @@ import WiberTransport
 
 /// Answers `HISTORY` requests.
 ///
-/// A request first waits for a read index (docs/invariants.md, "Linearizable reads"). It then
+/// A request first waits for a read index (docs/design/reads.md#linearizable-reads). It then
 /// collects messages from the archive, from disk and from memory, until it reaches its count or the
 /// size limit of a reply.
 final class HistoryReader {

@@ -4,7 +4,7 @@ import WiberShardContext
 
 /// Subscriptions to topics that do not exist yet.
 ///
-/// Reading never creates a topic (docs/decisions/0022-reading-never-creates-a-topic.md). The client
+/// Reading never creates a topic (docs/design/metadata.md#creating-topics). The client
 /// has already received `OK`, and its subscription starts when the topic appears on this node.
 struct WaitingSubscriptions {
     private var byTopic: [TopicName: [ConnectionID: SubscribeOptions]] = [:]

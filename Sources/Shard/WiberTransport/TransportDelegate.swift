@@ -40,7 +40,7 @@ package protocol TransportDelegate: AnyObject {
     func peerLeft(_ node: NodeID)
     /// An open link has ended without notice.
     func peerLost(_ node: NodeID)
-    /// The first dial after ``peerLost(_:)`` has failed (docs/invariants.md, "Fast failover").
+    /// The first dial after ``peerLost(_:)`` has failed (docs/design/elections.md#fast-failover).
     func peerRefusedConnection(_ node: NodeID)
     /// The failure detector has changed its verdict on a peer.
     func peerHealthChanged(to health: PeerHealth)

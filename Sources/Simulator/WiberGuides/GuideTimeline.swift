@@ -2,7 +2,7 @@ import WiberBase
 import WiberJSON
 import WiberSim
 
-/// Collects what the viewer draws, and writes it as JSON (docs/guides.md, "The timeline").
+/// Collects what the viewer draws, and writes it as JSON (docs/guides.md#http-routes).
 ///
 /// Times are nanoseconds since ``begin(at:)`` here, and milliseconds in the JSON.
 final class GuideTimeline {

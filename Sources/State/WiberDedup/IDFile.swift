@@ -2,7 +2,8 @@ public import WiberBase
 public import WiberLog
 import WiberTopic
 
-/// An immutable file with all message IDs of a topic in a range of log time (decision 57).
+/// An immutable file with all message IDs of a topic in a range of log time
+/// (docs/design/deduplication.md#files-of-ids).
 ///
 /// The file is a hash table of pages (``IDPage``) after this header, which is written last:
 ///

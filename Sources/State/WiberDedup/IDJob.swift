@@ -31,7 +31,7 @@ public enum IDJob: Sendable {
     /// Performs the job, and blocks until it is done.
     ///
     /// - Throws: ``DiskError`` if a write fails for another reason than a full disk. The process
-    ///   must then exit (docs/invariants.md, "Write errors").
+    ///   must then exit (docs/design/write-ahead-log.md#write-errors).
     public func run(on disk: any Disk) throws(DiskError) -> Result {
         do throws(DiskError) {
             switch self {

@@ -2,7 +2,7 @@ import Testing
 import WiberAuth
 import WiberBase
 
-@Suite("Stored access keys and their root keys (decision 156)")
+@Suite("Stored access keys and their root keys")
 struct RootKeysTests {
     /// Spreads every byte of the key and of the message over a result of 32 bytes.
     private static let hmac: Hashes.KeyedFunction = { key, message in

@@ -31,7 +31,8 @@ extension EndToEnd {
         /// Publishes a message once, unless it has 64 MiB and an election has interrupted it.
         ///
         /// Copying that much blocks the leader's event loop for up to 300 ms of processor time. With
-        /// less than a core, that exceeds the election timeout (decision 58).
+        /// less than a core, that exceeds the election timeout
+        /// (docs/design/write-ahead-log.md#large-messages).
         private func store(
             _ payload: String,
             id: Int,

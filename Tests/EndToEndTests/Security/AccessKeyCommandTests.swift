@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Access keys (decision 156)")
+    @Suite("Access keys")
     struct AccessKeyCommandTests {
         private let cluster: Cluster
         private let ports: [Int]

@@ -3,7 +3,7 @@ import WiberShardContext
 
 @testable import WiberConfig
 
-@Suite("The default budgets follow the node's memory (decision 122)")
+@Suite("The default budgets follow the node's memory")
 struct MemoryPlanTests {
     private func plan(_ yaml: String = "", on mebibytes: Int) throws -> MemoryPlan {
         let cluster = try parse(yaml + "\nnodes: [{id: a, host: h, port: 1}]")

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberShardContext
 
-@Suite("Sharing the read threads (decision 141)")
+@Suite("Sharing the read threads")
 struct ReadSchedulerTests {
     private let scheduler = ReadScheduler()
     private let other = AccountName(bytes: "B".utf8) ?? .global

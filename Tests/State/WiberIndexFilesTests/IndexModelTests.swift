@@ -4,7 +4,7 @@ import WiberBase
 import WiberIndexFiles
 import WiberSubject
 
-@Suite("Index files answer like a sorted array (decision 119)")
+@Suite("Index files answer like a sorted array")
 struct IndexModelTests {
     private static func subject(_ random: inout RandomSource) -> [UInt8] {
         guard random.next() % 4 != 0 else { return Array("a.b".utf8) }

@@ -1,7 +1,8 @@
 public import WiberBase
 public import WiberSubject
 
-/// The settings of an account, from the configuration file or from its JWT (decision 71).
+/// The settings of an account, from the configuration file or from its JWT
+/// (docs/design/accounts.md#accounts-in-names).
 public struct Account: Equatable, Sendable {
     /// The name that identifies the account.
     public let name: AccountName

@@ -1,4 +1,5 @@
-/// The proxies that may state the address of an HTTP client in `X-Forwarded-For` (decision 118).
+/// The proxies that may state the address of an HTTP client in `X-Forwarded-For`
+/// (docs/design/security.md#proxies).
 public struct TrustedProxies: Equatable, Sendable {
     /// The longest chain of proxies that is followed.
     private static let hopsMax = 16

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// An action for which a node trusts a user as it trusts another server (decision 137).
+/// An action for which a node trusts a user as it trusts another server
+/// (docs/design/security.md#server-powers).
 ///
 /// No user has a power only because it may publish to every subject.
 public enum ServerPower: CaseIterable, Sendable {

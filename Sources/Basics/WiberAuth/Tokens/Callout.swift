@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The settings of a service that decides about logins (decision 76).
+/// The settings of a service that decides about logins (docs/design/security.md#auth-callouts).
 public struct CalloutSettings: Equatable, Sendable {
     /// The subject of the requests, to which only the node may publish.
     public static let subject = Array("$SYS.REQ.USER.AUTH".utf8)

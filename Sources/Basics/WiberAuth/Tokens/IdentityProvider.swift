@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// An OpenID provider whose tokens log in, and the rules that turn claims into users (decision 103).
+/// An OpenID provider whose tokens log in, and the rules that turn claims into users
+/// (docs/design/security.md#identity-providers).
 public struct IdentityProvider: Equatable, Sendable {
     /// The access of the users whose tokens have certain claims.
     public struct Rule: Equatable, Sendable {

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The part of an ``AccessPolicy`` that decides about users who have a JWT (decision 75).
+/// The part of an ``AccessPolicy`` that decides about users who have a JWT
+/// (docs/design/security.md#operator-mode).
 public struct TokenAuthority: Equatable, Sendable {
     /// How far a node knows the account JWTs that were pushed to the cluster.
     public enum Freshness: Sendable {

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The claims of a user's JWT whose signature the host has verified (decision 75).
+/// The claims of a user's JWT whose signature the host has verified
+/// (docs/design/security.md#operator-mode).
 public struct UserToken: Equatable, Sendable {
     /// The user's public key.
     public var key: String

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// A key with which a client of the SQS API signs its requests (decision 156).
+/// A key with which a client of the SQS API signs its requests (docs/design/sqs.md#access-keys).
 public enum AccessKey: Equatable, Sendable {
     /// A key of the configuration file, which contains the secret.
     case configured(id: ByteString, secret: Secret)

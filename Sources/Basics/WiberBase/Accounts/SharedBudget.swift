@@ -1,4 +1,5 @@
-/// A limit on bytes or items, of which no account can take everything (decision 73).
+/// A limit on bytes or items, of which no account can take everything
+/// (docs/design/accounts.md#limits-and-fairness).
 ///
 /// Without tenants, it is a plain counter with a limit.
 package struct SharedBudget {

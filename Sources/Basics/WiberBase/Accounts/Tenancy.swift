@@ -1,4 +1,5 @@
-/// The facts that all components need to share a node between accounts (decision 73).
+/// The facts that all components need to share a node between accounts
+/// (docs/design/accounts.md#limits-and-fairness).
 package final class Tenancy {
     /// A limit that has refused a request, whose raw value is its label in the metrics.
     package enum Limit: String {

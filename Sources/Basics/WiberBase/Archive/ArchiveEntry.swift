@@ -1,4 +1,5 @@
-/// A log entry that records which objects of the archive have a topic's messages (decision 81).
+/// A log entry that records which objects of the archive have a topic's messages
+/// (docs/design/backups.md#the-archive).
 ///
 /// Its ranges replace all earlier ones that they overlap. It also repeats the deletions in them, so
 /// that a replica needs no earlier entry for these sequences. The control bytes are:

@@ -1,8 +1,9 @@
 /// The name of an object in a topic's folder of the archive.
 ///
 /// A name has the term of the leader that wrote the object, and a number that this leader never
-/// repeats. No object is therefore ever overwritten (decision 81). As a file name, both are 16
-/// hexadecimal digits: `<term>-<attempt>.messages`, followed by the suffix of its key.
+/// repeats. No object is therefore ever overwritten (docs/design/backups.md#the-archive). As a file
+/// name, both are 16 hexadecimal digits: `<term>-<attempt>.messages`, followed by the suffix of its
+/// key.
 public struct ArchiveName: Hashable, Comparable, Sendable {
     /// The contents of an object.
     public enum Kind: String, Sendable {

@@ -1,4 +1,5 @@
-/// A name, a subject or a key, which is compared, hashed and sorted as bytes (decision 50).
+/// A name, a subject or a key, which is compared, hashed and sorted as bytes
+/// (docs/design/security.md#client-text).
 ///
 /// `String` equates texts that Unicode calls equivalent, and joins a dot with a combining mark that
 /// follows it. NATS does neither. Invalid UTF-8 is kept, and is replaced only in ``text``.

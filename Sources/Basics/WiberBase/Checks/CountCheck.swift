@@ -1,6 +1,6 @@
 /// Ends the process unless a count or an index that is kept beside a table equals its recount.
 ///
-/// Only tests and the simulator recount (docs/invariants.md, "Consumer bookkeeping").
+/// Only tests and the simulator recount (docs/design/consumers.md#consumer-bookkeeping).
 package func checkCount<Count: Equatable>(
     _ name: StaticString,
     kept: Count,

@@ -15,7 +15,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case upToDateSkipped
     /// Elections begin without a pre-vote.
     case preVoteSkipped
-    /// A leader stays leader without a quorum (docs/invariants.md, "Heartbeats").
+    /// A leader stays leader without a quorum (docs/design/elections.md#heartbeats).
     case quorumNotChecked
     /// A node grants a pre-vote although it still hears from its leader.
     case leaderNotSticky
@@ -46,7 +46,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A leader answers reads before it has committed an entry of its own term.
     case readBeforeNoOp
     /// HISTORY is served from the local log without a read index
-    /// (docs/invariants.md, "Linearizable reads").
+    /// (docs/design/reads.md#linearizable-reads).
     case historyLocal
 
     // MARK: Membership (Raft §6)
@@ -65,64 +65,69 @@ package enum Mutant: String, CaseIterable, Sendable {
     // MARK: Disk
 
     /// Copying a log's tail skips the entries that are already in a newer WAL file
-    /// (docs/invariants.md, "WAL replay").
+    /// (docs/design/write-ahead-log.md#wal-replay).
     case tailCopiedInPart
-    /// Only one of the two slots of a hard state is written (docs/invariants.md, "Hard state").
+    /// Only one of the two slots of a hard state is written
+    /// (docs/design/write-ahead-log.md#hard-state).
     case hardStateOnce
     /// The two slots of a hard state are written with one sync for both
-    /// (docs/invariants.md, "Hard state").
+    /// (docs/design/write-ahead-log.md#hard-state).
     case hardStateSyncedOnce
-    /// Recovery treats data in the page cache as durable (docs/invariants.md, "Page cache").
+    /// Recovery treats data in the page cache as durable
+    /// (docs/design/write-ahead-log.md#page-cache).
     case cacheTrusted
     /// A corrupt batch and everything after it are truncated like a torn write
-    /// (docs/invariants.md, "Torn writes").
+    /// (docs/design/write-ahead-log.md#torn-writes).
     case rotCutAsTorn
     /// A log is truncated at its first corrupt entry instead of being repaired from a replica
-    /// (docs/invariants.md, "Torn writes").
+    /// (docs/design/write-ahead-log.md#torn-writes).
     case holesCut
-    /// Recovery skips unreadable bytes between two batches (docs/invariants.md, "Torn writes").
+    /// Recovery skips unreadable bytes between two batches
+    /// (docs/design/write-ahead-log.md#torn-writes).
     case gapIgnored
     /// A lost entry is replaced by the committed entry at its index, even if the two differ
-    /// (docs/invariants.md, "Suspect logs").
+    /// (docs/design/repair.md#suspect-logs).
     case holeFilledAsIs
     /// A node does not record its lost entries again at the next start
-    /// (docs/invariants.md, "Suspect logs").
+    /// (docs/design/repair.md#suspect-logs).
     case woundForgotten
     /// A suspect log is trusted as soon as it has the entries that its own segments prove
-    /// (docs/invariants.md, "Suspect logs").
+    /// (docs/design/repair.md#suspect-logs).
     case barrierSkipped
     /// Recovery does not compare the end of the log with the durable mark
-    /// (docs/invariants.md, "Durable mark").
+    /// (docs/design/write-ahead-log.md#durable-mark).
     case durableMarkIgnored
     /// A corrupt segment is truncated where the corruption begins
-    /// (docs/invariants.md, "Torn writes").
+    /// (docs/design/write-ahead-log.md#torn-writes).
     case segmentRotCut
     /// Recovery does not truncate segments at the first entry of the WAL
-    /// (docs/invariants.md, "Torn writes").
+    /// (docs/design/write-ahead-log.md#torn-writes).
     case segmentsNotCut
-    /// A failed sync is retried (docs/invariants.md, "Write errors").
+    /// A failed sync is retried (docs/design/write-ahead-log.md#write-errors).
     case failedSyncRetried
-    /// Errors from writes and syncs are ignored (docs/invariants.md, "Write errors").
+    /// Errors from writes and syncs are ignored (docs/design/write-ahead-log.md#write-errors).
     case diskErrorIgnored
-    /// A WAL file is reused before the segments are synced (docs/invariants.md, "File syncing").
+    /// A WAL file is reused before the segments are synced
+    /// (docs/design/write-ahead-log.md#file-syncing).
     case segmentsNotSynced
     /// The directory is not synced after a WAL file is created
-    /// (docs/invariants.md, "File syncing").
+    /// (docs/design/write-ahead-log.md#file-syncing).
     case nameNotSynced
     /// The directory is not synced after the new superblock is renamed.
     case renameNotSynced
     /// A replica whose files are corrupt or missing starts with an empty log
-    /// (docs/invariants.md, "Replica identity").
+    /// (docs/design/write-ahead-log.md#replica-identity).
     case damagedIsNew
     /// Message bodies are not verified against their checksums
-    /// (docs/invariants.md, "Chunk format").
+    /// (docs/design/write-ahead-log.md#chunk-format).
     case payloadNotVerified
 
     // MARK: Topics and clients
 
     /// A leader accepts a publish that was forwarded to the leader of another term.
     case staleForwardTaken
-    /// A forwarded publish is sent again when its reply is lost (docs/invariants.md, "Forwarding").
+    /// A forwarded publish is sent again when its reply is lost
+    /// (docs/design/publishing.md#forwarding).
     case forwardSentTwice
     /// Every process numbers its requests from 1, so it accepts replies meant for its predecessor.
     case requestsNumberedAnew
@@ -133,10 +138,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A publish is acknowledged as soon as it is in the leader's log.
     case answeredBeforeCommit
     /// A message takes the leader's clock as its time, even if that precedes the last message
-    /// (docs/invariants.md, "Log time").
+    /// (docs/design/time.md#log-time).
     case timeNotAfterLast
     /// Log time continues from the last committed entry instead of the last appended one
-    /// (docs/invariants.md, "Log time").
+    /// (docs/design/time.md#log-time).
     case tailNotFollowed
     /// A wiped node votes before the cluster has recorded its new store.
     case unformedVotes
@@ -144,7 +149,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case termsShared
     /// A peer is accepted with a known node's name but another store ID.
     case otherStoreAccepted
-    /// A restart forgets the IDs of stored messages (docs/invariants.md, "Deduplication").
+    /// A restart forgets the IDs of stored messages (docs/design/deduplication.md#deduplication).
     case idsForgotten
     /// The IDs of truncated messages stay in the deduplication table.
     case idsKeptAfterTruncation
@@ -216,7 +221,7 @@ package enum Mutant: String, CaseIterable, Sendable {
 
     /// A peer's offset is taken from the middle of a round trip, with no error bound.
     case delayAssumedSymmetric
-    /// Expiry goes by the leader's system clock (docs/invariants.md, "Log time").
+    /// Expiry goes by the leader's system clock (docs/design/time.md#log-time).
     case expiryByWallClock
     /// A node ignores the hybrid logical clock in other nodes' frames.
     case hlcNotMerged
@@ -247,7 +252,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A restarted node does not resume pending erasures.
     case eraseForgottenAtStart
 
-    // MARK: Consumers (decision 33)
+    // MARK: Consumers (docs/design/consumers.md#state-in-the-log)
 
     /// A checkpoint claims that its last entry alone describes all consumers.
     case checkpointEndsAtOnce
@@ -353,7 +358,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// Fast ingest acknowledges messages for which the leader has not replied yet.
     case ingestAckedEarly
 
-    // MARK: Accounts (decisions 71 and 72)
+    // MARK: Accounts (docs/design/accounts.md#accounts-in-names, docs/design/accounts.md#imports)
 
     /// A message from another node is delivered in the account that sorts last.
     case routedAccountLost
@@ -364,7 +369,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// An import stays in effect after a reload has withdrawn it.
     case withdrawnImportKept
 
-    // MARK: MQTT (decisions 78 and 91)
+    // MARK: MQTT (docs/design/protocols.md#mqtt-storage, docs/design/protocols.md#mqtt-fences)
 
     /// A leader admits a write whose fencing token is older than one that it has seen.
     case oldTokenAdmitted
@@ -383,7 +388,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A connection that takes a session over forgets the will of the one before.
     case willLostInTakeover
 
-    // MARK: Copies between clusters (decision 93)
+    // MARK: Copies between clusters (docs/design/copies.md#external-origins)
 
     /// A copy acknowledges the origin's messages before it has committed them.
     case originAckedBeforeCommit

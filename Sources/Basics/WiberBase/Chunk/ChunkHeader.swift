@@ -144,16 +144,21 @@ public struct ChunkHeader: Equatable, Sendable {
     public var awaitsTimeEntry = false
     /// Whether the topic has consumers in its log once this chunk is applied.
     public var hasState = false
-    /// Whether a leader must confirm its metadata before it accepts a write (decision 110).
+    /// Whether a leader must confirm its metadata before it accepts a write
+    /// (docs/design/standby.md#roles-and-epochs).
     public var isFenced = false
-    /// Whether all replicas keep the subject index, because requests need it (decision 120).
+    /// Whether all replicas keep the subject index, because requests need it
+    /// (docs/design/write-ahead-log.md#short-starts).
     public var isIndexed = false
-    /// Whether no subject exceeds the limit that the last sweep has logged (decision 120).
+    /// Whether no subject exceeds the limit that the last sweep has logged
+    /// (docs/design/write-ahead-log.md#short-starts).
     public var isSwept = false
-    /// Whether the leader has yet to find some messages that a rollup deletes (decision 119).
+    /// Whether the leader has yet to find some messages that a rollup deletes
+    /// (docs/design/subject-index.md#the-cache).
     public var continuesRollup = false
 
-    /// Whether the chunk stores the digests by which its messages are deduplicated (decision 144).
+    /// Whether the chunk stores the digests by which its messages are deduplicated
+    /// (docs/design/deduplication.md#stored-digests).
     public var hasDigests: Bool {
         get { columnFlags & Self.hasDigestsFlag != 0 }
         set { setColumnFlag(Self.hasDigestsFlag, to: newValue) }
@@ -165,7 +170,8 @@ public struct ChunkHeader: Equatable, Sendable {
         set { setColumnFlag(Self.followsDigestsFlag, to: newValue) }
     }
 
-    /// Whether any row is a delayed job, a dead job or a schedule of a job queue (decision 146).
+    /// Whether any row is a delayed job, a dead job or a schedule of a job queue
+    /// (docs/design/jobs.md#one-log).
     public var hasForms: Bool {
         get { columnFlags & Self.hasFormsFlag != 0 }
         set { setColumnFlag(Self.hasFormsFlag, to: newValue) }

@@ -12,7 +12,7 @@
 ///     …     1     hops
 ///     …           payload      the rest
 ///
-/// No client protocol can set the internal ID or the hops (decision 50).
+/// No client protocol can set the internal ID or the hops (docs/design/security.md#client-text).
 public struct MessageBody {
     /// The subject, or `nil` if it is the topic's name.
     public var subject: UnsafeRawBufferPointer?
@@ -42,8 +42,9 @@ public struct MessageBody {
 
     /// Whether the body stands for a deleted message, and has only the digest of its ID.
     ///
-    /// Such a *remnant* carries the deduplication window into a backup or a standby (decision 94).
-    /// The digest is its ``internalID``, and it has the highest number of ``hops``.
+    /// Such a *remnant* carries the deduplication window into a backup or a standby
+    /// (docs/design/standby.md#following-a-primary). The digest is its ``internalID``, and it has
+    /// the highest number of ``hops``.
     public var isRemnant: Bool { hops == .max && internalID?.count == 16 }
 
     /// The cluster time at which the leader examines a delayed message or a schedule.

@@ -1,4 +1,5 @@
-/// The sizes that limit and classify messages, in bytes (decision 58).
+/// The sizes that limit and classify messages, in bytes
+/// (docs/design/write-ahead-log.md#large-messages).
 ///
 /// `max_payload` limits only what clients publish. Every format takes the largest message, whatever
 /// the setting.

@@ -1,8 +1,8 @@
 /// A chunk that repeats old messages, so that the segments which hold them can be deleted.
 ///
 /// It covers a range of sequences, and has every message of that range that still exists
-/// (decision 38). Its table and bodies are those of a chunk of messages, with time offsets of 0.
-/// Between the two, and covered by the checksum, it has:
+/// (docs/design/segments.md#relocating-old-messages). Its table and bodies are those of a chunk of
+/// messages, with time offsets of 0. Between the two, and covered by the checksum, it has:
 ///
 ///     byte  size  field
 ///     0     8     start   the first sequence of the range
@@ -10,7 +10,8 @@
 ///     16    24·n  stamps  for each row: sequence u64, time u64, Lamport value u64
 ///
 /// A deleted message whose digest is in the deduplication window has a row with a length of 0
-/// (decision 144). Only ``Chunk/forEachStoredRow(from:_:)`` shows such rows.
+/// (docs/design/deduplication.md#stored-digests). Only ``Chunk/forEachStoredRow(from:_:)`` shows
+/// such rows.
 public struct Relocation {
     /// A message with the sequence and the clocks under which it was first stored.
     public struct Row: Sendable {

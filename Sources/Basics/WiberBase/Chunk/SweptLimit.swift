@@ -1,4 +1,5 @@
-/// The per-subject limit that a leader has enforced for all subjects of a topic (decision 120).
+/// The per-subject limit that a leader has enforced for all subjects of a topic
+/// (docs/design/write-ahead-log.md#short-starts).
 ///
 /// It is logged as the control bytes of a trim entry that has ``ChunkHeader/isSwept``:
 ///

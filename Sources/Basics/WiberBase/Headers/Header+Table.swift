@@ -37,7 +37,7 @@ extension Header {
 
     private static let timeSection = Section(
         "Delays, priorities and time",
-        "See [delayed messages](../how-to/delay-messages.md),"
+        "See [delayed messages](../how-to/publish-and-read.md#send-a-message-with-a-delay),"
             + "\n[priorities](../concepts/sharing-a-consumer.md#message-priorities) and"
             + " [time](../time.md).",
         [.delay, .replaces, .due, .delayID, .priority, .eventTime, .late, .after, .lamport])
@@ -78,7 +78,7 @@ extension Header {
 
     private static let publishSection = Section(
         "Deduplication, conditions and retention",
-        "See [publish headers](../how-to/use-a-nats-client.md#publish-headers) and"
+        "See [publish headers](../how-to/use-a-nats-client.md#store-messages-reliably) and"
             + " [retention](../concepts/retention.md).",
         [
             .id, .timeToLive, .conditions, .expectedTopic, .expectedSequence, .expectedID,
@@ -157,8 +157,8 @@ extension Header {
 
     private static let scheduleSection = Section(
         "Schedules and jobs",
-        "See [delayed messages](../how-to/delay-messages.md), [job IDs](job-ids.md) and the"
-            + "\n[schedules of job queues](../how-to/run-jobs-on-a-schedule.md).",
+        "See [delayed messages](../how-to/publish-and-read.md#send-a-message-with-a-delay), [job IDs](job-ids.md) and the"
+            + "\n[schedules of job queues](../how-to/run-a-job-queue.md#run-a-job-every-night-or-on-another-schedule).",
         [
             .schedules, .schedule, .scheduleTarget, .scheduleSource, .scheduleTimeToLive,
             .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .uniqueID, .jobID,
@@ -209,7 +209,7 @@ extension Header {
 
     private static let deadSection = Section(
         "Dead letters",
-        "See [dead letters](../how-to/handle-dead-letters.md).",
+        "See [dead letters](../how-to/consume-messages.md#handle-dead-letters).",
         [
             .deadLetter, .deadReason, .deadDetail, .deadDeliveries, .deadTopic, .deadConsumer,
             .deadSequence, .deadSubject, .deadTime, .deadOriginal, .deadReceipt, .redriveCount,

@@ -1,4 +1,5 @@
-/// The name of an account, which has its own subjects, topics and users (decision 71).
+/// The name of an account, which has its own subjects, topics and users
+/// (docs/design/accounts.md#accounts-in-names).
 ///
 /// A name is ASCII, so it compares as bytes. In operator mode it is the account's public key.
 public struct AccountName: Hashable, Comparable, UTF8Text {

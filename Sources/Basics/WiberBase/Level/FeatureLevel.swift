@@ -1,4 +1,5 @@
-/// A cluster-wide number that says which formats nodes may write (decision 14).
+/// A cluster-wide number that says which formats nodes may write
+/// (docs/design/formats.md#feature-levels).
 ///
 /// The level rises once every node supports the next one, and never falls. Every format on disk or
 /// on the wire belongs to a level, and is not written below it.
@@ -14,7 +15,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     /// Orders by number.
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 
-    /// The level at which every cluster starts, with the formats of release 0.4 (decision 136).
+    /// The level at which every cluster starts, with the formats of release 0.4
+    /// (docs/design/formats.md#frozen-formats).
     public static let base = FeatureLevel(rawValue: 1)
     /// The level of all formats that release 0.5 adds.
     public static let release05 = FeatureLevel(rawValue: 2)

@@ -18,7 +18,7 @@ public struct LogicalTime: Equatable, Sendable {
     /// The end of the Lamport values that a clock takes over, which are exact as JSON numbers.
     ///
     /// A clock that counted every microsecond would reach it in the year 2255. Higher values exist
-    /// only in archives and backups of commit c7260db3 (decision 108).
+    /// only in archives and backups of commit c7260db3 (docs/design/backups.md#import-validation).
     public static let lamportEnd: UInt64 = 1 << 53
 
     /// A reading before every event.

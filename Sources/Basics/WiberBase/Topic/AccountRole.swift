@@ -1,4 +1,5 @@
-/// The part that an account of this cluster plays between a primary and its standby (decision 110).
+/// The part that an account of this cluster plays between a primary and its standby
+/// (docs/design/standby.md#roles-and-epochs).
 ///
 ///     standby ⇄ switching → promoting → primary ⇄ closed → standby
 ///
@@ -20,7 +21,8 @@ public struct AccountRole: Equatable, Sendable {
         case promoting
     }
 
-    /// The relation of the account's stored users to those of its primary (decision 130).
+    /// The relation of the account's stored users to those of its primary
+    /// (docs/design/backups.md#copied-users).
     public enum Users: UInt8, Sendable {
         /// They are this cluster's own.
         case own

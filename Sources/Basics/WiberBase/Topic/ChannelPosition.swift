@@ -1,4 +1,5 @@
-/// The jobs that one node passes from one queue to its workers (decision 147).
+/// The jobs that one node passes from one queue to its workers
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 /// The low 16 bits are the node's number, and the others are random.
 public struct ChannelID: Hashable, Sendable {

@@ -1,4 +1,5 @@
-/// The way in which the delivery of a job has ended, unless the job is done (decision 147).
+/// The way in which the delivery of a job has ended, unless the job is done
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 /// The log stores the raw values.
 public enum DeliveryEnd: UInt8, CaseIterable, Sendable {
@@ -14,7 +15,8 @@ public enum DeliveryEnd: UInt8, CaseIterable, Sendable {
     case termination = 4
 }
 
-/// The last delivery of a dead job, by which a late answer finds the job (decision 147).
+/// The last delivery of a dead job, by which a late answer finds the job
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 ///     Wiber-Dead-Receipt: @<sequence>.<time> <deliveries> <releases> <end>
 public struct DeadReceipt: Equatable, Sendable {

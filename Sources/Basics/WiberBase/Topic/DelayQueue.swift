@@ -1,4 +1,5 @@
-/// The names and settings of the topics in which delayed messages wait (decision 67).
+/// The names and settings of the topics in which delayed messages wait
+/// (docs/design/publishing.md#the-delay-queue).
 ///
 /// A message waits on the subject `waiting.<subject>`. When it is due, the queue's leader replaces
 /// it with one on `due.<subject>`, which the target topic copies like the message of a source.

@@ -119,7 +119,7 @@ public enum ErrorCode: String, Sendable, CaseIterable {
     /// The leader is out of disk space or over `disk_quota`, its disk hangs, or no majority of the
     /// replicas has space.
     ///
-    /// [Free space](../how-to/recover-from-a-full-disk.md).
+    /// [Free space](../how-to/recover-from-a-damaged-disk.md#free-a-full-disk).
     case diskFull = "DISK_FULL"
     /// The node could not read or repair the requested data.
     ///

@@ -1,4 +1,4 @@
-/// The time from which a job must not start (decision 150).
+/// The time from which a job must not start (docs/design/jobs.md#deadlines).
 ///
 /// It is the earlier of the job's `Wiber-Expires`, and of the queue's `expire_after` from the time
 /// at which the job first became due. That time is the timestamp of its ready message, unless a

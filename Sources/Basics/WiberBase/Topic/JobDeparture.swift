@@ -1,4 +1,5 @@
-/// The mark of a dead job that is on its way to another queue (decision 159).
+/// The mark of a dead job that is on its way to another queue
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 ///     Wiber-Dead-Destination: <destination> <source> <log> <dead or task>
 public struct JobDeparture: Equatable, Sendable {
@@ -36,7 +37,8 @@ public struct JobDeparture: Equatable, Sendable {
     }
 }
 
-/// The place in another queue's log from which a job has arrived (decision 159).
+/// The place in another queue's log from which a job has arrived
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 ///     Wiber-Moved-From: <source> <log> <sequence> <time>
 public struct JobArrival: Equatable, Sendable {

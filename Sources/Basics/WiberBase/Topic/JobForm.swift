@@ -1,4 +1,4 @@
-/// A kind of message in a job queue's topic that no worker gets (decision 146).
+/// A kind of message in a job queue's topic that no worker gets (docs/design/jobs.md#one-log).
 ///
 /// A job that workers may get is *ready*. It is stored under its own subject, and has no form.
 ///
@@ -15,11 +15,11 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
     case delayed = 1
     /// A job that gets no further attempt, unless it is sent back.
     case dead = 2
-    /// A named schedule (decision 128).
+    /// A named schedule (docs/design/jobs.md#schedules).
     case schedule = 3
-    /// The ``JobResult`` of a job that is done (decision 149).
+    /// The ``JobResult`` of a job that is done (docs/design/jobs.md#results).
     case result = 4
-    /// The list of the queue's move tasks (decision 159).
+    /// The list of the queue's move tasks (docs/design/jobs.md#dead-letter-queues).
     case tasks = 5
 
     /// The start of the subjects of all forms, to which no client of a queue may publish.

@@ -1,4 +1,4 @@
-/// The key and the ID that together name a job in all its forms (decision 125).
+/// The key and the ID that together name a job in all its forms (docs/design/jobs.md#job-identity).
 public struct JobIdentity: Hashable, Sendable {
     /// The longest key, in bytes.
     public static let keyLengthMax = 255
@@ -58,7 +58,8 @@ public struct JobIdentity: Hashable, Sendable {
     /// The name under which the subject index lists the job: a dot, the key, a space and the ID.
     ///
     /// No subject has a space, and no pattern matches the empty first token. A dead job has
-    /// ``deadIndexName`` instead, so that one row shows whether an ID is in use (decision 148).
+    /// ``deadIndexName`` instead, so that one row shows whether an ID is in use
+    /// (docs/design/jobs.md#unique-ids).
     public var indexName: [UInt8] { name(isDead: false) }
 
     /// The same as ``indexName``, with a tab in place of the space.

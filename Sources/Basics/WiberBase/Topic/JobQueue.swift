@@ -1,4 +1,4 @@
-/// The settings that make a topic a job queue (decision 123).
+/// The settings that make a topic a job queue (docs/design/jobs.md#queue-structure).
 public struct JobQueue: Equatable, Sendable {
     /// The jobs among which a `Nats-Msg-Id` finds a duplicate.
     public enum DedupScope: String, Sendable {
@@ -43,11 +43,12 @@ public struct JobQueue: Equatable, Sendable {
     public var delay: UInt64 = 0
     /// The wait of an HTTP pull that names none, in nanoseconds; `nil` for the protocol's default.
     public var pollWait: UInt64?
-    /// The queue that gets the dead jobs, apart from the expired ones (decision 159).
+    /// The queue that gets the dead jobs, apart from the expired ones
+    /// (docs/design/jobs.md#dead-letter-queues).
     public var deadQueue: ByteString?
     /// The only queues that may name this one as their ``deadQueue``; `nil` for all.
     public var deadSources: [ByteString]?
-    /// Whether the queue has the rules of a FIFO queue of SQS (decision 158).
+    /// Whether the queue has the rules of a FIFO queue of SQS (docs/design/sqs.md#fifo-queues).
     public var isFIFO = false
     /// Whether an SQS send without a deduplication ID gets the SHA-256 of its body as that ID.
     public var deduplicatesContent = false

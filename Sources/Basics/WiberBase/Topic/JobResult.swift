@@ -1,7 +1,8 @@
 /// The result of a job, which its queue stores as a message of the form ``JobForm/result``.
 ///
 /// The message's subject has the job's key, and its ID is that of the job. It enters the
-/// deduplication window in place of the job's remnant (decision 149). Its payload is:
+/// deduplication window in place of the job's remnant (docs/design/jobs.md#results). Its payload
+/// is:
 ///
 ///     byte  size  field
 ///     0     8     created   the time at which the job was published, little-endian

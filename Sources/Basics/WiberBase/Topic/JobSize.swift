@@ -1,4 +1,4 @@
-/// The rules for the size of a new job (decision 155).
+/// The rules for the size of a new job (docs/design/sqs.md#queue-features).
 public enum JobSize {
     /// The longest header block of a publish in bytes, which leaves space for the server's headers.
     public static let headersMax = 48 << 10

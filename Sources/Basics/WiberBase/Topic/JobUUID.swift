@@ -1,4 +1,5 @@
-/// The ID of a job in a queue with `ids: uuid`: a version 7 UUID (RFC 9562 §5.7, decision 155).
+/// The ID of a job in a queue with `ids: uuid`: a version 7 UUID (RFC 9562 §5.7,
+/// docs/design/sqs.md#queue-features).
 ///
 /// The timestamps of a topic are strictly increasing, so no two of its jobs have the same UUID.
 ///

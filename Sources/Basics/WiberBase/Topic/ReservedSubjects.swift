@@ -1,7 +1,7 @@
 /// Subjects that no topic may capture.
 ///
 /// A topic acknowledges every message that it captures. On these subjects a client would mistake
-/// that acknowledgement for the real reply (decision 22).
+/// that acknowledgement for the real reply (docs/design/metadata.md#creating-topics).
 public enum ReservedSubjects {
     /// Explains why a topic cannot capture `pattern`, or returns `nil` if it can.
     ///

@@ -1,4 +1,4 @@
-/// The names of the jobs that a named schedule adds (decision 151).
+/// The names of the jobs that a named schedule adds (docs/design/jobs.md#overlaps-and-time-zones).
 public enum ScheduledRun {
     /// Returns the job ID of a run, whose time is in seconds since 1970.
     public static func id(schedule: String, time: Int) -> String { "@\(schedule)-\(time)" }

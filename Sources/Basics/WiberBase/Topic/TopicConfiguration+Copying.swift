@@ -42,7 +42,7 @@ extension TopicConfiguration {
     public struct Origin: Equatable, Sendable {
         /// Whether a copy acknowledges the messages of an external work queue or interest stream.
         ///
-        /// The meta log stores these numbers (decision 93).
+        /// The meta log stores these numbers (docs/design/copies.md#external-origins).
         public enum Mode: UInt8, Sendable {
             /// It does, unless it is the mirror of a remote. An update keeps the earlier mode.
             case standard = 0
@@ -59,7 +59,8 @@ extension TopicConfiguration {
 
         /// The topic's name.
         public var name: ByteString
-        /// The name of the remote that has the topic; empty for this cluster (decision 66).
+        /// The name of the remote that has the topic; empty for this cluster
+        /// (docs/design/copies.md#external-origins).
         public var remote: ByteString = ""
         /// The prefix of an imported JetStream API that has the topic; empty if there is none.
         public var importPrefix: ByteString = ""
@@ -132,7 +133,8 @@ extension TopicConfiguration {
         }
     }
 
-    /// The settings that rename, republish and copy messages (decision 40).
+    /// The settings that rename, republish and copy messages
+    /// (docs/design/copies.md#logged-positions).
     public struct Copying: Equatable, Sendable {
         /// Changes the subject of a message before it is stored.
         public var transform: Transform?
@@ -142,7 +144,8 @@ extension TopicConfiguration {
         public var mirror: Origin?
         /// The topics whose messages are appended to this one.
         public var sources: [Origin] = []
-        /// Whether the mirror answers direct gets while its origin cannot (decision 70).
+        /// Whether the mirror answers direct gets while its origin cannot
+        /// (docs/design/copies.md#stand-in-mirrors).
         public var isMirrorDirect = false
 
         /// The maximum number of sources.

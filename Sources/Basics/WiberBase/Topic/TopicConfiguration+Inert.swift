@@ -1,4 +1,4 @@
-/// Topics that store data, but do nothing with it (decision 110).
+/// Topics that store data, but do nothing with it (docs/design/standby.md#roles-and-epochs).
 extension TopicConfiguration {
     /// The part of another log that a topic's log starts with.
     public struct Fork: Equatable, Sendable {

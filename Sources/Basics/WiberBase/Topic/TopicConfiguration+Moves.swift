@@ -1,4 +1,4 @@
-/// The rules for queues between which jobs move (decision 159).
+/// The rules for queues between which jobs move (docs/design/jobs.md#dead-letter-queues).
 extension TopicConfiguration {
     /// Returns why this topic can never take the jobs of a queue, or `nil` if it can.
     ///

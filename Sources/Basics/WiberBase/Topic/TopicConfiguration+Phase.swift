@@ -1,5 +1,6 @@
 extension TopicConfiguration {
-    /// The step of its life that a topic is in (decisions 94 and 110).
+    /// The step of its life that a topic is in (docs/design/standby.md#following-a-primary,
+    /// docs/design/standby.md#roles-and-epochs).
     ///
     /// In every phase but ``active``, the topic is *inert*. Except during a restore, an inert topic
     /// runs with a few settings only, and its phase stores those that it gets when it is active.
@@ -24,7 +25,7 @@ extension TopicConfiguration {
         /// The topic receives a backup. It accepts no publishes, and deletes no messages.
         ///
         /// A restore that cannot be resumed has a `receiver`. The topic is deleted if that node
-        /// stops receiving the restore (decision 65).
+        /// stops receiving the restore (docs/design/backups.md#nats-snapshots).
         case restoring(receiver: NodeID?)
         /// The topic repeats its origin on a primary cluster exactly, and deletes nothing itself.
         ///

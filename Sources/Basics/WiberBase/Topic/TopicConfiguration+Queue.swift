@@ -1,4 +1,4 @@
-/// The settings of a job queue (decision 123).
+/// The settings of a job queue (docs/design/jobs.md#queue-structure).
 extension TopicConfiguration {
     /// Whether this is a job queue that is active or is being restored.
     @inlinable public var isJobQueue: Bool { stream.queue != nil }

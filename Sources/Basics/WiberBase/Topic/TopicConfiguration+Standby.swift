@@ -1,4 +1,5 @@
-/// Topics that mirror an origin on a remote, to take its place later (decision 94).
+/// Topics that mirror an origin on a remote, to take its place later
+/// (docs/design/standby.md#following-a-primary).
 extension TopicConfiguration {
     /// The name of the topic whose leader makes its account follow a primary cluster.
     public static let supervisorName: ByteString = "$STANDBY"

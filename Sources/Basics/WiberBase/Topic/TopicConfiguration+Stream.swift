@@ -81,7 +81,8 @@ extension TopicConfiguration {
         public var allowsSchedules = false
         /// Whether the client asked for asynchronous persistence; messages are synced nevertheless.
         public var isAsynchronous = false
-        /// Whether the topic holds the delayed messages of another one (decision 67).
+        /// Whether the topic holds the delayed messages of another one
+        /// (docs/design/publishing.md#the-delay-queue).
         public var isDelayQueue = false
         /// Whether such a queue exists for this topic, which only the metadata changes.
         public var hasDelayQueue = false

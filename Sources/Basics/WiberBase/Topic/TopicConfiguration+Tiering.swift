@@ -12,7 +12,8 @@ extension TopicConfiguration {
         }
     }
 
-    /// The part of the archive that a restore has taken over without copying it (decision 95).
+    /// The part of the archive that a restore has taken over without copying it
+    /// (docs/design/backups.md#borrowed-objects).
     public struct BorrowedArchive: Equatable, Sendable {
         /// The maximum number of folders, which grows with each restore of a restored topic.
         public static let foldersMax = 64

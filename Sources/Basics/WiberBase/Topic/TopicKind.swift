@@ -1,7 +1,7 @@
 /// The purpose of a topic, which `/api/topics` reports as `kind`.
 ///
 /// It is derived from the name and the settings, and is not stored. The Swift client has its own
-/// copy of the rules for buckets (decision 41).
+/// copy of the rules for buckets (docs/design/protocols.md#the-swift-client).
 public enum TopicKind: String, CaseIterable, Sendable {
     /// An application's messages.
     case plain

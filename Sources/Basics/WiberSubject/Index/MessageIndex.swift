@@ -98,7 +98,8 @@ public struct MessageIndex: Sendable {
         return add(row, to: subject, isNew: isNew)
     }
 
-    /// Lists the last message under a second name, which starts with a dot (decision 125).
+    /// Lists the last message under a second name, which starts with a dot
+    /// (docs/design/jobs.md#job-identity).
     ///
     /// Only a walk of exactly that name finds the row.
     public mutating func addAlias(_ name: UnsafeRawBufferPointer, _ row: Row, isNew: Bool) {

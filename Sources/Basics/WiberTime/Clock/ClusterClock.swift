@@ -1,12 +1,12 @@
 public import WiberBase
 
-/// The time on which a majority of the voters agree (docs/time.md, decision 23).
+/// The time on which a majority of the voters agree (docs/time.md,
+/// docs/design/time.md#the-median-clock).
 ///
 /// 1. The estimate advances by the monotonic clock, and moves only when a majority of the voters
 /// shows that it is wrong. A minority of wrong clocks therefore cannot move it beyond the good ones.
 ///
-/// 2. Expiry uses a time that a majority of the voters has reached (docs/invariants.md, "Log
-/// time").
+/// 2. Expiry uses a time that a majority of the voters has reached (docs/design/time.md#log-time).
 ///
 /// 3. Consensus never reads this clock.
 public struct ClusterClock {

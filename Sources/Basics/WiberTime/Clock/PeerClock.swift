@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The measurement of one peer's clock (docs/invariants.md, "Clock bounds").
+/// The measurement of one peer's clock (docs/design/time.md#clock-bounds).
 ///
 /// Each probe confines the offset between the two monotonic clocks to a range, whatever the delay
 /// in either direction. The measurement is the intersection of all those ranges, each widened by

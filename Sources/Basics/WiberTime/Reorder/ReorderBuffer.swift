@@ -15,8 +15,8 @@ public import WiberBase
 /// 5. A full buffer releases its smallest message. It cannot stop reading instead, because the
 /// watermark would stop too.
 ///
-/// The result depends only on the log and on the starting point (docs/invariants.md, "Event-time
-/// order"). For each message, call ``advance(to:unread:)`` and then
+/// The result depends only on the log and on the starting point
+/// (docs/design/time.md#event-time-order). For each message, call ``advance(to:unread:)`` and then
 /// ``add(_:at:eventTime:size:tag:)``. After each of the two, call ``release()`` until it returns
 /// `nil`.
 public struct ReorderBuffer: Sendable {

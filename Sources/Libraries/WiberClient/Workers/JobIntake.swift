@@ -1,6 +1,7 @@
 import Logging
 
-/// Pulls a job for each free slot of a worker, and loses none on the way (decision 153).
+/// Pulls a job for each free slot of a worker, and loses none on the way
+/// (docs/design/jobs.md#the-swift-worker).
 ///
 /// One pull is open at a time, and has an ID. A pull that has failed is repeated with the same ID,
 /// which gets the jobs that the leader has sent in vain.

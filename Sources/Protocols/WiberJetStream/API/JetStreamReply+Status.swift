@@ -21,7 +21,8 @@ extension JetStreamReply {
             case pullOverLimit
             /// The consumer has `max_waiting` pulls.
             case tooManyWaiting
-            /// The leader with this epoch has refused the request's fence (decision 92).
+            /// The leader with this epoch has refused the request's fence
+            /// (docs/design/protocols.md#mqtt-fences).
             case fenced(epoch: UInt64)
             /// The acknowledged delivery is finished, or was repeated.
             case staleDelivery

@@ -3,7 +3,7 @@ package import WiberBase
 /// One setting of a consumer, as a row of ``all``.
 ///
 /// JetStream, the commands, `wiber apply`, the HTTP API and the console all derive their handling of
-/// a setting from its row (decision 114).
+/// a setting from its row (docs/design/code.md#consumer-settings).
 package struct ConsumerSetting: Sendable {
     /// The section in which people find a setting.
     package enum Group: String, Sendable, CaseIterable {

@@ -19,7 +19,8 @@ extension KeySource {
             return UnsafeRawBufferPointer(rebasing: rest.prefix { $0 != UInt8(ascii: ".") })
         case .header(let name):
             guard let headers else { return nil }
-            // HTTP/2, proxies and HTTP libraries change the case of names (decision 118).
+            // HTTP/2, proxies and HTTP libraries change the case of names
+            // (docs/design/security.md#proxies).
             let value = name.withUnsafeBytes {
                 NATSHeaders.valueOrEmpty(of: $0, in: headers)
                     ?? NATSHeaders.valueOrEmpty(ofAnyCase: $0, in: headers)

@@ -2,7 +2,8 @@ public import WiberBase
 import WiberClientProtocols
 import WiberConsumer
 
-/// The special parts of the requests that a mirror or a source on nats-server sends (decision 80).
+/// The special parts of the requests that a mirror or a source on nats-server sends
+/// (docs/design/copies.md#copies-on-nats-server).
 public struct Sourcing: Equatable, Sendable {
     /// The consumer that the request gets.
     public enum Kind: Sendable {

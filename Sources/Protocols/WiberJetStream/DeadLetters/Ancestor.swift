@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// A message from which a dead letter or a redriven message descends (decision 145).
+/// A message from which a dead letter or a redriven message descends
+/// (docs/design/segments.md#erasing-copies).
 ///
 /// The internal ID of a copy ends with one line for each ancestor, starting with the original:
 ///

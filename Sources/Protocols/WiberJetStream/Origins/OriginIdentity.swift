@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The number by which a copy tells its origin from other streams of the same name (decision 93).
+/// The number by which a copy tells its origin from other streams of the same name
+/// (docs/design/copies.md#external-origins).
 ///
 /// It is the stream's time of creation, which `STREAM.INFO` and Wiber's header
 /// `Nats-Stream-Identity` give. nats-server's header has a hash of that time instead, with eight

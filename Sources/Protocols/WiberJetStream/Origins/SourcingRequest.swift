@@ -2,7 +2,8 @@ public import WiberBase
 import WiberConsumer
 import WiberJSON
 
-/// A copy's request for a push consumer on its origin in another cluster (decision 93).
+/// A copy's request for a push consumer on its origin in another cluster
+/// (docs/design/copies.md#external-origins).
 ///
 /// It has the subjects and the flags of nats-server's own mirrors, so it needs the same
 /// permissions and imports.

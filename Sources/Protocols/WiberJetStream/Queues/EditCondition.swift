@@ -3,7 +3,8 @@ import WiberConsumer
 import WiberJSON
 import WiberSettings
 
-/// A digest of the settings from which an edit of a queue has started (decision 155).
+/// A digest of the settings from which an edit of a queue has started
+/// (docs/design/sqs.md#queue-features).
 ///
 /// An update replaces all settings of a stream or a consumer. Without a condition, it would undo an
 /// edit that has come between its reading and its writing.

@@ -3,7 +3,8 @@ import WiberClientProtocols
 public import WiberConsumer
 import WiberJSON
 
-/// The answers to a queue's jobs, as NATS clients send them to an ack subject (decision 147).
+/// The answers to a queue's jobs, as NATS clients send them to an ack subject
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 ///     +ACK [{"result":<JSON>}]
 ///     -NAK [<duration> | {"delay":<ns>,"reason":"<text>"} | {"release":true, and the same}]

@@ -1,4 +1,5 @@
-/// The forms of a job's error, which may have several lines (decision 152).
+/// The forms of a job's error, which may have several lines
+/// (docs/design/consumers.md#limits-and-weights).
 package enum JobErrorText {
     /// The bytes of a line that a list shows.
     private static let summaryLengthMax = 256

@@ -94,7 +94,8 @@ public struct MoveTask: Equatable, Sendable {
     public var isActive: Bool { state == .running || state == .canceling }
 }
 
-/// The last move tasks of a queue, as it stores them on `$JOB.tasks` (decision 159).
+/// The last move tasks of a queue, as it stores them on `$JOB.tasks`
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// This is also the response to `QUEUE.MOVE.LIST`.
 public struct MoveTasks: Equatable, Sendable {

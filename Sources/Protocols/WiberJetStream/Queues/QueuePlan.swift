@@ -3,7 +3,8 @@ import WiberConsumer
 package import WiberJSON
 import WiberSettings
 
-/// The settings of a job queue, and the JetStream requests that create or change it (decision 123).
+/// The settings of a job queue, and the JetStream requests that create or change it
+/// (docs/design/jobs.md#queue-structure).
 ///
 /// Each request can be repeated, so sending both again completes a queue whose creation was
 /// interrupted.

@@ -2,7 +2,8 @@ package import WiberBase
 package import WiberConsumer
 import WiberSettings
 
-/// The rules for the consumer of a job queue, and for workers that declare it (decision 123).
+/// The rules for the consumer of a job queue, and for workers that declare it
+/// (docs/design/jobs.md#queue-structure).
 ///
 /// Many workers declare their stream and consumer at each start. Such a declaration succeeds and
 /// changes nothing, unless the worker asks for something that the queue does not do.

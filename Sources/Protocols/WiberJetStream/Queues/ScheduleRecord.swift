@@ -1,7 +1,8 @@
 public import WiberBase
 import WiberJSON
 
-/// A named schedule as its queue stores it: JSON on `$JOB.schedule.<name>` (decision 128).
+/// A named schedule as its queue stores it: JSON on `$JOB.schedule.<name>`
+/// (docs/design/jobs.md#schedules).
 public struct ScheduleRecord: Equatable, Sendable {
     /// The maximum size of the JSON, in bytes.
     public static let lengthMax = 32 << 10

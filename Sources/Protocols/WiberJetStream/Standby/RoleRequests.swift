@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The payload of `STANDBY.CHANGE`, with which an operator changes an account's role (decision 110).
+/// The payload of `STANDBY.CHANGE`, with which an operator changes an account's role
+/// (docs/design/standby.md#roles-and-epochs).
 public struct RoleRequest: Equatable, Sendable {
     /// The change to start.
     public enum Action: Sendable {

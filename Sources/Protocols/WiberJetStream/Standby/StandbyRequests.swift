@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The payload of `STREAM.EXPORT`, whose response is blocks of a backup (decision 94).
+/// The payload of `STREAM.EXPORT`, whose response is blocks of a backup
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// It asks for a part of the messages, a page of the outline, or a block of a whole backup.
 public struct ExportRequest: Equatable, Sendable {

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The payload of `STANDBY.USERS`, whose response is a page of stored users (decision 130).
+/// The payload of `STANDBY.USERS`, whose response is a page of stored users
+/// (docs/design/backups.md#copied-users).
 public struct UserExportRequest: Equatable, Sendable {
     /// A random number that the response repeats, because other clients can guess its subject.
     public var nonce: UInt64 = 0

@@ -4,7 +4,8 @@ import WiberSubject
 /// Finds the subjects in a snapshot that the stream's settings do not explain.
 ///
 /// A stream keeps its messages when its subjects change. Permissions are checked against the
-/// subjects that a topic can have, so a restore must record the earlier ones (decision 42).
+/// subjects that a topic can have, so a restore must record the earlier ones
+/// (docs/design/security.md#permissions).
 struct SubjectSurvey {
     /// The number of foreign patterns beyond which `>` stands for all.
     private static let foreignMax = 32

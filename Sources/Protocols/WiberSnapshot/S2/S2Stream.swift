@@ -8,7 +8,8 @@ import WiberBase
 ///     4     4     checksum  masked CRC-32C of the decoded bytes; only in kinds 0 and 1
 ///     8     n     data
 struct S2Stream {
-    /// The kinds of the frames that Wiber adds, and that nats-server skips (decision 94).
+    /// The kinds of the frames that Wiber adds, and that nats-server skips
+    /// (docs/design/standby.md#following-a-primary).
     enum Extra: Int {
         /// The next bytes of a backup of the topic's delay queue.
         case queue = 0xb7

@@ -17,7 +17,7 @@ import WiberJetStream
 ///     …     8     checksum  not verified here
 ///
 /// A record may be deleted by a later tombstone or by the index, so deletions are known only at the
-/// end (decision 65).
+/// end (docs/design/backups.md#nats-snapshots).
 struct StoreReader: SnapshotFormat {
     /// Identifies the last record of the last block.
     struct BlockEnd: Equatable {

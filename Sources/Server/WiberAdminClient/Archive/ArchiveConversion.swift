@@ -1,7 +1,7 @@
 import WiberBackup
 import WiberBase
 
-/// Turns a topic in an archive into the blocks of a backup (decision 82).
+/// Turns a topic in an archive into the blocks of a backup (docs/design/backups.md#manifests).
 struct ArchiveConversion {
     /// The sequences of one object that the topic still had, and their totals.
     private typealias Part = (sequences: Range<Sequence>, totals: BackupTotals)

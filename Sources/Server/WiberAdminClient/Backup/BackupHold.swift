@@ -1,7 +1,8 @@
 import WiberManagementAPI
 import WiberNodeClient
 
-/// Keeps jobs in the queues that they leave, while a backup reads several queues (decision 159).
+/// Keeps jobs in the queues that they leave, while a backup reads several queues
+/// (docs/design/jobs.md#dead-letter-queues).
 struct BackupHold {
     /// The time between two renewals, a sixth of that after which the cluster ends a hold.
     private static let interval = Duration.seconds(10)

@@ -4,7 +4,7 @@ import WiberBase
 import WiberManagementAPI
 import WiberNodeClient
 
-/// The part of a backup that has the stored users (decision 130).
+/// The part of a backup that has the stored users (docs/design/backups.md#copied-users).
 package struct UserBackup {
     private var accounts: [StoredUserCount] = []
     /// The number of users in the backup.

@@ -9,7 +9,7 @@ import WiberSettings
 /// The requests that make one account match a declaration.
 ///
 /// It is computed without I/O, so that `--dry-run` shows exactly the changes of a real run. The
-/// node decides whether they are valid (decision 115).
+/// node decides whether they are valid (docs/design/metadata.md#checking-a-plan).
 package struct Plan {
     /// The order of requests, in which nothing is taken away before its replacement exists.
     package enum Phase: Comparable, Sendable {

@@ -5,7 +5,8 @@ package import WiberJetStream
 import WiberSettings
 import Yams
 
-/// The topics, buckets and consumers of a file for `wiber apply` (decision 104).
+/// The topics, buckets and consumers of a file for `wiber apply`
+/// (docs/design/code.md#topic-settings).
 package struct Declaration: Sendable {
     /// A topic, a bucket or a job queue.
     package struct Entry: Sendable {

@@ -3,7 +3,8 @@ package import WiberShardContext
 
 /// The budgets of a node: those that its configuration states, and shares of its memory for the rest.
 ///
-/// The shares add up to two thirds, and stop growing at the sizes for a large machine (decision 122).
+/// The shares add up to two thirds, and stop growing at the sizes for a large machine
+/// (docs/design/resources.md#memory-budgets).
 package struct MemoryPlan: Equatable, Sendable {
     /// The memory from which the defaults follow.
     package let total: AvailableMemory

@@ -3,8 +3,9 @@ import WiberBase
 /// A value in a configuration file of either syntax: Wiber's YAML, or that of nats-server.
 ///
 /// The readers in this directory give the keys their meaning. A syntax decides only which keys a
-/// block has, how a number or a duration is written, and how an error shows its place (decision
-/// 106). The description of an error follows "Invalid KEY:", and has no final period.
+/// block has, how a number or a duration is written, and how an error shows its place
+/// (docs/design/protocols.md#configuration-readers). The description of an error follows "Invalid
+/// KEY:", and has no final period.
 protocol ConfigurationValue {
     /// Whether the syntax refuses values that nats-server corrects or ignores.
     static var isStrict: Bool { get }

@@ -2,7 +2,8 @@ package import WiberAuth
 package import WiberBase
 package import WiberShardContext
 
-/// Another cluster, Wiber or nats-server, whose streams this one reads as a client (decision 93).
+/// Another cluster, Wiber or nats-server, whose streams this one reads as a client
+/// (docs/design/copies.md#external-origins).
 package struct RemoteSettings: Equatable, Sendable {
     /// The proof of this cluster's identity.
     package enum Login: Equatable, Sendable {

@@ -1,7 +1,8 @@
 package import WiberAuth
 import WiberBase
 
-/// A valid password for a stored user, whose form selects a fast or a slow hash (decision 139).
+/// A valid password for a stored user, whose form selects a fast or a slow hash
+/// (docs/design/security.md#passwords).
 package struct ChosenPassword: Sendable {
     /// The requirements for a password, as a sentence.
     package static let requirements =

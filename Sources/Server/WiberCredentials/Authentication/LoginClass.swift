@@ -1,7 +1,7 @@
 import WiberAuth
 import WiberBase
 
-/// The group with which a login waits for its check (decision 139).
+/// The group with which a login waits for its check (docs/design/security.md#passwords).
 ///
 /// It follows from the user that the client claims to be. Any stranger can make that claim, so the
 /// classes take turns, and none has priority.

@@ -7,8 +7,9 @@ import WiberNATSProtocol
 
 /// Turns the account JWTs of the configuration and of the meta log into an `AccessPolicy`.
 ///
-/// Of an account's JWTs, the one that was issued last counts (decision 75). Times are in seconds
-/// since 1970. The methods verify signatures and use files, so they must stay off the event loops.
+/// Of an account's JWTs, the one that was issued last counts
+/// (docs/design/security.md#operator-mode). Times are in seconds since 1970. The methods verify
+/// signatures and use files, so they must stay off the event loops.
 package struct AccountResolver: Sendable {
     private struct Deletion: Decodable { let accounts: [String] }
 

@@ -21,7 +21,8 @@ public struct ServerFacts: Sendable {
     public init() {}
 }
 
-/// Writes the requests to auth callouts, and reads their replies (decision 76).
+/// Writes the requests to auth callouts, and reads their replies
+/// (docs/design/security.md#auth-callouts).
 final class CalloutSigner: Sendable {
     private struct Response: Decodable {
         let jwt: String?

@@ -12,9 +12,9 @@ import WiberShardContext
 
 /// The sender of an HTTP request, with whose account and permissions a route uses the shard.
 ///
-/// A route has two ways to the shard (decision 107). It calls it on its event loop, to read its
-/// state or to submit an operator's command. Or it connects as a client with the caller's
-/// permissions, for anything that a client can do too.
+/// A route has two ways to the shard (docs/design/protocols.md#routes-and-commands). It calls it on
+/// its event loop, to read its state or to submit an operator's command. Or it connects as a client
+/// with the caller's permissions, for anything that a client can do too.
 final class Caller: Sendable {
     /// The caller of the request that this task handles.
     ///

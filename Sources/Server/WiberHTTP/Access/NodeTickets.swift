@@ -1,6 +1,7 @@
 import Synchronization
 
-/// Lets a node use another node's `betweenNodes` routes without a shared secret (decision 45).
+/// Lets a node use another node's `betweenNodes` routes without a shared secret
+/// (docs/design/security.md#http-requests).
 ///
 /// A ticket is `wiber-node.TAG.SENDER`. It is valid for one receiver, and changes every minute. The
 /// receiver compares it with the digests that it fetches from the sender's own HTTP port.

@@ -11,7 +11,8 @@ import WiberNodeClient
 import WiberRemote
 import WiberShardContext
 
-/// The routes that reload the nodes, and that compare their settings (decision 131).
+/// The routes that reload the nodes, and that compare their settings
+/// (docs/design/membership.md#comparing-settings).
 struct ConfigurationRoutes: Sendable {
     /// The result of a comparison with one node.
     private struct Comparison: Sendable {

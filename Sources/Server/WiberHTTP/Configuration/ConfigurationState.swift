@@ -7,7 +7,8 @@ package import WiberConfig
 import WiberManagementAPI
 import WiberShardContext
 
-/// The settings that a node runs, and how they relate to its files (decision 131).
+/// The settings that a node runs, and how they relate to its files
+/// (docs/design/membership.md#comparing-settings).
 ///
 /// Nothing is hashed or read until the doctor, a scrape or another node asks.
 package final class ConfigurationState: Sendable {

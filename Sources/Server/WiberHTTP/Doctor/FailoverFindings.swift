@@ -1,7 +1,8 @@
 import WiberBase
 import WiberNode
 
-/// The findings about the roles of accounts, and about inert topics (decision 110).
+/// The findings about the roles of accounts, and about inert topics
+/// (docs/design/standby.md#roles-and-epochs).
 enum FailoverFindings {
     static func all(in snapshot: HealthSnapshot) -> [Finding] {
         let started = Set(

@@ -2,7 +2,8 @@ import WiberAuth
 import WiberBase
 import WiberManagementAPI
 
-/// The findings about the root keys of the stored users' access keys (decision 156).
+/// The findings about the root keys of the stored users' access keys
+/// (docs/design/sqs.md#access-keys).
 enum RootKeyFindings {
     static func all(_ census: UserCensus) -> [Finding] {
         census.entries.compactMap(missing) + [unused(census.unusedRootKeys)].compactMap { $0 }

@@ -4,7 +4,7 @@ import WiberJSON
 import WiberManagementAPI
 import WiberNIO
 
-/// The route that checks the plan of `wiber apply` (decision 115).
+/// The route that checks the plan of `wiber apply` (docs/design/metadata.md#checking-a-plan).
 struct PlanRoutes: Sendable {
     private static let bodyMax = 8 << 20
     private static let stepsMax = 50_000

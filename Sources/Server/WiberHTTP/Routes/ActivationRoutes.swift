@@ -6,7 +6,7 @@ import WiberNIO
 import WiberNode
 import WiberShardContext
 
-/// The route that activates a parked or a saved topic (decision 110).
+/// The route that activates a parked or a saved topic (docs/design/standby.md#roles-and-epochs).
 struct ActivationRoutes: Sendable {
     let host: ShardHost
     let api: JetStreamCalls

@@ -125,7 +125,7 @@ struct BackupRoutes: Sendable {
         }
     }
 
-    /// Lets a topic read objects of the archive in place (decision 95).
+    /// Lets a topic read objects of the archive in place (docs/design/backups.md#borrowed-objects).
     private static func borrow(
         _ key: String,
         _ value: String,

@@ -11,7 +11,7 @@ import WiberManagementAPI
 ///
 /// The node stores nothing for an attempt. A signed cookie has a random value, from which the node
 /// derives the state, the nonce and the verifier of PKCE. No parameter names the page to which the
-/// browser returns, so there is no open redirect (decision 103).
+/// browser returns, so there is no open redirect (docs/design/security.md#identity-providers).
 struct SignInRoutes: Sendable {
     /// The reason for a failure, which the console explains.
     private enum Failure: String, Error {

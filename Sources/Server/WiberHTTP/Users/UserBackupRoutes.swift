@@ -8,7 +8,8 @@ import WiberMeta
 import WiberNIO
 import WiberShardContext
 
-/// The routes that take stored users into a backup and out of one (decision 130).
+/// The routes that take stored users into a backup and out of one
+/// (docs/design/backups.md#copied-users).
 ///
 /// Both follow ``UserGrant``: a caller gets and restores only the users that it could create.
 struct UserBackupRoutes: Sendable {

@@ -61,7 +61,8 @@ package struct ReloadReport: Document {
     }
 }
 
-/// A node's reply to another node that compares their settings (decision 131).
+/// A node's reply to another node that compares their settings
+/// (docs/design/membership.md#comparing-settings).
 package struct ConfigurationPart: Document {
     /// Two points of Curve25519, in Base64.
     package struct Proof: Document {

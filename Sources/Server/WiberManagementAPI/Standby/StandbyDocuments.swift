@@ -7,7 +7,7 @@ package struct StandbyStart: RequestDocument {
     package init(remote: String) { self.remote = remote }
 }
 
-/// The request that changes the role of an account (decision 110).
+/// The request that changes the role of an account (docs/design/standby.md#roles-and-epochs).
 package struct RoleChange: RequestDocument {
     /// The change to start.
     package enum Action: String, NamedCases {

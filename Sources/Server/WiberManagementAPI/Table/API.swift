@@ -1,4 +1,4 @@
-/// The table of the management API's routes (decision 113).
+/// The table of the management API's routes (docs/design/monitoring.md#the-route-table).
 ///
 /// The router, the access rules, the commands' client, the OpenAPI document, the console's types
 /// and the reference all follow from it. Each stored property of a group is a row, or an array of

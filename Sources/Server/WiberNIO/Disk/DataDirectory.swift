@@ -30,7 +30,7 @@ public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
 }
 
 /// A node's data directory, which stays locked while this object lives
-/// (docs/invariants.md, "Replica identity").
+/// (docs/design/write-ahead-log.md#replica-identity).
 public final class DataDirectory: Sendable {
     static let lockName = "lock"
 

@@ -5,7 +5,8 @@ import WiberShardContext
 /// Sets disk space aside in a file, and gives it to the jobs that find the disk full.
 ///
 /// Freeing space takes some: the entries before a purge must reach their segments, and the newest
-/// segment must be closed (decision 53). The file has no contents, and losing it harms no data.
+/// segment must be closed (docs/design/disk-space.md#a-full-disk). The file has no contents, and
+/// losing it harms no data.
 final class EmergencyFile: Sendable {
     private static let name = "emergency-space"
     /// The free space from which on the file is not created, in bytes.

@@ -5,7 +5,7 @@ import Synchronization
 import WiberIndexFiles
 import WiberLog
 
-/// Checks that the storage is still there (docs/invariants.md, "Lost storage").
+/// Checks that the storage is still there (docs/design/disk-space.md#lost-storage).
 ///
 /// Writes to an open file succeed after the file is deleted or its file system is detached, so no
 /// write reports these faults.

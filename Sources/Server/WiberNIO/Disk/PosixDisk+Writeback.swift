@@ -3,7 +3,8 @@ import Glibc
 import Synchronization
 import WiberLog
 
-/// Limits the rate at which bulk writes fill the page cache (decision 61).
+/// Limits the rate at which bulk writes fill the page cache
+/// (docs/design/write-ahead-log.md#bulk-writes).
 struct CacheAllowance {
     static let bytesPerSecond = 32 << 20
     static let burstBytes = 128 << 20

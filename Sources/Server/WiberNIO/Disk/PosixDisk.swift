@@ -142,7 +142,7 @@ public final class PosixDisk: Disk {
     }
 
     /// Writes zeros, because `fallocate` would cost a journal commit at each sync
-    /// (docs/invariants.md, "File syncing").
+    /// (docs/design/write-ahead-log.md#file-syncing).
     ///
     /// An existing file keeps its blocks, which another process could take on a full disk.
     public func createZeroed(_ path: String, size: Int) throws(DiskError) {

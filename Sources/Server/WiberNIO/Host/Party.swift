@@ -1,7 +1,8 @@
 package import WiberAuth
 package import WiberBase
 
-/// The callers that together get one share of the management port (decision 138).
+/// The callers that together get one share of the management port
+/// (docs/design/accounts.md#the-management-port).
 ///
 /// An account can add any number of users and connections, so neither increases its share.
 package enum Party: Hashable, Sendable {

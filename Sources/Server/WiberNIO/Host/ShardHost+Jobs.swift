@@ -120,7 +120,8 @@ extension ShardHost {
         )
     }
 
-    /// Retries after a full disk, and otherwise halts (docs/invariants.md, "Write errors").
+    /// Retries after a full disk, and otherwise halts
+    /// (docs/design/write-ahead-log.md#write-errors).
     ///
     /// The job counts as blocked only once the emergency space is used up.
     private func failed(

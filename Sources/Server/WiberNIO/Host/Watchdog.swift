@@ -5,7 +5,7 @@ import WiberLog
 import WiberNode
 import WiberShardContext
 
-/// Detects hung or lost storage and a stuck event loop (decision 29).
+/// Detects hung or lost storage and a stuck event loop (docs/design/disk-space.md#the-watchdog).
 ///
 /// It ticks on a queue that never blocks, so its verdict does not depend on anything it watches.
 final class Watchdog: Sendable {

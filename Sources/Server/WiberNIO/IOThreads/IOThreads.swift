@@ -5,7 +5,8 @@ import WiberBase
 import WiberCredentials
 import WiberShardContext
 
-/// The I/O threads of a node, as the shard's event loop sees them (decision 99).
+/// The I/O threads of a node, as the shard's event loop sees them
+/// (docs/design/resources.md#socket-threads).
 ///
 /// Each thread hands over its events once per poll, and gets its effects once per turn. The events
 /// and the effects of one connection keep their order.

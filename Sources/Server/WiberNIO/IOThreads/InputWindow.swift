@@ -1,7 +1,8 @@
 /// Bounds the input that an I/O thread has handed to the shard, and that the shard has not taken.
 ///
 /// Positions count all input of the thread in bytes. The shard reports its position with its next
-/// output, so a request and its reply cost no further wake-up (decision 99).
+/// output, so a request and its reply cost no further wake-up
+/// (docs/design/resources.md#socket-threads).
 struct InputWindow {
     /// The size of the window, in bytes.
     static let limit = 4 << 20

@@ -6,7 +6,8 @@ import WiberNode
 import WiberShardContext
 
 // SAFETY: the variables are accessed only on the host's loop.
-/// Finds the other nodes through routes, and guards the peer port (decision 63).
+/// Finds the other nodes through routes, and guards the peer port
+/// (docs/design/membership.md#routes).
 ///
 /// Every connection between two nodes starts with an exchange of ``RouteGreeting``s. The greeter
 /// checks them, reports their senders to the shard, and greets the nodes that they mention.

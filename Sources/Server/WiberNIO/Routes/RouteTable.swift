@@ -2,7 +2,8 @@ import NIOCore
 import WiberBase
 import WiberShardContext
 
-/// The nodes that a host knows of, and the addresses at which it greets them (decision 63).
+/// The nodes that a host knows of, and the addresses at which it greets them
+/// (docs/design/membership.md#routes).
 ///
 /// The table has no I/O. It decides when to greet an address, and whether this node may found a
 /// cluster.

@@ -4,7 +4,7 @@ import NIOWebSocket
 import WiberAuth
 import WiberFrontend
 
-/// Carries a client's protocol over a WebSocket (decision 64).
+/// Carries a client's protocol over a WebSocket (docs/design/protocols.md#websocket-and-mappings).
 ///
 ///     socket - [TLS] - WebSocketFrameEncoder - WebSocketHandler - ConnectionHandler
 ///

@@ -5,7 +5,7 @@ import WiberClient
 /// A minimal blocking connection with timeouts and optional TLS.
 ///
 /// It carries the text protocol and the benchmarks. An event loop would add its own delay to the
-/// latencies that they measure (decision 55).
+/// latencies that they measure (docs/design/protocols.md#the-blocking-connection).
 package final class Connection {
     /// The buffer stops growing above this size, which fits the largest message with escapes.
     private static let bufferLengthMax = 128 << 20

@@ -6,7 +6,8 @@ package import WiberManagementAPI
 /// A blocking client of a node's topics, which needs only the client port.
 ///
 /// It uses the text protocol, which alone works without JetStream, without a role and without the
-/// permission to create a consumer (decision 55). Its callers write no line of that protocol.
+/// permission to create a consumer (docs/design/protocols.md#the-blocking-connection). Its callers
+/// write no line of that protocol.
 package final class TopicClient {
     package let line: LineClient
 

@@ -1,7 +1,8 @@
 import WiberClient
 import WiberShardContext
 
-/// Performs the operations of one copy on the connection to a remote, in order (decision 93).
+/// Performs the operations of one copy on the connection to a remote, in order
+/// (docs/design/copies.md#external-origins).
 struct RemoteChannel: Sendable {
     /// The size of the messages that are passed to the shard at once, in bytes.
     private static let batchBytes = 256 << 10

@@ -5,7 +5,7 @@ package import WiberConfig
 import WiberPeerProtocol
 package import WiberShardContext
 
-/// Connects a shard's copies to the remotes (decision 93).
+/// Connects a shard's copies to the remotes (docs/design/copies.md#external-origins).
 ///
 /// A remote that no topic copies from has no connection and no task.
 package final class RemotePool: Sendable {

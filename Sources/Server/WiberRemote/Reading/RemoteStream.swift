@@ -1,7 +1,8 @@
 package import WiberClient
 package import WiberJetStream
 
-/// Reads a stream of any JetStream server without changing it, for `wiber migrate` (decision 66).
+/// Reads a stream of any JetStream server without changing it, for `wiber migrate`
+/// (docs/design/copies.md#passive-reads).
 ///
 /// It sends only `STREAM.INFO` and `STREAM.MSG.GET`, which the stream's leader answers.
 package struct RemoteStream: Sendable {

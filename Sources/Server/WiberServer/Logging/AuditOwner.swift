@@ -1,7 +1,8 @@
 import WiberBase
 import WiberHTTP
 
-/// The user whose share of the audit log a record takes (decision 138).
+/// The user whose share of the audit log a record takes
+/// (docs/design/accounts.md#the-management-port).
 ///
 /// Accounts get equal shares. An account divides its share between the roles, and a role between
 /// its users. A fleet of devices therefore takes nothing from the admins of its account.

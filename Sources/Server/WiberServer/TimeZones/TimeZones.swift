@@ -3,7 +3,8 @@ import Logging
 import Synchronization
 import WiberShardContext
 
-/// The IANA time zones of schedules, from the machine's files or else from Foundation (decision 151).
+/// The IANA time zones of schedules, from the machine's files or else from Foundation
+/// (docs/design/jobs.md#overlaps-and-time-zones).
 ///
 /// All files are read in advance. A name from a client is only a key in memory, and never a path.
 final class TimeZones: Sendable {

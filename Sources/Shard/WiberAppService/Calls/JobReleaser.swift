@@ -6,7 +6,8 @@ import WiberJetStream
 import WiberJetStreamService
 import WiberReplica
 
-/// Hands the jobs of one pull back to their queue if they cannot reach the client (decision 147).
+/// Hands the jobs of one pull back to their queue if they cannot reach the client
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 /// Its methods call no other component, so they can run in the middle of routing.
 final class JobReleaser {

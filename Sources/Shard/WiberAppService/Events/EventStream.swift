@@ -11,8 +11,8 @@ import WiberSubject
 /// One client that follows a topic as Server-Sent Events.
 ///
 /// A stream is a position in the topic, and nothing is queued for it. Each sequence that it passes
-/// is sent, excluded by its filters, or counted in a `gap` event (docs/invariants.md, "Event
-/// streams").
+/// is sent, excluded by its filters, or counted in a `gap` event
+/// (docs/design/protocols.md#event-streams).
 final class EventStream {
     private enum Start {
         case new

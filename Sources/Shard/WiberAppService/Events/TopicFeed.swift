@@ -55,7 +55,8 @@ final class TopicFeed {
         selections = Selections(seed: context.shard.random.next())
     }
 
-    /// Whether a failover has renamed the topic, or lets it use sequences again (decision 110).
+    /// Whether a failover has renamed the topic, or lets it use sequences again
+    /// (docs/design/standby.md#roles-and-epochs).
     var isOutdated: Bool {
         guard let slot = context.groups.slotOfGroup[group],
             case let id = context.meta.identity(of: group).high, id != 0

@@ -8,7 +8,8 @@ import WiberReplica
 import WiberSQS
 import WiberShardContext
 
-/// One request of Amazon SQS, which hides an election from its client (decision 157).
+/// One request of Amazon SQS, which hides an election from its client
+/// (docs/design/sqs.md#the-adapter).
 ///
 /// botocore gives up within 0.15 seconds, so the node repeats each step that has failed for a
 /// temporary cause. Every step must therefore be safe to repeat.

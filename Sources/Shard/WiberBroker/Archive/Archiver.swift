@@ -8,7 +8,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Keeps the archive of each tiered topic that this node leads in step with its log (decision 81).
+/// Keeps the archive of each tiered topic that this node leads in step with its log
+/// (docs/design/backups.md#the-archive).
 ///
 /// A topic takes one step at a time. It uploads an object and records it in the log, repeats old
 /// records so that their segments can go, writes a manifest, or deletes garbage. The topics of a node

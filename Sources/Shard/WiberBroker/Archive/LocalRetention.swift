@@ -8,7 +8,8 @@ import WiberStorage
 import WiberTopic
 import WiberTransport
 
-/// Decides which segments of a tiered topic leave this replica's disk (decision 81).
+/// Decides which segments of a tiered topic leave this replica's disk
+/// (docs/design/backups.md#the-archive).
 struct LocalRetention {
     private let log: LogScheduler
     private let disk: DiskHealth

@@ -5,7 +5,8 @@ import WiberShardContext
 /// A leader's record of a topic's newest manifest, and of the objects that it makes unnecessary.
 ///
 /// An object is garbage if it is older than a stored manifest that does not name it. No upload is
-/// in progress when a manifest is written, so this holds even for a deposed leader (decision 81).
+/// in progress when a manifest is written, so this holds even for a deposed leader
+/// (docs/design/backups.md#the-archive).
 struct ManifestState {
     /// The longest time for which a replaced object stays readable.
     private static let graceMax = Instant.Span.seconds(30)

@@ -4,7 +4,8 @@ import WiberReplica
 import WiberShardContext
 package import WiberTopic
 
-/// Knows which removed messages a standby may still read, as their topic's leader (decision 94).
+/// Knows which removed messages a standby may still read, as their topic's leader
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// A standby must not lack a finished job before it has what the worker has published. That is the
 /// only reason to read a removed message, and it never holds for one that a user has deleted. The log

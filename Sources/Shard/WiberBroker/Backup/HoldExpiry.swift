@@ -4,7 +4,8 @@ import WiberMeta
 import WiberReplica
 import WiberShardContext
 
-/// Ends the holds of backups that have stopped renewing them, as the meta leader (decision 159).
+/// Ends the holds of backups that have stopped renewing them, as the meta leader
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// The end is logged, so a backup that returns learns that it cannot be trusted.
 struct HoldExpiry {

@@ -4,7 +4,7 @@ import WiberRaft
 import WiberReplica
 import WiberTopic
 
-/// Records in a topic's own log that it is closed (decision 110).
+/// Records in a topic's own log that it is closed (docs/design/standby.md#roles-and-epochs).
 ///
 /// The metadata alone cannot close a topic, because a node that has missed the change can still be
 /// elected. Such a leader finds the fence, and accepts nothing until its metadata is confirmed.

@@ -7,7 +7,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Repeats a primary's erasures and logs the mark, after the last page of an outline (decision 112).
+/// Repeats a primary's erasures and logs the mark, after the last page of an outline
+/// (docs/design/standby.md#reconciliation).
 final class OutlineFinisher {
     /// The facts that only the first page has.
     private struct Head {

@@ -11,7 +11,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Gives a standby topic the deletions and the consumers of its origin, as its leader (decision 94).
+/// Gives a standby topic the deletions and the consumers of its origin, as its leader
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// It takes one page at a time, and replies once that is committed.
 final class OutlineImporter: TopicComponent {

@@ -28,7 +28,8 @@ package struct StatePiece {
 /// Keeps the consumer state of each replica in step with its log, and appends state entries.
 ///
 /// After an activation, the state is loaded in the background by replaying the state entries from
-/// the last checkpoint on. From then on it follows the applied entries (decision 33).
+/// the last checkpoint on. From then on it follows the applied entries
+/// (docs/design/consumers.md#state-in-the-log).
 package final class ConsumerLog: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler

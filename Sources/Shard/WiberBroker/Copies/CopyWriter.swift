@@ -9,7 +9,8 @@ import WiberStorage
 import WiberSubject
 package import WiberTopic
 
-/// Adds the messages of mirrors and sources to a topic, as its leader (decision 40).
+/// Adds the messages of mirrors and sources to a topic, as its leader
+/// (docs/design/copies.md#logged-positions).
 ///
 /// Copies pass the topic's limits, quotas and deduplication like publishes. Their conditions were
 /// checked by the origin, and are not checked again.

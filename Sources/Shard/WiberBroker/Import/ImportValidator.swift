@@ -37,7 +37,8 @@ package struct ImportRefusal: Error {
     }
 }
 
-/// Checks everything that enters a topic without being published (decision 108).
+/// Checks everything that enters a topic without being published
+/// (docs/design/backups.md#import-validation).
 ///
 /// A backup, a snapshot, an archive, an origin and a primary can all be forged by a tenant. Their
 /// decoders check only the format. The rules for the contents are here.

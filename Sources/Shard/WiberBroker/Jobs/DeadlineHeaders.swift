@@ -1,7 +1,7 @@
 import WiberBase
 import WiberPeerProtocol
 
-/// Writes the headers from which a job's `JobDeadline` follows (decision 150).
+/// Writes the headers from which a job's `JobDeadline` follows (docs/design/jobs.md#deadlines).
 enum DeadlineHeaders {
     /// The lateness of a delayed job's move that need not be recorded, in nanoseconds.
     private static let latenessMax: UInt64 = 100_000_000

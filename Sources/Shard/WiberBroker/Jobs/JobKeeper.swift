@@ -2,7 +2,7 @@ import WiberBase
 import WiberReplica
 import WiberShardContext
 
-/// The components that keep the jobs of queues (decision 146).
+/// The components that keep the jobs of queues (docs/design/jobs.md#one-log).
 package struct JobKeeper {
     package let store: JobStore
     package let mover: JobMover

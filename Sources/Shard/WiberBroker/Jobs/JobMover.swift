@@ -8,7 +8,7 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Moves jobs between their forms, as their queue's leader (decision 146).
+/// Moves jobs between their forms, as their queue's leader (docs/design/jobs.md#one-log).
 ///
 /// A move is one log entry that appends the new form and deletes the old one. It is the server's own
 /// write, so no limit of the publisher applies to it again.

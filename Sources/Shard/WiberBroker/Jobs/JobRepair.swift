@@ -8,7 +8,8 @@ import WiberTopic
 ///
 /// A standby gets deletions later than messages, so it can have several forms of one job. The queue's
 /// own leader repairs that before it does anything else, so no kind of promotion can skip the repair
-/// (decision 146). The repair is due for as long as the queue has an ``OutlineMark``.
+/// (docs/design/jobs.md#one-log). The repair is due for as long as the queue has an
+/// ``OutlineMark``.
 final class JobRepair: TopicComponent {
     /// The search for the earlier forms of one message.
     private struct Search {

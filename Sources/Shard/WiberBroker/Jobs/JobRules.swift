@@ -3,7 +3,7 @@ import WiberPeerProtocol
 import WiberReplica
 import WiberSubject
 
-/// Checks a publish to a job queue, and gives a new job its ID (decision 125).
+/// Checks a publish to a job queue, and gives a new job its ID (docs/design/jobs.md#job-identity).
 ///
 /// The leader applies these rules, so they hold for every protocol and for batches.
 struct JobRules {

@@ -7,7 +7,7 @@ import WiberStorage
 import WiberSubject
 package import WiberTopic
 
-/// Finds and ends the jobs of a queue, in any form (decision 125).
+/// Finds and ends the jobs of a queue, in any form (docs/design/jobs.md#job-identity).
 package final class JobStore {
     /// The last event of a job that its queue's deduplication window has.
     package struct Trace: Equatable {

@@ -5,7 +5,8 @@ import WiberTopic
 
 /// Deletes the results that have left their queue's deduplication window, as its leader.
 ///
-/// A result is its job's outcome in that window, so it expires unread (decision 149).
+/// A result is its job's outcome in that window, so it expires unread
+/// (docs/design/jobs.md#results).
 final class ResultExpiry: TopicComponent {
     /// The number of results that one sweep deletes.
     private static let batchMax = 8_192

@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberReplica
 import WiberTopic
 
-/// Finds the unfinished job that has an ID, as its queue's leader (decision 148).
+/// Finds the unfinished job that has an ID, as its queue's leader (docs/design/jobs.md#unique-ids).
 ///
 /// The answer covers the uncommitted log, so a reply that depends on it must wait for the commit.
 package struct UnfinishedJobs {

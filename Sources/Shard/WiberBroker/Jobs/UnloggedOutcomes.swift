@@ -1,7 +1,8 @@
 import WiberBase
 import WiberTopic
 
-/// The ends of the jobs that have left no remnant, because a disk was full (decision 125).
+/// The ends of the jobs that have left no remnant, because a disk was full
+/// (docs/design/jobs.md#job-identity).
 struct UnloggedOutcomes {
     /// A remnant's digest, which counts only in its term, because a later one can undo the removal.
     struct Key: Hashable {

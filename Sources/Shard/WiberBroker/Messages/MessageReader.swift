@@ -20,7 +20,7 @@ private enum Resolution {
 /// Looks up single messages by sequence, subject or time.
 ///
 /// A lookup first obtains a read index from the leader, and is then served from this node's log or
-/// archive (docs/invariants.md, "Linearizable reads"). Each lookup is answered exactly once, at the
+/// archive (docs/design/reads.md#linearizable-reads). Each lookup is answered exactly once, at the
 /// latest by the first sweep after its deadline.
 package final class MessageReader {
     private let shard: ShardContext

@@ -4,7 +4,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Sends the jobs that were dead before their queue got its `dead_queue` there too (decision 159).
+/// Sends the jobs that were dead before their queue got its `dead_queue` there too
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// A later death departs at once, so this finds only expired jobs in the long run.
 final class DeadJobForwarder: TopicComponent {

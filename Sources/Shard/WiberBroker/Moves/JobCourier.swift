@@ -9,7 +9,8 @@ import WiberTopic
 
 /// Copies the departing jobs of each queue to their destinations, and then deletes them.
 ///
-/// All work follows from the queue's log, so any leader finishes it (decision 159).
+/// All work follows from the queue's log, so any leader finishes it
+/// (docs/design/jobs.md#dead-letter-queues).
 package final class JobCourier: TopicComponent {
     /// The answer to a request that would keep a departing job from its destination.
     package enum Recall: Equatable {

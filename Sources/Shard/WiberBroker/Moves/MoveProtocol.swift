@@ -1,7 +1,8 @@
 import WiberBase
 import WiberConsumer
 
-/// The condition under which a queue takes a batch of another queue's jobs (decision 159).
+/// The condition under which a queue takes a batch of another queue's jobs
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// The destination logs one position for each source, together with the jobs. It takes a batch only
 /// if the sender knows that position, so no batch is stored twice, however late it arrives.

@@ -4,7 +4,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Turns the jobs of each queue's active move task into departing jobs (decision 159).
+/// Turns the jobs of each queue's active move task into departing jobs
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// A job that has left needs no record, so a new leader starts again from the oldest one.
 package final class MoveTaskRunner: TopicComponent {

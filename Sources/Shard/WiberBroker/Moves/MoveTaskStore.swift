@@ -4,7 +4,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Reads and writes the list of move tasks that a queue keeps in its own log (decision 159).
+/// Reads and writes the list of move tasks that a queue keeps in its own log
+/// (docs/design/jobs.md#dead-letter-queues).
 package final class MoveTaskStore: TopicComponent {
     private struct Stored {
         let list: MoveTasks

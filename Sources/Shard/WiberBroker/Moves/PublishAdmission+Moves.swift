@@ -4,7 +4,7 @@ import WiberPeerProtocol
 import WiberReplica
 import WiberTopic
 
-/// Admits the jobs that another queue sends (decision 159).
+/// Admits the jobs that another queue sends (docs/design/jobs.md#dead-letter-queues).
 extension PublishAdmission {
     /// The number of sources whose positions a queue keeps, beside those of its marks and erasures.
     private static let sourcesMax = 768

@@ -3,7 +3,8 @@ import WiberConsumer
 import WiberReplica
 import WiberShardContext
 
-/// The numbers that keep a destination's position from passing over a recalled job (decision 159).
+/// The numbers that keep a destination's position from passing over a recalled job
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// A backup or a standby of the source can lack the recall, and still have the job as a departing
 /// one. It would take a later position for the proof of a copy, and delete the job. The source

@@ -1,6 +1,7 @@
 package import WiberBase
 
-/// Several publishes that travel to the leader as one, and get one reply (decision 68).
+/// Several publishes that travel to the leader as one, and get one reply
+/// (docs/design/publishing.md#batches).
 ///
 /// The payload is 1 for an atomic batch or 0 for an ordered one, and then each body after its
 /// 32-bit length. The leader stores all messages of an atomic batch or none. It stores those of an

@@ -12,8 +12,8 @@ import WiberTransport
 /// Finishes open chunks, and answers the requests that wait for their commit.
 ///
 /// Each request waits for a log index, its fence. Requests are answered in order once their fences
-/// are applied (docs/invariants.md, "Acknowledged messages"). If this node loses leadership first,
-/// their outcome is unknown.
+/// are applied (docs/design/publishing.md#acknowledged-messages). If this node loses leadership
+/// first, their outcome is unknown.
 package final class CommitQueue: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -3,7 +3,7 @@ import WiberBase
 /// The claim of a write that its sender still holds a lease, which the topic's leader checks.
 ///
 /// The four numbers travel as 64 bits each, in the internal ID of a batch or a request. No client
-/// can set that field (decision 92).
+/// can set that field (docs/design/protocols.md#mqtt-fences).
 package struct Fence: Equatable {
     /// The position of a write among all writes under the leases of one resource.
     package struct Token: Comparable {

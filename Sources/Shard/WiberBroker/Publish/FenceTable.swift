@@ -6,7 +6,7 @@ import WiberShardContext
 /// The leader remembers the highest token of each resource, in memory only. Each new table gets a
 /// random epoch, which a write must name. A sender may name an epoch only after it has learned it
 /// and then checked its lease. All writes of later leases therefore reach this table or a later one
-/// (docs/invariants.md, "Fenced sessions").
+/// (docs/design/protocols.md#fenced-sessions).
 package final class FenceTable {
     /// The number of tokens over all topics, at which the largest table starts again.
     private static let tokensMax = 1 << 19

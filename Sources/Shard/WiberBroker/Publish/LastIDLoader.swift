@@ -28,7 +28,8 @@ final class LastIDLoader {
 
     /// Drops the condition on the last ID if a digest proves it, or else loads that ID.
     ///
-    /// Only the digest is left once the space of a deleted message is freed (decision 144).
+    /// Only the digest is left once the space of a deleted message is freed
+    /// (docs/design/deduplication.md#stored-digests).
     func prepare(_ conditions: inout PublishConditions, _ slot: GroupSlot) {
         let group = groups[slot]
         if let expected = conditions.lastID, let last = group.lastMessage,

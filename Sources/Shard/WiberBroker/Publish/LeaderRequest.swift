@@ -7,7 +7,8 @@ package import WiberBase
 /// internal ID. The ``role`` uses the event time and the TTL. With one hop, the internal ID is the
 /// ``worker`` instead. Only this type knows that.
 package struct LeaderRequest {
-    /// The meaning that only a node can give to a request for a queue's jobs (decision 147).
+    /// The meaning that only a node can give to a request for a queue's jobs
+    /// (docs/design/jobs.md#answers-and-leases).
     package enum Role {
         /// The request is a client's pull.
         case pull(PullOrigin)

@@ -3,7 +3,8 @@ import WiberCluster
 import WiberReplica
 import WiberTopic
 
-/// Applies the limit on the storage of a topic's account (decision 73).
+/// Applies the limit on the storage of a topic's account
+/// (docs/design/accounts.md#limits-and-fairness).
 extension PublishAdmission {
     /// Whether the account has space for more messages, whose encoded bodies have `length` bytes.
     func hasSpace(

@@ -3,7 +3,8 @@ import WiberPeerProtocol
 import WiberReplica
 import WiberTopic
 
-/// Admits the messages of a ``BatchEnvelope``, which gets one outcome (decision 68).
+/// Admits the messages of a ``BatchEnvelope``, which gets one outcome
+/// (docs/design/publishing.md#batches).
 extension PublishAdmission {
     /// A message of an atomic batch after its headers have been applied.
     private struct Resolved {

@@ -2,7 +2,7 @@ import WiberBase
 import WiberReplica
 import WiberTopic
 
-/// Admits the publishes to a queue with `ids: uuid` (decision 155).
+/// Admits the publishes to a queue with `ids: uuid` (docs/design/sqs.md#queue-features).
 extension PublishAdmission {
     /// Passes a rewritten publish to the topic's state, with a UUID if its queue gives those.
     ///
@@ -35,7 +35,7 @@ extension PublishAdmission {
     /// Gives each publish to a FIFO queue the key under which the queue has last stored its ID.
     ///
     /// The setting `dedup_scope` can change, and each ID keeps the scope that it was stored in
-    /// (decision 158).
+    /// (docs/design/sqs.md#fifo-queues).
     ///
     /// - Returns: `false` if IDs must first be read from disk.
     func findKeysInBothScopes(

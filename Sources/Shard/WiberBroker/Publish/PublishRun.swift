@@ -3,7 +3,8 @@ import WiberReplica
 import WiberSubject
 import WiberTopic
 
-/// Consecutive publishes to one topic, which are checked and admitted together (decision 60).
+/// Consecutive publishes to one topic, which are checked and admitted together
+/// (docs/design/publishing.md#runs).
 ///
 /// A single publish is a run of one, and a forwarded batch is a run too. The publishes borrow their
 /// bytes. The buffers are used again for the next run, so that a run allocates nothing.

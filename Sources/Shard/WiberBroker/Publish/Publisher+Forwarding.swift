@@ -15,8 +15,8 @@ struct OutstandingForward {
 /// Forwards publishes between nodes.
 ///
 /// A publish without a reply is never resent, because the leader may have stored it
-/// (docs/invariants.md, "Forwarding"). A consumer's acknowledgement is, and so is a batch that was
-/// refused with `notLeader`.
+/// (docs/design/publishing.md#forwarding). A consumer's acknowledgement is, and so is a batch that
+/// was refused with `notLeader`.
 extension Publisher {
     // MARK: - On the leader
 

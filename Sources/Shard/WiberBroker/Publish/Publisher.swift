@@ -191,7 +191,8 @@ package final class Publisher: TopicComponent {
 
     /// Admits or forwards the queued publishes of a group, and finishes its open chunk.
     ///
-    /// A small chunk stays open while the log thread is busy (decision 3).
+    /// A small chunk stays open while the log thread is busy
+    /// (docs/design/write-ahead-log.md#finishing-a-chunk).
     func flush(_ slot: GroupSlot) {
         if hasQueued(slot) { drainOutbox(slot) }
         guard !groups[slot].topic.isBuilderEmpty else { return }

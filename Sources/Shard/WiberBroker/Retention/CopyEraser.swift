@@ -6,7 +6,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Extends an erasure to the copies that nodes have made of the message (decision 145).
+/// Extends an erasure to the copies that nodes have made of the message
+/// (docs/design/segments.md#erasing-copies).
 ///
 /// The copies are erased before the message. A command that is interrupted therefore leaves the
 /// message in place, and can be repeated. This type handles the delay queue, and ``CopyErasure``

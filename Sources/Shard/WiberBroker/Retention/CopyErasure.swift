@@ -5,7 +5,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Erases one message with its dead letters, its redriven forms and MQTT's copies (decision 145).
+/// Erases one message with its dead letters, its redriven forms and MQTT's copies
+/// (docs/design/segments.md#erasing-copies).
 ///
 /// A pass searches each topic, and then erases the copies and the deleted messages there. The named
 /// message follows the first pass, so a command that is interrupted finds the same copies again.

@@ -6,7 +6,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Searches a topic for the copies of an erased message, as the topic's leader (decision 145).
+/// Searches a topic for the copies of an erased message, as the topic's leader
+/// (docs/design/segments.md#erasing-copies).
 ///
 /// A request handles one page, so the leader keeps no position between requests.
 final class CopyFinder {

@@ -1,7 +1,8 @@
 import WiberBase
 import WiberJetStream
 
-/// Recognizes the messages that have the same original as an erased one (decision 145).
+/// Recognizes the messages that have the same original as an erased one
+/// (docs/design/segments.md#erasing-copies).
 ///
 ///     byte  size  field
 ///     0     4+n   topic     of the original

@@ -6,8 +6,8 @@ import WiberSubject
 
 /// The topics of an account that may have copies of a message, from this node's metadata.
 ///
-/// A dead-letter topic lists the name of each topic that has sent it a letter (decision 42). It is
-/// therefore found even after the consumer is deleted.
+/// A dead-letter topic lists the name of each topic that has sent it a letter
+/// (docs/design/security.md#permissions). It is therefore found even after the consumer is deleted.
 struct CopyPlaces {
     /// The topics to search, which may include the message's own.
     private(set) var searched: [GroupID] = []

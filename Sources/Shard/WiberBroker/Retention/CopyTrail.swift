@@ -1,7 +1,8 @@
 import WiberBase
 import WiberJetStream
 
-/// The facts that a message gives about its copies, for an erasure (decision 145).
+/// The facts that a message gives about its copies, for an erasure
+/// (docs/design/segments.md#erasing-copies).
 struct CopyTrail {
     /// A deleted message cannot be read, so it may have had any history.
     static var ofDeletedMessage: CopyTrail {

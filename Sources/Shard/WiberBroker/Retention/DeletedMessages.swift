@@ -5,7 +5,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Logs the erasure of a topic's deleted messages, as its leader (decision 145).
+/// Logs the erasure of a topic's deleted messages, as its leader
+/// (docs/design/segments.md#erasing-copies).
 final class DeletedMessages {
     /// The maximum number of erasures that are uncommitted at a time.
     private static let batchMax = 256

@@ -3,7 +3,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Sets the chunk flags `isIndexed` and `isSwept` as a topic's leader (decision 120).
+/// Sets the chunk flags `isIndexed` and `isSwept` as a topic's leader
+/// (docs/design/write-ahead-log.md#short-starts).
 final class IndexFlagWriter: TopicComponent {
     private let groups: GroupTable
     private let topics: TopicWriter

@@ -5,7 +5,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Writes a delete marker when the last message of a subject expires (decision 35).
+/// Writes a delete marker when the last message of a subject expires
+/// (docs/design/segments.md#expiry-with-markers).
 ///
 /// Only `max_age` and TTLs leave markers, as in nats-server. Purges, deletions and the other limits
 /// do not. Markers are written on a full disk too, because expiry must be able to free space.

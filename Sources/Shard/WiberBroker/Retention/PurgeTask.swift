@@ -43,7 +43,7 @@ struct PurgeTask {
     /// The token of the read that confirms this node's leadership, or `nil` once it is confirmed.
     ///
     /// A purge that finds no messages commits no entry, so a deposed leader would not notice that
-    /// its state is stale (docs/invariants.md, "Linearizable reads").
+    /// its state is stale (docs/design/reads.md#linearizable-reads).
     var confirmation: UInt64?
     let options: Options
 

@@ -333,7 +333,8 @@ package final class Purger: TopicComponent {
 
     // MARK: - Listing erasures
 
-    /// Adds the committed erasures to the list from which a standby repeats them (decision 112).
+    /// Adds the committed erasures to the list from which a standby repeats them
+    /// (docs/design/standby.md#reconciliation).
     func endTurn(of slot: GroupSlot) {
         for index in states[slot].purges.indices.reversed() {
             guard index < states[slot].purges.count,

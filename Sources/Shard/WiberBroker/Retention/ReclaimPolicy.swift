@@ -8,7 +8,8 @@ import WiberStorage
 import WiberTopic
 import WiberTransport
 
-/// Decides when a leader frees the dead entries of a topic early (decision 144).
+/// Decides when a leader frees the dead entries of a topic early
+/// (docs/design/disk-space.md#freeing-space-early).
 ///
 /// A busy topic with enough space waits until its segments are full, which costs least. A topic at
 /// rest, or one that nears a limit, has its newest segment closed and its live entries relocated.
@@ -105,7 +106,8 @@ final class ReclaimPolicy: TopicComponent {
 
     /// Returns whether a full disk would store the due jobs of a queue beside its delayed ones.
     ///
-    /// Their segment could then not be freed when they are done (decision 160).
+    /// Their segment could then not be freed when they are done
+    /// (docs/design/jobs.md#limits-on-moves).
     func wouldMixJobs(_ slot: GroupSlot) -> Bool {
         guard disk.lacksSpace else { return false }
         let start = log.groups.openSequence(groups[slot].id) ?? .zero

@@ -10,8 +10,9 @@ import WiberTopic
 /// Repeats the oldest messages and digests at the end of a log whose segments are mostly dead.
 ///
 /// ``Retention`` can then delete those segments, although the topic's first message stays
-/// (decisions 38 and 144). Only the leader relocates, in the background and at the pace of
-/// compaction.
+/// (docs/design/segments.md#relocating-old-messages,
+/// docs/design/disk-space.md#freeing-space-early). Only the leader relocates, in the background and
+/// at the pace of compaction.
 package final class Relocator: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -9,7 +9,8 @@ import WiberTopic
 /// Deletes the messages that exceed the limit of one message's subject, before that message goes.
 ///
 /// A publish replaces nothing while the subject index loads. If the new message were deleted first,
-/// the old one would be within the limit again, and would stay for good (decision 142).
+/// the old one would be within the limit again, and would stay for good
+/// (docs/design/subject-index.md#replaced-values).
 final class ReplacedMessages {
     private enum Stage {
         case unread

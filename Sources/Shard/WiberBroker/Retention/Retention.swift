@@ -15,7 +15,7 @@ import WiberTransport
 ///
 /// The leader expires individual messages and records each decision in the log. It also announces
 /// how far the reachable replicas have the log. Each replica deletes segments only up to that index
-/// (docs/invariants.md, "Log trimming").
+/// (docs/design/segments.md#log-trimming).
 package final class Retention: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -9,7 +9,7 @@ import WiberTopic
 /// Closes a topic's newest segment early, when the ``ReclaimPolicy`` or an erasure wants it gone.
 ///
 /// Only closed segments are deleted or compacted. Neither a topic at rest nor a full disk gets the
-/// messages that would fill the newest one (decisions 53 and 144).
+/// messages that would fill the newest one (docs/design/disk-space.md#freeing-space-early).
 final class SegmentCloser {
     private let log: LogScheduler
     private let disk: DiskHealth

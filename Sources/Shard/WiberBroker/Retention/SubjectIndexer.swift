@@ -10,7 +10,7 @@ import WiberTopic
 /// Builds the subject index of topics from their logs, and finishes interrupted rollups.
 ///
 /// Only topics that need the index or have TTLs are read. Their closed segments get summaries, so
-/// that the next start need not read the bodies (decision 35).
+/// that the next start need not read the bodies (docs/design/segments.md#summary-files).
 ///
 /// A rollup may delete more messages than
 /// one chunk can list. If its leader fails before all are listed, the next leader finishes it.

@@ -5,7 +5,8 @@ import WiberShardContext
 import WiberTime
 import WiberTopic
 
-/// Runs the schedules of job queues, and performs the requests about them (decision 128).
+/// Runs the schedules of job queues, and performs the requests about them
+/// (docs/design/jobs.md#schedules).
 ///
 /// The requests for one queue run one at a time, and each ends with its commit. A queue without
 /// requests has no state here.

@@ -7,7 +7,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Checks and stores named schedules and their runs, as the leader of a job queue (decision 128).
+/// Checks and stores named schedules and their runs, as the leader of a job queue
+/// (docs/design/jobs.md#schedules).
 struct ScheduleWriter {
     /// A schedule, and the message that has it.
     struct Stored {

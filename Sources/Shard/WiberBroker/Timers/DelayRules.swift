@@ -2,7 +2,8 @@ import WiberBase
 import WiberPeerProtocol
 import WiberSubject
 
-/// Checks a delayed publish against the topic that will get it (decision 67).
+/// Checks a delayed publish against the topic that will get it
+/// (docs/design/publishing.md#the-delay-queue).
 ///
 /// No limit refuses the message when it is due, so all of them apply now.
 struct DelayRules {
@@ -49,7 +50,8 @@ struct DelayRules {
 
     /// Gives a replacement the `Nats-Msg-Id` of the old message; its own only detects retries.
     ///
-    /// The old `sequence` stays in a header until the release, for a standby (decision 112).
+    /// The old `sequence` stays in a header until the release, for a standby
+    /// (docs/design/standby.md#reconciliation).
     static func keepID(
         of old: MessageBody,
         at sequence: Sequence,

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberTopic
 
-/// The due timers of a job queue, among which the keys take turns (decision 146).
+/// The due timers of a job queue, among which the keys take turns (docs/design/jobs.md#one-log).
 ///
 /// Each key and each schedule has a lane, which is a hash. Two keys rarely share one.
 struct DueJobs {

@@ -4,7 +4,8 @@ import WiberShardContext
 import WiberTime
 import WiberTopic
 
-/// Fires the timers of delayed messages and of schedules, as the topic's leader (decision 67).
+/// Fires the timers of delayed messages and of schedules, as the topic's leader
+/// (docs/design/publishing.md#the-delay-queue).
 ///
 /// The new message and the removal of the old one are in the same log entry, so that no leader
 /// fires a message again.

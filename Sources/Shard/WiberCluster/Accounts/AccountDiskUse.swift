@@ -1,7 +1,8 @@
 import WiberBase
 import WiberPeerProtocol
 
-/// The disk space of an account's topics, compared with its limit on storage (decision 144).
+/// The disk space of an account's topics, compared with its limit on storage
+/// (docs/design/disk-space.md#measuring-disk-use).
 ///
 /// The limit is exact for messages. All that the topics store together may exceed it by a margin,
 /// because clients can neither see nor predict the size of the records around their messages.

@@ -6,7 +6,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Measures the topics of each account, and compares them with its limits (decision 73).
+/// Measures the topics of each account, and compares them with its limits
+/// (docs/design/accounts.md#limits-and-fairness).
 ///
 /// The meta leader decides on settings, so concurrent commands cannot exceed a limit together. Each
 /// topic's leader decides on messages, and knows other leaders' topics from their reports.

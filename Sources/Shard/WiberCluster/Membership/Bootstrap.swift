@@ -7,7 +7,7 @@ import WiberTransport
 /// Decides whether a node may found a cluster, and explains why an empty node has to wait.
 ///
 /// An empty node cannot tell a first start from a lost disk. Only the other founders can, so all of
-/// them must be present and empty (docs/invariants.md, "Cluster formation").
+/// them must be present and empty (docs/design/membership.md#cluster-formation).
 struct Bootstrap {
     private static let recoveryAdvice =
         "run `wiber data recover` on a node that still has its data. See"

@@ -5,7 +5,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTransport
 
-/// Knows whether this node is cut off from its cluster, so that other clusters can leave it (decision 111).
+/// Knows whether this node is cut off from its cluster, so that other clusters can leave it
+/// (docs/design/copies.md#link-health).
 package final class ClusterContact {
     /// The time without a majority or a meta leader that no ordinary election takes.
     private static let patience = Instant.Span.seconds(5)

@@ -7,7 +7,7 @@ package import WiberShardContext
 import WiberStorage
 import WiberTransport
 
-/// Acts on the nodes that the host has found through routes (decision 63).
+/// Acts on the nodes that the host has found through routes (docs/design/membership.md#routes).
 ///
 /// One node founds a cluster by itself when its host says so. The meta leader then adds each empty
 /// node, which joins like a node that an operator has added. Nodes without JetStream form no

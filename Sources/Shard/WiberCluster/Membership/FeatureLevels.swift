@@ -10,7 +10,7 @@ import WiberTransport
 /// A node activates a level when it applies the meta entry that raised it, or when a peer announces
 /// it in a handshake or heartbeat. The superblock records the level before any data that needs it
 /// is written. The node also announces the level on each peer link before it sends a frame that
-/// needs it (decision 14).
+/// needs it (docs/design/formats.md#feature-levels).
 package final class FeatureLevels {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -10,13 +10,14 @@ import WiberTransport
 
 /// Forms a new cluster, and decides whose votes count in elections.
 ///
-/// A cluster forms once (docs/invariants.md, "Cluster formation"). When a data directory is lost,
-/// its votes and acknowledgements are lost too. Its empty replacement must not help to elect a
-/// leader that lacks entries which the old one acknowledged.
+/// A cluster forms once (docs/design/membership.md#cluster-formation). When a data directory is
+/// lost, its votes and acknowledgements are lost too. Its empty replacement must not help to elect
+/// a leader that lacks entries which the old one acknowledged.
 ///
 /// The meta log names the store of each node. The entry that names a store follows every entry that
 /// the store's predecessor could have acknowledged. A candidate therefore counts votes only from
-/// the stores that its own log names, committed or not (decision 6).
+/// the stores that its own log names, committed or not
+/// (docs/design/elections.md#whose-votes-count).
 ///
 /// Before such a log exists, a node that lost its disk may vote twice in one term. Each term is
 /// therefore reserved for one candidate until the cluster has formed.

@@ -13,7 +13,7 @@ import WiberTransport
 ///
 /// The dialing node sends `Hello`, and the other node answers with `HelloReply`. Both check that
 /// they belong to the same cluster, that the peer has its registered data directory, and that they
-/// share a protocol version and feature level (docs/invariants.md, "Cluster formation").
+/// share a protocol version and feature level (docs/design/membership.md#cluster-formation).
 package final class Handshake {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -246,7 +246,7 @@ package final class Membership {
 
     /// Warns about configured nodes that are not members, once after each change of the node list.
     ///
-    /// The meta log defines the membership (docs/invariants.md, "Cluster formation").
+    /// The meta log defines the membership (docs/design/membership.md#cluster-formation).
     package func warnOfUnknownNodes() {
         guard mustCompareNodes, meta.state.isFormed, groups.meta.leader != nil,
             groups.meta.applied == groups.meta.raft?.lastIndex

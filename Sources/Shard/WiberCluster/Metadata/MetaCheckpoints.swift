@@ -6,7 +6,8 @@ import WiberReplica
 import WiberShardContext
 import WiberStorage
 
-/// Keeps the meta log and the slots on disk in proportion to the topics that exist (decision 39).
+/// Keeps the meta log and the slots on disk in proportion to the topics that exist
+/// (docs/design/metadata.md#checkpoints).
 ///
 /// The meta leader writes checkpoints. Each node then deletes the entries before the last one, and
 /// reuses the slots of the topics that were deleted before it.

@@ -50,8 +50,8 @@ package final class MetaStore {
     /// The highest feature level at which this node may write and send.
     package var level: FeatureLevel { max(state.level, log.superblock.level) }
 
-    /// The default replica count: 3, or 1 with fewer than three nodes (docs/invariants.md, "Default
-    /// replicas").
+    /// The default replica count: 3, or 1 with fewer than three nodes
+    /// (docs/design/membership.md#default-replicas).
     package var defaultReplicas: Int {
         let nodes = state.isFormed ? state.stayingNodes.count : shard.configuration.nodes.count
         return nodes >= 3 ? 3 : 1
@@ -118,7 +118,8 @@ package final class MetaStore {
         return state
     }
 
-    /// Lets the rules that `body` calls read a plan's copy as ``state`` (decision 115).
+    /// Lets the rules that `body` calls read a plan's copy as ``state``
+    /// (docs/design/metadata.md#checking-a-plan).
     ///
     /// `body` must change nothing, and must not read ``stateInLog``.
     package func rehearse<Value>(

@@ -15,8 +15,8 @@ package enum TopicLookupResult {
 /// Confirms that the topic list is current before a topic is reported as missing.
 ///
 /// The topic may just have been created and used through another node. A lookup therefore asks the
-/// meta leader for a read index, and waits until this node has applied it (docs/invariants.md,
-/// "Linearizable reads").
+/// meta leader for a read index, and waits until this node has applied it
+/// (docs/design/reads.md#linearizable-reads).
 package final class TopicLookups {
     private let shard: ShardContext
     private let readIndex: ReadIndex

@@ -3,7 +3,8 @@ package import WiberBase
 package import WiberMeta
 import WiberShardContext
 
-/// Changes stored users, and reports the nodes that have not confirmed the change (decision 129).
+/// Changes stored users, and reports the nodes that have not confirmed the change
+/// (docs/design/security.md#the-user-store).
 ///
 /// The caller has checked that its user may make the change.
 package final class UserCommands {

@@ -4,7 +4,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTransport
 
-/// Limits the time for which a node that is cut off admits its stored users (decision 129).
+/// Limits the time for which a node that is cut off admits its stored users
+/// (docs/design/security.md#the-user-store).
 ///
 /// A read index of the meta group renews the lease. The lease counts from the request, so the node
 /// has applied every change that was committed before its start.

@@ -17,7 +17,8 @@ extension AccountTable {
     /// Returns the topic of another account that an external origin names, if it is imported.
     ///
     /// The account needs what it would need on nats-server: a service through which it can create
-    /// the origin's consumer, and a stream on which that consumer could deliver (decision 72).
+    /// the origin's consumer, and a stream on which that consumer could deliver
+    /// (docs/design/accounts.md#imports).
     fileprivate func topic(
         for origin: TopicConfiguration.Origin,
         importedBy account: AccountName,

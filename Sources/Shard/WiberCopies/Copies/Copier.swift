@@ -9,7 +9,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Copies one origin in this cluster into a mirror or a topic with sources (decision 40).
+/// Copies one origin in this cluster into a mirror or a topic with sources
+/// (docs/design/copies.md#logged-positions).
 ///
 /// The copier has at most one request or one reply in progress, so any failure just repeats a
 /// request.

@@ -12,7 +12,7 @@ import WiberTransport
 /// Runs the mirrors and sources of the topics that this node leads, and serves those of others.
 ///
 /// Copying starts when the node takes over a topic's consumers, because the positions are part of
-/// the same state (decision 40).
+/// the same state (docs/design/copies.md#logged-positions).
 package final class CopyService: TopicComponent {
     /// Starts a request to the JetStream API, whose response ends the admin command with the token.
     package typealias Submit = (

@@ -32,7 +32,8 @@ extension OriginCopier {
     func originChanged() {}
 }
 
-/// Stores the messages of one origin in a copy, and logs the position with them (decision 40).
+/// Stores the messages of one origin in a copy, and logs the position with them
+/// (docs/design/copies.md#logged-positions).
 ///
 /// The position moves only past messages that are in the log or the open chunk.
 final class CopyTarget {

@@ -5,7 +5,8 @@ import WiberPeerProtocol
 import WiberShardContext
 import WiberSubject
 
-/// Follows the push consumer that an external origin has created for a copy (decision 93).
+/// Follows the push consumer that an external origin has created for a copy
+/// (docs/design/copies.md#external-origins).
 ///
 /// A reply to flow control waits until the log has the messages before its request. For a durable
 /// consumer, the reply acknowledges them, and so waits for their commit.

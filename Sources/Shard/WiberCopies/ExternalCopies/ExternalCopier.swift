@@ -9,7 +9,8 @@ import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 
-/// Copies one origin in another cluster into a mirror or a topic with sources (decision 93).
+/// Copies one origin in another cluster into a mirror or a topic with sources
+/// (docs/design/copies.md#external-origins).
 ///
 /// It stores what its current attempt has received, and plans the next attempt when that ends.
 final class ExternalCopier: Job, OriginCopier {

@@ -4,7 +4,8 @@ import WiberJetStream
 import WiberPeerProtocol
 import WiberShardContext
 
-/// Polls an external origin with gets, for a passive copy that cannot have a consumer (decision 93).
+/// Polls an external origin with gets, for a passive copy that cannot have a consumer
+/// (docs/design/copies.md#external-origins).
 ///
 /// The messages of each read are accepted only after another description of the stream has
 /// confirmed them. A stream that allows direct gets sends a whole batch for one request.

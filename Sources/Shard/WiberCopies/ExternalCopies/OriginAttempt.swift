@@ -55,7 +55,8 @@ enum AttemptEnding: Equatable {
     }
 }
 
-/// One attempt to read an external origin, which lasts until anything goes wrong (decision 93).
+/// One attempt to read an external origin, which lasts until anything goes wrong
+/// (docs/design/copies.md#external-origins).
 ///
 /// It asks for the stream's description and for a consumer. The consumer delivers nothing until
 /// the copy subscribes, so both can be checked first.

@@ -17,7 +17,8 @@ struct OriginMark: Equatable {
     }
 }
 
-/// Decides whether an external origin continues what a copy has, without a clock (decision 93).
+/// Decides whether an external origin continues what a copy has, without a clock
+/// (docs/design/copies.md#external-origins).
 ///
 /// Each attempt reads the last copied message again. If the origin has another message there, or
 /// ends before it, a mirror stops. A source goes back to the last message that is still the same.

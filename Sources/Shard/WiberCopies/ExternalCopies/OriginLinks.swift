@@ -7,7 +7,8 @@ import WiberShardContext
 /// Carries the messages between this node's copies and their origins in other clusters.
 ///
 /// A remote is reached through the host. A domain or an imported API is reached through the
-/// router, so its leaf node connection may end on any node (decision 93).
+/// router, so its leaf node connection may end on any node
+/// (docs/design/copies.md#external-origins).
 final class OriginLinks {
     private let shard: ShardContext
     private let output: ClientOutput

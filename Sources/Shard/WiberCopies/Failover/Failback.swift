@@ -9,7 +9,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Lets the topics that a cluster already has give way to those of its primary (decision 110).
+/// Lets the topics that a cluster already has give way to those of its primary
+/// (docs/design/standby.md#roles-and-epochs).
 ///
 /// A log that the primary has continued becomes a standby topic as it is. Any other topic is
 /// *saved*: it is renamed, its successor copies the shared messages from it, and it keeps the rest.

@@ -7,7 +7,8 @@ import WiberMeta
 import WiberReplica
 import WiberShardContext
 
-/// Turns the frozen topics of an account into those of a primary (decision 110).
+/// Turns the frozen topics of an account into those of a primary
+/// (docs/design/standby.md#roles-and-epochs).
 ///
 /// It waits until each topic has stopped copying, and records where its log ends. After a
 /// ``Reconciliation``, one command activates all topics.

@@ -6,7 +6,8 @@ import WiberMeta
 import WiberPeerProtocol
 import WiberShardContext
 
-/// Tells the other cluster of an account's role until it has reacted (decision 110).
+/// Tells the other cluster of an account's role until it has reacted
+/// (docs/design/standby.md#roles-and-epochs).
 ///
 /// A standby thereby closes or opens its primary, and a promoted account closes the old primary. An
 /// old primary instead looks for the remote through which it can follow.

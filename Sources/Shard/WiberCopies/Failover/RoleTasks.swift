@@ -5,7 +5,8 @@ import WiberMeta
 import WiberReplica
 import WiberShardContext
 
-/// Runs a ``RoleTask`` for each account that is between two roles, on the meta leader (decision 110).
+/// Runs a ``RoleTask`` for each account that is between two roles, on the meta leader
+/// (docs/design/standby.md#roles-and-epochs).
 final class RoleTasks {
     private let context: CopyContext
     private let links: OriginLinks

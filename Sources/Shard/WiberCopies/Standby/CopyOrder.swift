@@ -6,7 +6,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Keeps the standby of a mirror or a source behind the standbys of its origins (decision 112).
+/// Keeps the standby of a mirror or a source behind the standbys of its origins
+/// (docs/design/standby.md#reconciliation).
 final class CopyOrder {
     /// The message of an origin from which a message of the copy was made.
     private struct Original {

@@ -2,7 +2,8 @@ import WiberBackup
 import WiberBase
 import WiberTopic
 
-/// Notices a primary that has lost messages which its standby has (decision 110).
+/// Notices a primary that has lost messages which its standby has
+/// (docs/design/standby.md#roles-and-epochs).
 ///
 /// An old copy of a disk has the same identity, and gives their sequences to other messages. After
 /// each interruption, the standby therefore reads its last message again.

@@ -2,7 +2,7 @@ import WiberBackup
 import WiberBase
 import WiberConsumer
 
-/// The state that all requests of a node to one primary share (decision 111).
+/// The state that all requests of a node to one primary share (docs/design/copies.md#link-health).
 ///
 /// Their responses wait in one connection, so the age of a request says nothing by itself. As for a
 /// ``SilenceWatch``, a request is lost only if the answer to a later one has overtaken it.

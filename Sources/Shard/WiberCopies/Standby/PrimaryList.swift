@@ -2,7 +2,8 @@ import WiberBase
 import WiberJetStream
 import WiberPeerProtocol
 
-/// The primary's topics and the versions of their outlines, as of its last list (decision 111).
+/// The primary's topics and the versions of their outlines, as of its last list
+/// (docs/design/copies.md#link-health).
 struct PrimaryList {
     private(set) var names: [ByteString] = []
     /// The versions, which are 0 or missing where the primary does not know them.

@@ -9,7 +9,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Copies the messages of a primary's topic into its standby, as parts of a backup (decision 94).
+/// Copies the messages of a primary's topic into its standby, as parts of a backup
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// Unlike a delivery, a part has each message as it is stored, and the IDs of deleted ones.
 final class StandbyCopier: Job, OriginCopier {
@@ -27,7 +28,8 @@ final class StandbyCopier: Job, OriginCopier {
         /// The node is confirming its metadata, or the primary has yet to answer.
         case waiting
         case storing(Part)
-        /// The origin is idle, and the supervisor will say when it changes (decision 111).
+        /// The origin is idle, and the supervisor will say when it changes
+        /// (docs/design/copies.md#link-health).
         case asleep
     }
 
@@ -112,7 +114,8 @@ final class StandbyCopier: Job, OriginCopier {
 
     private var hasMoves: Bool { groups.withSettings(target.slot) { JobReader($0) != nil } }
 
-    /// Reports the last committed position at which the standby had every job (decision 146).
+    /// Reports the last committed position at which the standby had every job
+    /// (docs/design/jobs.md#one-log).
     ///
     /// A move puts a job or a schedule at the end of the log, so a part that ends earlier can lack it.
     private func reportCaughtUp() {
@@ -189,7 +192,8 @@ final class StandbyCopier: Job, OriginCopier {
         return (groups[slot].configuration.name, range.upperBound)
     }
 
-    /// Reads the next part from the saved topic instead of the primary (decision 110).
+    /// Reads the next part from the saved topic instead of the primary
+    /// (docs/design/standby.md#roles-and-epochs).
     private func read(_ name: ByteString, before end: Sequence) {
         var query = ExportRequest()
         query.from = next.rawValue

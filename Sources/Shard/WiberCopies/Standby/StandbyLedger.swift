@@ -5,7 +5,8 @@ import WiberJetStream
 ///
 /// An outline says that jobs are done and that messages are gone. Their effects may be in any other
 /// topic, such as a delayed message that has become due, or a worker's result. An outline therefore
-/// waits until every topic has the messages of a later round (decision 94).
+/// waits until every topic has the messages of a later round
+/// (docs/design/standby.md#following-a-primary).
 struct StandbyLedger {
     /// One pass over the primary's topics.
     struct Round {

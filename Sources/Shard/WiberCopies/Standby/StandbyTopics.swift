@@ -12,7 +12,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Keeps each standby topic of an account in step with the outlines of its origin (decision 94).
+/// Keeps each standby topic of an account in step with the outlines of its origin
+/// (docs/design/standby.md#following-a-primary).
 final class StandbyTopics {
     /// The maximum number of topics in a primary's list, each of which costs time in every round.
     private static let countMax = 1 << 16

@@ -8,7 +8,8 @@ import WiberMeta
 import WiberPeerProtocol
 import WiberShardContext
 
-/// Makes the stored users of a standby follow those of its primary (decision 130).
+/// Makes the stored users of a standby follow those of its primary
+/// (docs/design/backups.md#copied-users).
 ///
 /// It runs in each round before the topics, so the lag and a switchover cover the users too.
 final class StandbyUsers {

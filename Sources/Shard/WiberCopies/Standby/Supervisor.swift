@@ -10,7 +10,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Makes an account follow all topics of a primary, as the leader of `$STANDBY` (decision 94).
+/// Makes an account follow all topics of a primary, as the leader of `$STANDBY`
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// Each round applies the outlines that are due, lists the primary's topics, and fetches the changed
 /// outlines. It logs only the time up to which the standby is complete, and whether it has problems.

@@ -9,13 +9,15 @@ import WiberReplica
 import WiberShardContext
 import WiberSubject
 
-/// Copies the dead messages of one consumer to its dead-letter topic (decision 37).
+/// Copies the dead messages of one consumer to its dead-letter topic
+/// (docs/design/consumers.md#copying-dead-messages).
 ///
 /// Each message gets one attempt as soon as its death is committed. Messages whose attempt failed
 /// take turns, one per pause, so that a full topic gets little load and a message that is too large
 /// holds up no other.
 ///
-/// A job queue is its own dead-letter topic, so its dead jobs move instead (decision 146).
+/// A job queue is its own dead-letter topic, so its dead jobs move instead
+/// (docs/design/jobs.md#one-log).
 final class DeadLetterCourier: Job {
     private let context: DeliveryContext
     private let groups: GroupTable
@@ -178,7 +180,7 @@ final class DeadLetterCourier: Job {
 
     /// Returns whether the dead-letter topic lists this topic's subjects, and otherwise adds them.
     ///
-    /// The list keeps denied users from reading the letters (decision 42).
+    /// The list keeps denied users from reading the letters (docs/design/security.md#permissions).
     private func declareSubjects(in slot: GroupSlot) -> Bool {
         guard !declaration.isRunning else { return false }
         let old = groups[slot].configuration

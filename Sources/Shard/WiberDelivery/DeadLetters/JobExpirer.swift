@@ -5,7 +5,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Gives up the jobs that have missed their `JobDeadline`, as their queue's leader (decision 150).
+/// Gives up the jobs that have missed their `JobDeadline`, as their queue's leader
+/// (docs/design/jobs.md#deadlines).
 ///
 /// Ready jobs are stored in the order of their timestamps, so `expire_after` needs only a cursor. A
 /// job whose headers state a deadline is read once, and gets a timer. None of this is logged: a new

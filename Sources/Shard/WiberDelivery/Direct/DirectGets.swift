@@ -5,10 +5,10 @@ import WiberJetStream
 import WiberReplica
 package import WiberShardContext
 
-/// Answers `DIRECT.GET` requests from this node's replicas (decision 34).
+/// Answers `DIRECT.GET` requests from this node's replicas (docs/design/reads.md#direct-gets).
 ///
 /// A request is answered only after a read index, so it sees every write that was acknowledged
-/// before it was sent (docs/invariants.md, "Linearizable reads").
+/// before it was sent (docs/design/reads.md#linearizable-reads).
 package final class DirectGets {
     let context: DeliveryContext
     let remainders: BatchRemainders

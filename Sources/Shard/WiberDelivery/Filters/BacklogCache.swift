@@ -1,6 +1,7 @@
 import WiberBase
 
-/// Keeps the bitmaps of all filtered consumers within a part of `consumer_memory` (decision 121).
+/// Keeps the bitmaps of all filtered consumers within a part of `consumer_memory`
+/// (docs/design/consumers.md#shrinking-backlogs).
 ///
 /// Sizes are in words, which are the groups of 64 sequences that have a match.
 final class BacklogCache: Job {

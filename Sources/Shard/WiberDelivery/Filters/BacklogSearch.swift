@@ -9,9 +9,10 @@ import WiberTopic
 
 /// Finds the stored messages of one filtered consumer, in short runs that take turns with other jobs.
 ///
-/// It serves the consumer's scan, and the reviews of a backlog that has shrunk (decision 121), one
-/// range at a time. It uses the topic's subject index if that is complete. Range indexes serve all
-/// other topics, and the messages that arrive during the search.
+/// It serves the consumer's scan, and the reviews of a backlog that has shrunk
+/// (docs/design/consumers.md#shrinking-backlogs), one range at a time. It uses the topic's subject
+/// index if that is complete. Range indexes serve all other topics, and the messages that arrive
+/// during the search.
 final class BacklogSearch: Job {
     let consumer: ConsumerRunner
     private let context: DeliveryContext
@@ -91,7 +92,8 @@ final class BacklogSearch: Job {
     /// Orders searches by their position.
     var order: (Sequence, UInt64) { (position, consumer.number) }
 
-    /// Whether requests get an upper bound of the pending messages, instead of waiting (decision 143).
+    /// Whether requests get an upper bound of the pending messages, instead of waiting
+    /// (docs/design/subject-index.md#long-searches).
     ///
     /// A watcher or a key list waits for a message that says "0 pending", unless the response says
     /// so. Its consumer must therefore be sure to deliver at least one.

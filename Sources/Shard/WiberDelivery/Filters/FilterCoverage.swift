@@ -1,7 +1,8 @@
 import WiberBase
 import WiberSubject
 
-/// Tells from a topic's settings whether filters match all of its messages (decision 143).
+/// Tells from a topic's settings whether filters match all of its messages
+/// (docs/design/subject-index.md#long-searches).
 enum FilterCoverage {
     /// The most comparisons of patterns that the question is worth.
     private static let comparisonsMax = 256

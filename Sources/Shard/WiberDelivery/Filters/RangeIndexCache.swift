@@ -1,7 +1,8 @@
 import WiberBase
 import WiberSubject
 
-/// Keeps the range indexes of the topics that this node leads, within one limit (decision 49).
+/// Keeps the range indexes of the topics that this node leads, within one limit
+/// (docs/design/consumers.md#jobs-and-searches).
 ///
 /// When the cache is full, a topic takes memory from the one that has the most.
 final class RangeIndexCache {

@@ -4,7 +4,8 @@ import WiberShardContext
 import WiberSubject
 import WiberTopic
 
-/// Provides the range indexes of one topic, and builds the missing ones from the log (decision 49).
+/// Provides the range indexes of one topic, and builds the missing ones from the log
+/// (docs/design/consumers.md#jobs-and-searches).
 ///
 /// Each search builds what it needs, and the cache shares the results. If the cache is full, one
 /// search leads instead. The others wait until it reaches their position, and then follow it, so

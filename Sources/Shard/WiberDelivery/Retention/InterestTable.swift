@@ -1,7 +1,8 @@
 import WiberBase
 import WiberConsumer
 
-/// Finds a consumer that needs a message, without asking all consumers of the topic (decision 49).
+/// Finds a consumer that needs a message, without asking all consumers of the topic
+/// (docs/design/consumers.md#retention-by-consumers).
 ///
 /// Each consumer has a boundary. The messages that it holds before the boundary are listed by word.
 /// For later messages, it is found through a heap that is ordered by the boundaries. A question

@@ -1,7 +1,8 @@
 import WiberBase
 import WiberShardContext
 
-/// The progress reports and the unlogged results of a queue, on its leader (decision 149).
+/// The progress reports and the unlogged results of a queue, on its leader
+/// (docs/design/jobs.md#results).
 ///
 /// All queues of a node share one budget for each of the two.
 final class JobNotes {

@@ -4,7 +4,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Replaces the jobs that a queue's consumer has finished with remnants or results (decision 125).
+/// Replaces the jobs that a queue's consumer has finished with remnants or results
+/// (docs/design/jobs.md#job-identity).
 ///
 /// The consumer knows only sequences, so each job is read again for its identity.
 final class JobReaper {

@@ -9,7 +9,8 @@ import WiberTopic
 ///
 /// The removal of an acknowledged message reaches the log before the state entry with the
 /// acknowledgement. With interest retention, a sweep finds the messages that become unnecessary in
-/// any other way. Every new leader sweeps, so the log does not record sweeps (decision 36).
+/// any other way. Every new leader sweeps, so the log does not record sweeps
+/// (docs/design/consumers.md#retention-by-consumers).
 final class Reaper: Job {
     private let context: DeliveryContext
     private let groups: GroupTable
@@ -69,7 +70,8 @@ final class Reaper: Job {
 
     private var queueCount: Int { groups.withTopic(slot) { $0.removalQueueCount } + heldCount }
 
-    /// The number of removals that wait for the limit per subject (decision 142).
+    /// The number of removals that wait for the limit per subject
+    /// (docs/design/subject-index.md#replaced-values).
     private var heldCount: Int { groups.withTopic(slot) { $0.heldRemovalCount } }
 
     /// Whether a consumer may need messages that it only counts, which ``interest`` does not know.

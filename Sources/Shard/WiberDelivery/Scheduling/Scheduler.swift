@@ -26,7 +26,8 @@ open class Job {
 ///
 /// A job without work costs nothing, and its timers do not keep its topic active. The jobs that
 /// were woken and those that continue long work get equal shares of a turn, so a short job never
-/// waits for a round of the long ones (decision 49). Within each kind, accounts take turns.
+/// waits for a round of the long ones (docs/design/consumers.md#jobs-and-searches). Within each
+/// kind, accounts take turns.
 package final class Scheduler {
     private let shard: ShardContext
 

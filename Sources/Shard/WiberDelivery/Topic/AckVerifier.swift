@@ -7,7 +7,8 @@ import WiberTopic
 /// Compares the acknowledgements of reused sequences with the timestamps of their messages.
 ///
 /// A leader remembers only the timestamps of its own open deliveries. Any other acknowledgement
-/// waits here until its message is read (decision 112). Dropping one costs a redelivery.
+/// waits here until its message is read (docs/design/standby.md#reconciliation). Dropping one costs
+/// a redelivery.
 final class AckVerifier: Job {
     /// An acknowledgement of a sequence that may have meant another message before `reuse`.
     struct Claim {

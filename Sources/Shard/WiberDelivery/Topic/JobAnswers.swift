@@ -6,7 +6,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Applies the answers of a queue's workers, and tells each its outcome (decision 147).
+/// Applies the answers of a queue's workers, and tells each its outcome
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 /// The consumer decides about the jobs that it has. Any other answer is *late*, and waits here until
 /// the index has shown whether its job is dead.
@@ -82,7 +83,8 @@ final class JobAnswers: Job {
         confirm(step.outcome, to: sent.reply)
     }
 
-    /// Keeps the result or the progress report of an answer that has had its effect (decision 149).
+    /// Keeps the result or the progress report of an answer that has had its effect
+    /// (docs/design/jobs.md#results).
     private func keepValue(of sent: Sent, _ effect: JobMachine.Effect, job: JobProgress) {
         let (notes, sequence) = (consumer.topic.reaper?.jobNotes, sent.delivery.sequence)
         if effect == .finish, case .done(let result?) = sent.answer {

@@ -103,7 +103,7 @@ final class RunnerHost: DispatchHost {
     /// Lets the acknowledgements of workers beyond a leaf node connection reach this cluster.
     ///
     /// Announcing the ack subjects of all consumers would attract the acknowledgements for equally
-    /// named ones on other leaf nodes (decision 93).
+    /// named ones on other leaf nodes (docs/design/copies.md#external-origins).
     func announceAcks() {
         let pattern = Array(ackSubject.prefix(ackPrefixLength)) + ">".utf8
         announcement = context.output.outlet?.subscribe(to: pattern, in: account, receive: nil)

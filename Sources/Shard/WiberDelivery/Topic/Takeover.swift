@@ -5,7 +5,8 @@ import WiberConsumer
 import WiberReplica
 import WiberShardContext
 
-/// Takes over the consumers of a topic for its new leader, a few at a time (decision 140).
+/// Takes over the consumers of a topic for its new leader, a few at a time
+/// (docs/design/elections.md#paced-failover).
 ///
 /// No consumer runs before all of them exist, because a state entry or a removal must consider all.
 /// Publishes do not wait meanwhile.

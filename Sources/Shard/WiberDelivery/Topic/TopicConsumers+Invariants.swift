@@ -1,7 +1,8 @@
 import WiberBase
 import WiberConsumer
 
-/// The checks that only tests and the simulator run (docs/invariants.md, "Delivery bookkeeping").
+/// The checks that only tests and the simulator run
+/// (docs/design/consumers.md#delivery-bookkeeping).
 extension TopicConsumers {
     /// The approximate number of entries that ``checkConsistency()`` visits.
     var checkSize: Int {

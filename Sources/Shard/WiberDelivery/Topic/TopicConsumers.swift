@@ -226,7 +226,8 @@ package final class TopicConsumers {
     ///
     /// It gets `false` if this node stops leading first, or if too many requests wait.
     /// With `recounts`, the numbers also reflect all deletions so far, which may take a search.
-    /// A long search is not awaited, and the number is then an estimate (decision 143).
+    /// A long search is not awaited, and the number is then an estimate
+    /// (docs/design/subject-index.md#long-searches).
     package func whenScanned(
         _ consumers: [ConsumerRunner],
         recounts: Bool,

@@ -3,7 +3,8 @@ import WiberShardContext
 
 /// The part of `consumer_memory` that the consumers of one topic use.
 ///
-/// A full budget restricts only the topics that have filled it (decision 121).
+/// A full budget restricts only the topics that have filled it
+/// (docs/design/consumers.md#shrinking-backlogs).
 final class TopicMemory {
     /// The memory of one consumer.
     struct Use: Equatable {

@@ -4,7 +4,8 @@ import WiberConsumer
 import WiberShardContext
 import WiberSubject
 
-/// Sends the requests of auth callouts, and waits for their replies (decision 76).
+/// Sends the requests of auth callouts, and waits for their replies
+/// (docs/design/security.md#auth-callouts).
 final class CalloutRelay: MessageHandler {
     /// The reason why a client gets no decision.
     enum Failure: Error {

@@ -9,7 +9,8 @@ import WiberMeta
 import WiberShardContext
 import WiberSubject
 
-/// Connects the host's account resolver to the system account and to the meta log (decision 75).
+/// Connects the host's account resolver to the system account and to the meta log
+/// (docs/design/security.md#operator-mode).
 final class ResolverRelay: MessageHandler {
     private static let subjects = [
         "$SYS.REQ.CLAIMS.*", "$SYS.REQ.ACCOUNT.*.CLAIMS.*", "$SYS.ACCOUNT.*.CLAIMS.UPDATE",

@@ -6,7 +6,8 @@ import WiberJetStream
 import WiberShardContext
 import WiberSubject
 
-/// Carries messages from one account to another, along its imports (decision 72).
+/// Carries messages from one account to another, along its imports
+/// (docs/design/accounts.md#imports).
 ///
 /// Only the node on which a message is published passes it on. It routes the message again in the
 /// other account, so the other nodes never see that it has crossed. The replies of a service return

@@ -4,7 +4,7 @@ import WiberClientProtocols
 import WiberShardContext
 import WiberSubject
 
-/// The subjects of one account on this node (decision 71).
+/// The subjects of one account on this node (docs/design/accounts.md#accounts-in-names).
 ///
 /// Each account has a table of its own, so no pattern can match a subject of another account.
 final class AccountSpace {

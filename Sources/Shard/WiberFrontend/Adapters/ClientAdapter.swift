@@ -4,7 +4,7 @@ package import WiberAuth
 ///
 /// The ``Frontend`` does the part that is the same for all protocols. It authenticates a
 /// connection, gives it an account, permissions and limits, and counts its memory. An adapter sees
-/// no input before that is done (decision 77).
+/// no input before that is done (docs/design/protocols.md#adapters).
 package protocol ClientAdapter: AnyObject {
     /// Returns the bytes that the node sends first; `nonce` is the text for an NKey to sign.
     func welcome(_ session: Session, nonce: String?) -> [UInt8]

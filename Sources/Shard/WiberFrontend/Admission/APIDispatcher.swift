@@ -75,7 +75,8 @@ final class APIDispatcher {
         guard let endpoint = route(message, from: client, admitted.origin, jetStream) else {
             return false
         }
-        // A standby keeps asking while a large response crosses a slow link (decision 111).
+        // A standby keeps asking while a large response crosses a slow link
+        // (docs/design/copies.md#link-health).
         if endpoint == .streamExport { client.ping.progressedAt = router.shard.now }
         if endpoint.isAudited {
             let subject = String(decoding: message.subject, as: UTF8.self)

@@ -7,7 +7,8 @@ import WiberJetStreamService
 import WiberShardContext
 import WiberSubject
 
-/// Consecutive publishes of one client that have the same destination (decision 60).
+/// Consecutive publishes of one client that have the same destination
+/// (docs/design/publishing.md#runs).
 ///
 /// The publishes borrow the input that is being performed. The buffers are used again.
 struct InputRun {

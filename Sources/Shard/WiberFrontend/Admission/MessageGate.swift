@@ -171,7 +171,8 @@ struct Draft: ~Copyable {
     }
 }
 
-/// The only way by which a message enters an account on this node (decision 90).
+/// The only way by which a message enters an account on this node
+/// (docs/design/security.md#the-message-gate).
 ///
 /// A message from another node of the cluster has passed that node's gate. It reaches only
 /// subscribers here.

@@ -2,7 +2,8 @@ import WiberAuth
 package import WiberBase
 import WiberShardContext
 
-/// The resources that the clients of one account use on this node (decision 73).
+/// The resources that the clients of one account use on this node
+/// (docs/design/accounts.md#limits-and-fairness).
 package final class AccountShare {
     let name: AccountName
     private(set) var limits = AccountLimits()

@@ -5,7 +5,8 @@ package import WiberPeerProtocol
 import WiberShardContext
 import WiberTransport
 
-/// Applies the limits of each account to its connections (decision 73).
+/// Applies the limits of each account to its connections
+/// (docs/design/accounts.md#limits-and-fairness).
 ///
 /// The limit on connections is for the whole cluster, so nodes tell each other their counts. If
 /// they admit too many at the same time, the nodes with the higher numbers close their newest ones.

@@ -3,7 +3,7 @@ import WiberClientProtocols
 import WiberShardContext
 import WiberSubject
 
-/// Consecutive messages for one subscription of a local client (decision 60).
+/// Consecutive messages for one subscription of a local client (docs/design/publishing.md#runs).
 ///
 /// Every message for a NATS client is written through a run. It goes straight to the client's
 /// output, so it keeps its order with other traffic. Counters and limits wait for the run's end.

@@ -6,7 +6,8 @@ import WiberJetStreamService
 import WiberShardContext
 
 extension NATSClient {
-    /// Returns the worker that the client is, for its pull or its progress report (decision 154).
+    /// Returns the worker that the client is, for its pull or its progress report
+    /// (docs/design/jobs.md#known-workers).
     func worker(on shard: ShardContext) -> WorkerConnection {
         session.worker ?? becomeWorker(named: options.name, on: shard)
     }

@@ -7,7 +7,8 @@ import WiberTransport
 
 /// A client of the router, which uses the NATS protocol unless it has a ``codec``.
 ///
-/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check
+/// (docs/design/publishing.md#fixed-costs).
 final class NATSClient {
     let session: Session
     let connection: ConnectionID

@@ -4,7 +4,8 @@ import WiberPeerProtocol
 import WiberShardContext
 import WiberTransport
 
-/// The way of a job through the node that has forwarded its pull (decision 147).
+/// The way of a job through the node that has forwarded its pull
+/// (docs/design/jobs.md#answers-and-leases).
 extension NATSRouter {
     /// Sends a job to the node of its channel, or returns `true` if this node must deliver it.
     func staysHere(

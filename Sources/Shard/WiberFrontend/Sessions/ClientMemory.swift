@@ -7,9 +7,10 @@ import WiberShardContext
 /// A client is measured after each read and at the end of each turn that touched it, never per
 /// message. Over the limit, the shard disconnects the clients that ``victims(among:at:)`` names.
 /// Disconnecting would not free publishes in flight or HTTP bodies, so those are throttled instead
-/// (docs/decisions/0030-clients-share-one-memory-budget.md).
+/// (docs/design/resources.md#client-memory).
 ///
-/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check
+/// (docs/design/publishing.md#fixed-costs).
 package final class ClientMemory {
     /// A client is never throttled, and an HTTP body is never counted, below this many bytes.
     static let allowance = 64 << 10

@@ -8,10 +8,10 @@ import WiberShardContext
 ///
 /// Accounts take turns before their clients do. While several are active, each gets only a slice of
 /// the budget, which keeps turns short. A client also waits here for its account's rate limit
-/// (decision 73).
+/// (docs/design/accounts.md#limits-and-fairness).
 ///
 /// One operation cannot yield. If it takes long in real time, the account's clients pause
-/// afterwards for as long as it took (decision 91).
+/// afterwards for as long as it took (docs/design/resources.md#real-time).
 package final class InputScheduler {
     /// The number of waiting clients that can use a full share in one turn.
     private static let sharesPerTurn = 8

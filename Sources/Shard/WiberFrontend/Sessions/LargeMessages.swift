@@ -2,7 +2,8 @@ import WiberBase
 import WiberShardContext
 import WiberTransport
 
-/// Lets large messages take turns at `client_memory`, which a few of them would fill (decision 58).
+/// Lets large messages take turns at `client_memory`, which a few of them would fill
+/// (docs/design/write-ahead-log.md#large-messages).
 ///
 /// The node reserves the memory for a large publish before it reads the payload. If there is none,
 /// it stops reading from that client. Large deliveries wait at their source in the same way.

@@ -171,7 +171,8 @@ final class TopicIntake {
         return body
     }
 
-    /// Passes a publish to the delay queue of its topic, which the first one creates (decision 67).
+    /// Passes a publish to the delay queue of its topic, which the first one creates
+    /// (docs/design/publishing.md#the-delay-queue).
     ///
     /// A job queue stores its delayed jobs itself.
     private func delay(

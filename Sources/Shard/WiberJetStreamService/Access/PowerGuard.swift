@@ -5,7 +5,8 @@ import WiberJetStream
 import WiberMeta
 import WiberShardContext
 
-/// Refuses the JetStream requests that need a `ServerPower` which their user lacks (decision 137).
+/// Refuses the JetStream requests that need a `ServerPower` which their user lacks
+/// (docs/design/security.md#server-powers).
 ///
 /// Unlike the checks of permissions, it also applies to users that may publish to every subject.
 package struct PowerGuard {

@@ -31,7 +31,8 @@ package struct Forbidden: Error {
     var apiError: APIError { APIError(403, 10_003, text) }
 }
 
-/// Applies a user's permissions to whole topics, from this node's metadata (decision 42).
+/// Applies a user's permissions to whole topics, from this node's metadata
+/// (docs/design/security.md#permissions).
 ///
 /// A value serves one request, because it remembers results and limits the work.
 package struct TopicAccess {

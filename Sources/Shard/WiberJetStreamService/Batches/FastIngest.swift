@@ -58,7 +58,8 @@ package struct FastIngestSubject {
     }
 }
 
-/// One batch of fast ingest, whose messages are acknowledged together (decision 68).
+/// One batch of fast ingest, whose messages are acknowledged together
+/// (docs/design/publishing.md#batches).
 ///
 /// One envelope is on its way at a time, while the next one fills. No message is therefore stored
 /// after one that has failed, and an acknowledgement means that a majority has synced all before it.

@@ -6,7 +6,8 @@ import WiberJetStream
 import WiberReplica
 import WiberShardContext
 
-/// Answers the requests `CONSUMER.KEY.*`, as the topic's leader (decision 127).
+/// Answers the requests `CONSUMER.KEY.*`, as the topic's leader
+/// (docs/design/consumers.md#limits-and-weights).
 struct KeyAPI {
     /// The records that a consumer may have although `consumer_memory` is full.
     ///

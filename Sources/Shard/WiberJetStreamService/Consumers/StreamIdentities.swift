@@ -5,7 +5,8 @@ import WiberJetStream
 import WiberMeta
 import WiberReplica
 
-/// Lets a source on nats-server notice that its origin was created again (decision 80).
+/// Lets a source on nats-server notice that its origin was created again
+/// (docs/design/copies.md#copies-on-nats-server).
 ///
 /// A stream's identity is its time of creation.
 struct StreamIdentities {

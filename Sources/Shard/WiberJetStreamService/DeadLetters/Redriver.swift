@@ -7,7 +7,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Answers `STREAM.REDRIVE` on the leader of a dead-letter topic (decision 37).
+/// Answers `STREAM.REDRIVE` on the leader of a dead-letter topic
+/// (docs/design/consumers.md#copying-dead-messages).
 ///
 /// Each letter is appended to its own topic, and deleted here only once that copy is committed. A
 /// request handles one page, so the node keeps no position between requests.

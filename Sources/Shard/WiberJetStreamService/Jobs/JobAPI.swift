@@ -4,7 +4,8 @@ import WiberJSON
 import WiberJetStream
 import WiberReplica
 
-/// Answers `JOB.*`, `QUEUE.*` and `STREAM.REDRIVE` on the leader of a job queue (decision 126).
+/// Answers `JOB.*`, `QUEUE.*` and `STREAM.REDRIVE` on the leader of a job queue
+/// (docs/design/jobs.md#job-requests).
 final class JobAPI {
     private let services: QueueServices
     private let responder: Responder

@@ -4,7 +4,7 @@ import WiberJSON
 import WiberJetStream
 import WiberTopic
 
-/// The status of a job that its queue no longer stores (decision 149).
+/// The status of a job that its queue no longer stores (docs/design/jobs.md#results).
 extension JobStatus {
     /// Describes a job by its last event, with a result that counts as dropped until it is added.
     init(of job: JobIdentity, after trace: JobStore.Trace?) {

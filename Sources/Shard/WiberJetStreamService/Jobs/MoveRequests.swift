@@ -7,7 +7,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Starts, lists and cancels the move tasks of a dead-letter queue (decision 159).
+/// Starts, lists and cancels the move tasks of a dead-letter queue
+/// (docs/design/jobs.md#dead-letter-queues).
 struct MoveRequests {
     let task: QueueTask
 

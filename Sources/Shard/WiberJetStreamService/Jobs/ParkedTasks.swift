@@ -1,7 +1,8 @@
 import WiberBase
 import WiberShardContext
 
-/// The requests that wait for the end of a job, on its queue's leader (decision 149).
+/// The requests that wait for the end of a job, on its queue's leader
+/// (docs/design/jobs.md#results).
 ///
 /// Each end and each move of a job removes its message, so a request watches only that sequence.
 struct ParkedTasks {

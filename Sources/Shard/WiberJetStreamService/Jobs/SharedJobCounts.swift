@@ -2,7 +2,8 @@ import WiberBase
 import WiberJetStream
 import WiberShardContext
 
-/// Lets the concurrent requests for the counts of a whole queue share one count (decision 155).
+/// Lets the concurrent requests for the counts of a whole queue share one count
+/// (docs/design/sqs.md#queue-features).
 ///
 /// A request takes only a count that began after its arrival, so its response is current.
 final class SharedJobCounts {

@@ -8,7 +8,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Performs a request about the jobs with one ID, as their queue's leader (decision 126).
+/// Performs a request about the jobs with one ID, as their queue's leader
+/// (docs/design/jobs.md#job-requests).
 final class SingleJobRequest {
     /// The number of jobs among which the newest is sought, if many have died with one ID.
     private static let jobsMax = 4

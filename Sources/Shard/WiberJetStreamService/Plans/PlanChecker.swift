@@ -8,7 +8,8 @@ import WiberMeta
 import WiberReplica
 package import WiberShardContext
 
-/// Performs commands on a copy of the state, with the rules of the real ones (decision 115).
+/// Performs commands on a copy of the state, with the rules of the real ones
+/// (docs/design/metadata.md#checking-a-plan).
 ///
 /// The caller keeps the copy, so the shard has no state for a plan, and is free between its steps.
 package struct PlanChecker {

@@ -3,7 +3,8 @@ package import WiberBase
 package import WiberConsumer
 import WiberMeta
 
-/// One account as the earlier steps of a plan would leave it (decision 115).
+/// One account as the earlier steps of a plan would leave it
+/// (docs/design/metadata.md#checking-a-plan).
 package struct PlannedState: Sendable {
     /// A consumer that exists, or that an earlier step creates.
     package struct Consumer: Sendable {

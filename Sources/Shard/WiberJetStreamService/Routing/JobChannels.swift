@@ -12,7 +12,7 @@ import WiberShardContext
 /// The pulls for one queue share a *channel*, in which the leader numbers its jobs. When the leader
 /// or the link to it is lost, the node closes the channel and reports the numbers that it has
 /// received. The leader releases the other jobs, and the node drops them if they still arrive
-/// (decision 147).
+/// (docs/design/jobs.md#answers-and-leases).
 package final class JobChannels {
     private final class Channel {
         let slot: GroupSlot

@@ -4,7 +4,8 @@ import WiberJetStream
 import WiberReplica
 import WiberShardContext
 
-/// Keeps the requests that wait for the end of a job, on the node of their client (decision 149).
+/// Keeps the requests that wait for the end of a job, on the node of their client
+/// (docs/design/jobs.md#results).
 ///
 /// A leader that dies tells nobody. This node therefore gets the response itself, and until then
 /// repeats the request for each new leader.

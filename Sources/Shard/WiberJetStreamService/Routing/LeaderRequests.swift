@@ -12,7 +12,7 @@ import WiberTopic
 /// Pulls, acknowledgements and flow control replies for a known consumer are performed at once,
 /// and direct gets wait for a read index of their own.
 /// Every other request first waits until a majority has confirmed the leadership, and until the
-/// publishes before it are applied (docs/invariants.md, "Linearizable reads").
+/// publishes before it are applied (docs/design/reads.md#linearizable-reads).
 package final class LeaderRequests: RequestHandler, TopicComponent {
     private let shard: ShardContext
     private let groups: GroupTable

@@ -3,7 +3,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTransport
 
-/// Finds the mirror that answers direct gets while its origin cannot (decision 70).
+/// Finds the mirror that answers direct gets while its origin cannot
+/// (docs/design/copies.md#stand-in-mirrors).
 final class StandInMirrors {
     private let shard: ShardContext
     private let groups: GroupTable

@@ -4,7 +4,8 @@ package import WiberConsumer
 import WiberJetStream
 import WiberReplica
 
-/// A client that has pulled messages, on the node that has its connection (decision 154).
+/// A client that has pulled messages, on the node that has its connection
+/// (docs/design/jobs.md#known-workers).
 package final class WorkerConnection {
     private let identity: WorkerIdentity
     private let encoded: [UInt8]

@@ -3,7 +3,8 @@ import WiberBase
 import WiberMeta
 import WiberReplica
 
-/// Restores the delay queue in a snapshot, which is complete before its topic is (decision 94).
+/// Restores the delay queue in a snapshot, which is complete before its topic is
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// The queue is deleted with its topic if the restore fails.
 struct QueueRestorer {

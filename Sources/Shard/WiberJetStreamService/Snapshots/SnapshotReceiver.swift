@@ -13,7 +13,8 @@ import WiberSnapshot
 import WiberSubject
 import WiberTransport
 
-/// Answers `STREAM.RESTORE`, on the node that has the client's connection (decision 65).
+/// Answers `STREAM.RESTORE`, on the node that has the client's connection
+/// (docs/design/backups.md#nats-snapshots).
 ///
 /// It converts the snapshot into the blocks of a backup, and imports them as `wiber restore` does.
 /// The topic names this node, so that it can be deleted if the restore never finishes.

@@ -10,7 +10,7 @@ import WiberShardContext
 import WiberSnapshot
 import WiberTopic
 
-/// Answers `STREAM.SNAPSHOT` from the local replica (decision 65).
+/// Answers `STREAM.SNAPSHOT` from the local replica (docs/design/backups.md#nats-snapshots).
 ///
 /// A snapshot is a backup whose blocks are converted, and sent in chunks as the client acknowledges
 /// them. ``Backups`` limits their number.

@@ -4,7 +4,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTransport
 
-/// Asks every node once where the logs of an account end, which wakes no Raft group (decision 111).
+/// Asks every node once where the logs of an account end, which wakes no Raft group
+/// (docs/design/copies.md#link-health).
 package final class LogSurvey {
     typealias Replies = [NodeID: LogEnds]
 

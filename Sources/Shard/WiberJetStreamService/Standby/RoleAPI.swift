@@ -5,7 +5,8 @@ import WiberMeta
 import WiberShardContext
 import WiberTime
 
-/// Answers the requests that read or change an account's role (decision 110).
+/// Answers the requests that read or change an account's role
+/// (docs/design/standby.md#roles-and-epochs).
 ///
 /// A change only stores the next state. The meta leader and the supervisor do the rest.
 struct RoleAPI {

@@ -9,7 +9,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Answers `STREAM.EXPORT` on the leader, from the same source as a backup (decision 94).
+/// Answers `STREAM.EXPORT` on the leader, from the same source as a backup
+/// (docs/design/standby.md#following-a-primary).
 final class StreamExporter {
     private struct Waiting {
         let request: APIRequest

@@ -7,7 +7,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Tells a standby the versions of the outlines that have changed since its last list (decision 111).
+/// Tells a standby the versions of the outlines that have changed since its last list
+/// (docs/design/copies.md#link-health).
 final class TopicVersions {
     /// The time after which the table of an account without requests is dropped.
     private static let idleTime = Instant.Span.seconds(60)

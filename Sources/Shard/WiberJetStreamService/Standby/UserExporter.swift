@@ -6,7 +6,8 @@ import WiberJetStream
 import WiberMeta
 import WiberShardContext
 
-/// Answers `STANDBY.USERS` with the stored users of an account, and their hashes (decision 130).
+/// Answers `STANDBY.USERS` with the stored users of an account, and their hashes
+/// (docs/design/backups.md#copied-users).
 ///
 /// Other clients may subscribe to any inbox. So the response is not routed, and the frontend writes
 /// it to the connection that has asked.

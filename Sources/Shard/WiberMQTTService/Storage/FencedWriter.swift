@@ -10,7 +10,8 @@ import WiberTopic
 ///
 /// This is the only way to store a message or to change a consumer, apart from the session's record,
 /// which has a condition of its own. Each write has a ``Fence``. If a leader refuses that, the writer
-/// reads the record, and continues only if the lease still holds (decision 92).
+/// reads the record, and continues only if the lease still holds
+/// (docs/design/protocols.md#mqtt-fences).
 final class FencedWriter {
     /// The topic and the position of a fence, with which a refusal is handled.
     struct Attempt {

@@ -1,4 +1,5 @@
-/// A `$SYS` request that needs the host, which must answer it exactly once (decision 74).
+/// A `$SYS` request that needs the host, which must answer it exactly once
+/// (docs/design/accounts.md#system-requests).
 public struct HostQuery: Sendable {
     /// The work that the host must do.
     public enum Kind: Sendable {

@@ -5,7 +5,8 @@ import WiberJSON
 import WiberShardContext
 import WiberTransport
 
-/// Takes the `$SYS` requests of clients, and brings them to the nodes that answer (decision 74).
+/// Takes the `$SYS` requests of clients, and brings them to the nodes that answer
+/// (docs/design/accounts.md#system-requests).
 ///
 /// It has no subscriptions. The client's node addresses a request to the other nodes directly, in
 /// the account in which it was published. That account alone decides what the answer may describe.

@@ -5,7 +5,8 @@ public import WiberLog
 import WiberMeta
 import WiberTopic
 
-/// Writes the data directory of a new one-node cluster from salvaged topics (decision 27).
+/// Writes the data directory of a new one-node cluster from salvaged topics
+/// (docs/design/membership.md#salvage-and-recovery).
 public struct ClusterRebuild {
     private static let node = NodeID(1)
     private static let term = Term(1)

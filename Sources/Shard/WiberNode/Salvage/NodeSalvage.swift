@@ -5,7 +5,7 @@ import WiberMeta
 import WiberTopic
 
 /// The topics that can be salvaged from a stopped node's data directory, for an export or a
-/// recovery (decision 27).
+/// recovery (docs/design/membership.md#salvage-and-recovery).
 public struct NodeSalvage {
     /// The topics that have a replica here, sorted by name.
     public private(set) var topics: [TopicSalvage] = []

@@ -179,7 +179,7 @@ final class MetaApplier {
     /// Removes the replicas on disk that the checkpoint ending at `index` does not place here.
     ///
     /// A group's ID is the index of its creation. A checkpoint that lacks an older group is
-    /// therefore committed proof of its deletion (docs/invariants.md, "Explicit deletion").
+    /// therefore committed proof of its deletion (docs/design/metadata.md#explicit-deletion).
     private func removeUnlistedReplicas(at index: LogIndex) {
         if Mutant.unlistedReplicaKept.isOn { return }
         var known = index.rawValue

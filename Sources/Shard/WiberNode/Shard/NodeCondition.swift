@@ -8,7 +8,8 @@ import WiberTransport
 
 /// Watches the state of the whole node on which the background work of any topic may depend.
 ///
-/// Idle topics sleep only while that state is ordinary and stays the same (decision 19).
+/// Idle topics sleep only while that state is ordinary and stays the same
+/// (docs/design/resources.md#sleeping-topics).
 final class NodeCondition {
     /// A change of cluster time that makes the deadlines of topics wrong, in nanoseconds.
     private static let clockStepMin: UInt64 = 250_000_000

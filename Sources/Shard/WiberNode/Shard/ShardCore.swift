@@ -24,7 +24,7 @@ import WiberTransport
 /// A shard: a state machine that takes events and returns effects.
 ///
 /// It runs on one thread without I/O, so that the simulator can run it too. The host only moves
-/// bytes and runs jobs (docs/invariants.md, "Pure core"). A turn is a burst of events followed by
+/// bytes and runs jobs (docs/design/code.md#pure-core). A turn is a burst of events followed by
 /// one call of ``endTurn(at:effects:isPartial:)``, which finishes chunks, builds frames and submits
 /// jobs.
 ///

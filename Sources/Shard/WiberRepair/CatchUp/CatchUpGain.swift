@@ -1,6 +1,7 @@
 import WiberBase
 
-/// Compares one lagging follower's progress with the growth of its topic (decision 59).
+/// Compares one lagging follower's progress with the growth of its topic
+/// (docs/design/repair.md#lagging-replicas).
 ///
 /// It decides whether the follower may be paced, and at which rate the topic may grow. Amounts are
 /// bytes of log entries, and rates are bytes per second.

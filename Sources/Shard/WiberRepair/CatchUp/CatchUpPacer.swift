@@ -10,9 +10,10 @@ import WiberTransport
 /// Tells followers to fetch closed segments, at a rate that spares publishers.
 ///
 /// A leader does not read closed segments for a follower that is far behind. It sends an *offer*,
-/// and the follower's ``SegmentFetcher`` fetches the entries from any replica (decision 17). While
-/// clients publish, each offer covers only one small step, unless the follower would then advance
-/// less than twice as fast as its topic grows (decision 59).
+/// and the follower's ``SegmentFetcher`` fetches the entries from any replica
+/// (docs/design/repair.md#fetching-segments). While clients publish, each offer covers only one
+/// small step, unless the follower would then advance less than twice as fast as its topic grows
+/// (docs/design/repair.md#lagging-replicas).
 package final class CatchUpPacer {
     private let shard: ShardContext
     private let log: LogScheduler

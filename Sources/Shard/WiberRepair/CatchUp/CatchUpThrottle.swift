@@ -6,7 +6,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTransport
 
-/// Slows the publishers of a topic while a lagging follower does not gain on them (decision 59).
+/// Slows the publishers of a topic while a lagging follower does not gain on them
+/// (docs/design/repair.md#lagging-replicas).
 ///
 /// The leader watches only what the follower has confirmed. It makes no difference whether the
 /// follower is a voter or a learner, or whether it fetches entries or is sent them.

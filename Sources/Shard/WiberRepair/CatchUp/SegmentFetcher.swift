@@ -7,7 +7,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTransport
 
-/// Fetches closed segments from any replica, for a follower that is far behind (decision 17).
+/// Fetches closed segments from any replica, for a follower that is far behind
+/// (docs/design/repair.md#fetching-segments).
 ///
 /// Replicas serve only committed entries, and each entry contains the checksum of its predecessor.
 /// The source therefore does not matter, and Raft receives the entries as if the leader had sent

@@ -11,7 +11,7 @@ import WiberTransport
 ///
 /// A snapshot (Raft §7) is only the first entry of the leader's log, with its configuration. That
 /// is enough because the log is the topic, and each chunk header records the topic's state. The
-/// rest follows by normal replication (decision 8).
+/// rest follows by normal replication (docs/design/repair.md#snapshots).
 package final class SnapshotTransfer {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -9,8 +9,9 @@ import WiberTopic
 /// Compacts and compresses closed segments, one at a time.
 ///
 /// Compaction frees the space of messages that were deleted from the middle of a topic. A segment
-/// in which at most half of the messages remain is rewritten without the deleted bodies (decision
-/// 13). The same process compresses segments (decision 16) and carries out erasures.
+/// in which at most half of the messages remain is rewritten without the deleted bodies
+/// (docs/design/segments.md#compaction). The same process compresses segments
+/// (docs/design/segments.md#compression) and carries out erasures.
 ///
 /// Each replica compacts on its own, and uses only committed deletions. Every chunk keeps its
 /// header and its message table, so it remains the same Raft entry. A compacted segment cannot be

@@ -5,7 +5,7 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Overwrites erased messages on this node's disk (decision 15).
+/// Overwrites erased messages on this node's disk (docs/design/segments.md#erasure).
 ///
 /// Each replica erases on its own once it has applied the entry. It first flushes the entries in
 /// memory to segments. ``Compactor`` then rewrites the affected segments, and the old files and the
@@ -219,7 +219,8 @@ package final class Eraser: TopicComponent {
 
     /// Extends an erasure to the start of its segment or relocation.
     ///
-    /// A standby logs one erasure for all deleted messages there (decision 112).
+    /// A standby logs one erasure for all deleted messages there
+    /// (docs/design/standby.md#reconciliation).
     private func widened(_ erasure: Erasure, _ slot: GroupSlot) -> Erasure {
         guard erasure.first < erasure.end else { return erasure }
         let segments = log.groups.closedSegments(

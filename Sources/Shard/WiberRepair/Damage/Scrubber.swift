@@ -6,8 +6,9 @@ import WiberStorage
 
 /// Verifies all segments in the background, continuously and at a limited rate.
 ///
-/// The scrub finds bit rot while other replicas still have intact copies (docs/invariants.md,
-/// "Repair from replicas"). It only reads: a read that finds damage starts the repair.
+/// The scrub finds bit rot while other replicas still have intact copies
+/// (docs/design/repair.md#repair-from-replicas). It only reads: a read that finds damage starts the
+/// repair.
 package final class Scrubber {
     private let shard: ShardContext
     private let log: LogScheduler

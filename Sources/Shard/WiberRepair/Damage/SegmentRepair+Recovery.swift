@@ -4,8 +4,8 @@ import WiberReplica
 import WiberShardContext
 import WiberStorage
 
-// Recovers the groups whose segments were damaged at startup (docs/invariants.md, "Torn writes" and
-// "Repair from replicas").
+// Recovers the groups whose segments were damaged at startup
+// (docs/design/write-ahead-log.md#torn-writes, docs/design/repair.md#repair-from-replicas).
 //
 // The log is never truncated, and missing data proves nothing. Until every entry is restored, the
 // replica does not vote, campaign, append or acknowledge. It still serves its intact entries, so

@@ -9,8 +9,8 @@ import WiberTransport
 /// Repairs corrupt segments with entries from other replicas.
 ///
 /// A read that finds damage waits while the entries are fetched and written back in place, and is
-/// then repeated (decision 5). Unreadable entries are never served, dropped or renumbered
-/// (docs/invariants.md, "Repair from replicas").
+/// then repeated (docs/design/repair.md#damaged-segments). Unreadable entries are never served,
+/// dropped or renumbered (docs/design/repair.md#repair-from-replicas).
 package final class SegmentRepair {
     let shard: ShardContext
     let log: LogScheduler

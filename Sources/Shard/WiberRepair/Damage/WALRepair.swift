@@ -8,15 +8,15 @@ import WiberTransport
 
 /// Restores the entries that a damaged write-ahead log has lost.
 ///
-/// The replica takes no part in Raft until its log is intact (decision 7). Entries whose index,
-/// term and checksum are known are restored from any replica, committed or not. Replicas that are
-/// damaged in different places can therefore repair each other without a leader
-/// (docs/invariants.md, "Torn writes").
+/// The replica takes no part in Raft until its log is intact (docs/design/repair.md#damaged-wal).
+/// Entries whose index, term and checksum are known are restored from any replica, committed or
+/// not. Replicas that are damaged in different places can therefore repair each other without a
+/// leader (docs/design/write-ahead-log.md#torn-writes).
 ///
 /// If an entry is unknown or cannot be restored, the log is *suspect*. It must then be refetched up
-/// to a commit index that a leader has confirmed since this process connected (docs/invariants.md,
-/// "Suspect logs"). On handshake the leader resets this follower's match index, so acknowledgements
-/// from before the restart cannot count towards a later commit.
+/// to a commit index that a leader has confirmed since this process connected
+/// (docs/design/repair.md#suspect-logs). On handshake the leader resets this follower's match
+/// index, so acknowledgements from before the restart cannot count towards a later commit.
 package final class WALRepair {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -10,7 +10,8 @@ public import WiberTopic
 /// read it, and change it through ``GroupTable`` or ``TopicWriter``. This is a class because reading
 /// one field of a struct often copied all 2.5 KB of it.
 ///
-/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check
+/// (docs/design/publishing.md#fixed-costs).
 @usableFromInline
 package final class Group {
     package let id: GroupID

@@ -4,7 +4,7 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Finds the messages that have left the disk (decision 81).
+/// Finds the messages that have left the disk (docs/design/backups.md#the-archive).
 extension GroupTable {
     /// Returns the topic's folder in the archive.
     package func archiveFolder(_ slot: GroupSlot) -> String {

@@ -13,7 +13,7 @@ import WiberTransport
 /// group's ID instead.
 ///
 /// Idle topics cost almost nothing. A sweep visits the groups that were active within the last
-/// second, and those whose deadline has come (decision 19).
+/// second, and those whose deadline has come (docs/design/resources.md#sleeping-topics).
 @usableFromInline
 package final class GroupTable {
     private let shard: ShardContext
@@ -70,7 +70,8 @@ package final class GroupTable {
     /// The number of topics that were deleted since the node started.
     package var deletedCount: UInt64 { counters.topicsDeleted }
 
-    /// Whether work for all groups must be spread over several turns (decision 140).
+    /// Whether work for all groups must be spread over several turns
+    /// (docs/design/elections.md#paced-failover).
     package var areMany: Bool { groups.count > Self.fewGroupsMax }
 
     /// Begins the part of this turn for one loop over groups.

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Decides which groups a sweep visits (decision 19).
+/// Decides which groups a sweep visits (docs/design/resources.md#sleeping-topics).
 ///
 /// An active group is visited by every sweep. An idle one is visited once a second while it has work
 /// that is due, and otherwise sleeps until its next deadline.

@@ -7,7 +7,7 @@ import WiberTransport
 
 /// Derives the time of each topic from cluster time and from the topic's log.
 ///
-/// It connects the node's clock to the peers and the groups (docs/invariants.md, "Log time").
+/// It connects the node's clock to the peers and the groups (docs/design/time.md#log-time).
 package final class TopicClocks {
     private let shard: ShardContext
     private let peers: PeerTable

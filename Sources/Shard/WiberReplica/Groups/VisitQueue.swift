@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The groups that wait for the visit of a sweep, on a node with many groups (decision 140).
+/// The groups that wait for the visit of a sweep, on a node with many groups
+/// (docs/design/elections.md#paced-failover).
 ///
 /// The lanes take turns, so a few urgent groups do not wait for thousands of others.
 struct VisitQueue {

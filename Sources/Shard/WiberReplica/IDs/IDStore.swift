@@ -5,7 +5,8 @@ import WiberShardContext
 import WiberStorage
 package import WiberTopic
 
-/// Keeps the message IDs that do not fit into memory in files, and looks them up (decision 57).
+/// Keeps the message IDs that do not fit into memory in files, and looks them up
+/// (docs/design/deduplication.md#files-of-ids).
 ///
 /// Every replica does this on its own, and only with committed IDs. ``IDUpkeep`` writes the files.
 package final class IDStore: TopicComponent {

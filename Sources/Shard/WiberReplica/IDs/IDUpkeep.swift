@@ -5,7 +5,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Writes, merges and rebuilds the files of message IDs, and sizes their filters (decision 57).
+/// Writes, merges and rebuilds the files of message IDs, and sizes their filters
+/// (docs/design/deduplication.md#files-of-ids).
 package final class IDUpkeep {
     private let shard: ShardContext
     private let log: LogScheduler

@@ -116,8 +116,8 @@ package final class ReplicaLifecycle: TopicComponent {
     /// Registers and activates the replica that the metadata assigns to this node, if there is one.
     ///
     /// It does nothing until the metadata names this node's store. Otherwise a replacement disk
-    /// could forget the votes and acknowledgements of a lost one (docs/invariants.md, "Cluster
-    /// formation").
+    /// could forget the votes and acknowledgements of a lost one
+    /// (docs/design/membership.md#cluster-formation).
     package func openReplica(_ slot: GroupSlot) {
         let id = groups[slot].id
         guard groups[slot].raft == nil, id != .meta,
@@ -141,7 +141,8 @@ package final class ReplicaLifecycle: TopicComponent {
 
     /// This node's identity in a group, according to the placement recorded on disk.
     ///
-    /// A replica that was added after the group's creation is a new member (decision 9).
+    /// A replica that was added after the group's creation is a new member
+    /// (docs/design/elections.md#member-ids).
     package func ownMember(of id: GroupID) -> NodeID {
         let since = log.groups.placement(of: id)
         return id == .meta || since.rawValue <= id.rawValue
@@ -253,7 +254,7 @@ package final class ReplicaLifecycle: TopicComponent {
     /// The voters that apply before the first configuration entry in the log.
     ///
     /// A replica that was added later starts without voters, and learns them from the log
-    /// (docs/invariants.md, "Replica identity").
+    /// (docs/design/write-ahead-log.md#replica-identity).
     private func firstConfiguration(_ slot: GroupSlot, _ committed: [Chunk]) -> Configuration {
         let group = groups[slot]
         if group.id == .meta {

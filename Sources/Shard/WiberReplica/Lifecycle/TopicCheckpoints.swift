@@ -4,7 +4,8 @@ import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Writes, restores and verifies the checkpoints of the local replicas (decision 120).
+/// Writes, restores and verifies the checkpoints of the local replicas
+/// (docs/design/write-ahead-log.md#short-starts).
 package final class TopicCheckpoints: TopicComponent {
     /// The log grows by at least this multiple of a checkpoint's size before the next is taken.
     private static let growthPerByte = 4
@@ -127,7 +128,8 @@ package final class TopicCheckpoints: TopicComponent {
         didStore(checkpoint, at: entry, slot)
     }
 
-    /// Whether most of the file describes messages that have left the topic (decision 144).
+    /// Whether most of the file describes messages that have left the topic
+    /// (docs/design/disk-space.md#freeing-space-early).
     ///
     /// A topic that has become small may never grow enough for its next checkpoint.
     private func isOversized(_ slot: GroupSlot) -> Bool {

@@ -3,7 +3,8 @@ import WiberRaft
 import WiberShardContext
 import WiberTransport
 
-/// Chooses the groups that may campaign, on a node with many groups (decision 140).
+/// Chooses the groups that may campaign, on a node with many groups
+/// (docs/design/elections.md#paced-failover).
 ///
 /// A campaign starts only when an earlier one has ended, so the elections take as long as the
 /// slowest node needs. Safety never depends on when a campaign starts.

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The Raft messages of idle topics for which a turn had no time (decision 140).
+/// The Raft messages of idle topics for which a turn had no time
+/// (docs/design/elections.md#paced-failover).
 ///
 /// The messages of one group keep their order.
 struct DeferredMessages {

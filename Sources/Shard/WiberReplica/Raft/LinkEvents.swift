@@ -1,7 +1,8 @@
 import WiberBase
 import WiberRaft
 
-/// The changes of peer links that not every group has seen yet (decision 140).
+/// The changes of peer links that not every group has seen yet
+/// (docs/design/elections.md#paced-failover).
 ///
 /// Each group gets them in order, and before any other input.
 struct LinkEvents {

@@ -93,7 +93,7 @@ extension RaftDriver {
     /// Returns the groups whose deadlines have passed, and finds the earliest of all other deadlines.
     ///
     /// While all peers are heard, the timers of idle groups only renew themselves, so they wait for
-    /// the next sweep (decision 19).
+    /// the next sweep (docs/design/resources.md#sleeping-topics).
     private func findExpired() -> [GroupSlot] {
         let (now, soon) = (shard.now, shard.now + .milliseconds(10))
         let idleBound = hearsAllPeers ? max(soon, shard.nextSweep) : soon

@@ -63,7 +63,8 @@ extension RaftDriver {
                 [("node", peers.name(of: node))]
             )
         }
-        // Ignore messages for an earlier replica on this node (decision 9).
+        // Ignore messages for an earlier replica on this node
+        // (docs/design/elections.md#member-ids).
         guard envelope.receiver == member else { return }
         groups.markActive(slot)
         switch message {

@@ -3,7 +3,7 @@ import WiberRaft
 
 /// The promise that a Raft frame makes, which the simulator checks against the sender's disk.
 ///
-/// The state must be synced before the frame leaves (docs/invariants.md, "Durable before sent").
+/// The state must be synced before the frame leaves (docs/design/elections.md#durable-before-sent).
 package struct RaftPeek {
     /// The state that must be durable on the sender.
     package enum Promise {

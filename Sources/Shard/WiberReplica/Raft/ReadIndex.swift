@@ -15,7 +15,7 @@ package enum ReadIndexResult {
 /// Makes reads from the local log linearizable (Raft §8).
 ///
 /// The leader confirms its commit index with a majority. The read proceeds once this node has
-/// applied that index (docs/invariants.md, "Linearizable reads"). Each read is identified by a
+/// applied that index (docs/design/reads.md#linearizable-reads). Each read is identified by a
 /// token, its context.
 package final class ReadIndex: TopicComponent {
     private let shard: ShardContext

@@ -5,7 +5,8 @@ import WiberStorage
 
 /// Overwrites and deletes the index files that are no longer used.
 ///
-/// Every file is overwritten, because any of its subjects may be erased later (decision 15).
+/// Every file is overwritten, because any of its subjects may be erased later
+/// (docs/design/segments.md#erasure).
 final class IndexTrash {
     private struct Item {
         let path: String

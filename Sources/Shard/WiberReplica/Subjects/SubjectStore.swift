@@ -5,7 +5,7 @@ import WiberShardContext
 import WiberStorage
 package import WiberTopic
 
-/// Owns the files of all subject indexes on this node (decision 119).
+/// Owns the files of all subject indexes on this node (docs/design/subject-index.md#index-files).
 ///
 /// A file has the rows of exactly those messages in its range that existed at its last entry. Each
 /// file waits for its replica, is attached to it, or is in the trash. ``SubjectUpkeep`` writes them.

@@ -5,7 +5,8 @@ import WiberStorage
 import WiberSubject
 import WiberTopic
 
-/// Decides when index files are written, rebuilt, merged and rewritten (decision 119).
+/// Decides when index files are written, rebuilt, merged and rewritten
+/// (docs/design/subject-index.md#index-files).
 package final class SubjectUpkeep {
     /// A kind of work.
     ///

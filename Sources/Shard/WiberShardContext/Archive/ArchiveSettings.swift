@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// How a node uses the archive, in which tiered topics keep their messages (decision 81).
+/// How a node uses the archive, in which tiered topics keep their messages
+/// (docs/design/backups.md#the-archive).
 public struct ArchiveSettings: Equatable, Sendable {
     /// The key for new objects.
     public var key = ArchiveKeyID.plain

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// A node's description of itself, which hosts exchange over routes (decision 63).
+/// A node's description of itself, which hosts exchange over routes
+/// (docs/design/membership.md#routes).
 public struct DiscoveredNode: Equatable, Sendable {
     /// The node's name and addresses.
     public var address: NodeAddress

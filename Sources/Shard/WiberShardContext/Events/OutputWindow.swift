@@ -4,7 +4,7 @@
 /// consumers would outrun a busy thread, and `client_memory` would not see their output. While the
 /// window is full, each connection that gets output counts as unwritable, and the host gives the
 /// shard no input from clients. Each further connection could still add one large write, so the
-/// host also tells the shard about ``chargedBytes`` (decision 99).
+/// host also tells the shard about ``chargedBytes`` (docs/design/resources.md#socket-threads).
 package struct OutputWindow {
     /// The size of a window on a real node, in bytes.
     package static let standardLimit = 4 << 20

@@ -2,9 +2,11 @@ public import WiberAuth
 public import WiberBase
 public import WiberPeerProtocol
 
-/// The part of a remote's settings that the shard needs, which has no secrets (decision 93).
+/// The part of a remote's settings that the shard needs, which has no secrets
+/// (docs/design/copies.md#external-origins).
 public struct RemoteRoute: Hashable, Sendable {
-    /// The treatment of the remote's stored users by a standby (decision 130).
+    /// The treatment of the remote's stored users by a standby
+    /// (docs/design/backups.md#copied-users).
     public enum Users: Hashable, Sendable {
         /// They are not copied, and the standby is incomplete if there are any.
         case undecided

@@ -1,7 +1,8 @@
 public import WiberAuth
 public import WiberMeta
 
-/// The work that a shard passes to the host's account resolver (decision 75).
+/// The work that a shard passes to the host's account resolver
+/// (docs/design/security.md#operator-mode).
 public enum ResolverWork: Sendable {
     /// The meta log has stored or deleted an account's JWT.
     case stored(AccountRecord)

@@ -8,7 +8,8 @@ public struct CleanupSettings: Sendable {
     /// short.
     public var trashDelay = Instant.Span.seconds(60)
 
-    /// The reclaimable space that any topic may keep, in bytes (decision 144).
+    /// The reclaimable space that any topic may keep, in bytes
+    /// (docs/design/disk-space.md#freeing-space-early).
     public var reclaimBytesMin: UInt64 = 512 << 10
 
     /// The time for which a topic's log must hardly grow before the topic counts as at rest.

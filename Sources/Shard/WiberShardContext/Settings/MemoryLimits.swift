@@ -1,6 +1,7 @@
 import WiberTopic
 
-/// Limits on the memory of a node, apart from that for clients and for the archive (decision 122).
+/// Limits on the memory of a node, apart from that for clients and for the archive
+/// (docs/design/resources.md#memory-budgets).
 public struct MemoryLimits: Equatable, Sendable {
     /// The size of ``buffers`` on a large machine.
     private static let standardBuffers = 128 << 20

@@ -115,7 +115,7 @@ public struct NodeConfiguration: Sendable {
     }
 
     /// A hash of the list, so that nodes with different lists do not form a cluster
-    /// (docs/invariants.md, "Cluster formation").
+    /// (docs/design/membership.md#cluster-formation).
     package var listHash: UInt64 {
         guard !isMesh else { return 0 }  // Each node of a mesh lists only itself.
         var text = cluster

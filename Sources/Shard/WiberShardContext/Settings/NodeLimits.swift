@@ -31,7 +31,7 @@ public struct NodeLimits: Sendable {
     }
 
     /// How long a publish waits for a leader before it is refused
-    /// (docs/invariants.md, "Forwarding").
+    /// (docs/design/publishing.md#forwarding).
     public var leaderWait = Instant.Span.seconds(2)
     /// How long the leader's answer may take before the outcome is unknown.
     public var answerWait = Instant.Span.seconds(10)
@@ -54,11 +54,11 @@ public struct NodeLimits: Sendable {
 
     /// The duration above which a flush of the write-ahead log is logged as slow.
     public var slowFlush = Instant.Span.milliseconds(200)
-    /// The time after which an unfinished flush counts as a disk stall (docs/invariants.md,
-    /// "Heartbeats").
+    /// The time after which an unfinished flush counts as a disk stall
+    /// (docs/design/elections.md#heartbeats).
     public var diskStall = Instant.Span.milliseconds(500)
-    /// The time without writes after which the log gets a closing batch (docs/invariants.md, "Torn
-    /// writes").
+    /// The time without writes after which the log gets a closing batch
+    /// (docs/design/write-ahead-log.md#torn-writes).
     public var closingBatchDelay = Instant.Span.milliseconds(20)
 
     // MARK: Repair and compaction

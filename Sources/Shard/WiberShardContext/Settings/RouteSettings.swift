@@ -3,7 +3,7 @@ public import WiberBase
 
 /// The settings of a node that finds the other nodes through routes, as nats-server does.
 ///
-/// The configuration of such a node lists only the node itself (decision 63).
+/// The configuration of such a node lists only the node itself (docs/design/membership.md#routes).
 public struct RouteSettings: Sendable {
     /// A user name and a password for the peer port.
     public struct Credentials: Equatable, Sendable {

@@ -6,7 +6,8 @@ package import WiberTime
 ///
 /// All methods work at the time of the last ``read(_:)``.
 ///
-/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check
+/// (docs/design/publishing.md#fixed-costs).
 package final class NodeClock {
     private var cluster: ClusterClock
     /// This and ``isConfirmed`` are cached, because a call on `cluster` copies all of it.

@@ -4,7 +4,8 @@ package import WiberBase
 /// Limits the bytes that this node, as a leader, writes for an account without a publish.
 ///
 /// A schedule writes without any client, and a short request can rewrite a large job. The account's
-/// `max_bytes_per_second` applies to such writes too, separately from its publishes (decision 160).
+/// `max_bytes_per_second` applies to such writes too, separately from its publishes
+/// (docs/design/jobs.md#limits-on-moves).
 package final class OwnWrites {
     /// The reason for a write, each of which has the whole rate, so that no client stops a schedule.
     package enum Cause {

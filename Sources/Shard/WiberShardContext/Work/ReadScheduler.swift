@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Shares the host's read threads among topics and accounts (decision 141).
+/// Shares the host's read threads among topics and accounts (docs/design/reads.md#read-threads).
 ///
 /// Reads overlap, because a cloud disk is slow for one read and fast for many. No topic and no
 /// account gets all threads, so another one's read usually starts at once. Waiting reads take turns

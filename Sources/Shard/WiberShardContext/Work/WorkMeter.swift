@@ -2,11 +2,12 @@
 ///
 /// The unit is the cost of copying one byte, which is roughly a nanosecond. Each activity has its own
 /// budget, so a flood of one kind cannot starve another. A loop whose length a client can influence
-/// charges what it does, and continues in the next turn once ``isExhausted`` is `true` (decision 48).
+/// charges what it does, and continues in the next turn once ``isExhausted`` is `true`
+/// (docs/design/resources.md#the-work-meter).
 ///
 /// With a clock from the host, the meter also counts real time. Work that was not charged then
-/// still uses up the budget (decision 91). So does a pause of the thread, but that is not reported
-/// as work (decision 117).
+/// still uses up the budget (docs/design/resources.md#real-time). So does a pause of the thread,
+/// but that is not reported as work (docs/design/monitoring.md#crashes-and-pauses).
 package final class WorkMeter {
     /// A kind of work, whose raw value names it in the log.
     package enum Activity: String, CaseIterable, Sendable {

@@ -16,7 +16,7 @@ package enum GroupCost: Int {
     case roleChange = 32_768
 }
 
-/// The part of a turn that one loop over groups may use (decision 140).
+/// The part of a turn that one loop over groups may use (docs/design/elections.md#paced-failover).
 ///
 /// The loop checks ``hasTime`` before each group, and leaves the others for a later turn. The first
 /// group always fits, so no loop can starve.

@@ -9,7 +9,7 @@ import WiberStorage
 /// Exchanges heartbeats with the other nodes, and judges their health.
 ///
 /// Heartbeats go between nodes, not between the replicas of each group, so an idle topic sends none
-/// (docs/invariants.md, "Heartbeats"). They also carry clock probes, the state of the disk, the
+/// (docs/design/elections.md#heartbeats). They also carry clock probes, the state of the disk, the
 /// exhausted budgets and the expiry of certificates.
 package final class FailureDetector {
     private let shard: ShardContext

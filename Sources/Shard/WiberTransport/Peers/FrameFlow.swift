@@ -1,7 +1,8 @@
 package import WiberBase
 package import WiberShardContext
 
-/// A series of frames on a peer link that must keep their order (decision 58).
+/// A series of frames on a peer link that must keep their order
+/// (docs/design/write-ahead-log.md#large-messages).
 ///
 /// The frames of other flows overtake a large frame.
 package enum FrameFlow: Hashable {

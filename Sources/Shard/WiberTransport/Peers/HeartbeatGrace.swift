@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The extra silence that a node with late heartbeats asks its peers to tolerate (decision 140).
+/// The extra silence that a node with late heartbeats asks its peers to tolerate
+/// (docs/design/elections.md#paced-failover).
 ///
 /// It at most doubles with each late round, so a node that gets stuck all at once has little of it.
 struct HeartbeatGrace {

@@ -5,7 +5,7 @@ import WiberShardContext
 /// The large frames that wait for one peer, and the frames that must not overtake them.
 ///
 /// Large frames are sent one after another, in parts. Only a window of parts is unacknowledged, so
-/// a heartbeat never waits behind more than that (decision 58).
+/// a heartbeat never waits behind more than that (docs/design/write-ahead-log.md#large-messages).
 final class LargeFrames {
     /// The memory that a waiting frame uses besides its contents, in bytes.
     private static let overhead = 128

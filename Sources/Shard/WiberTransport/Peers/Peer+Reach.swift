@@ -1,7 +1,8 @@
 package import WiberBase
 
 extension Peer {
-    /// How well core messages reach a node, from worst to best (decision 31).
+    /// How well core messages reach a node, from worst to best
+    /// (docs/design/elections.md#routing-around-failures).
     package enum Reach: Comparable {
         /// There is no connection.
         ///

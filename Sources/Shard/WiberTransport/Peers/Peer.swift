@@ -29,7 +29,8 @@ package final class Peer {
         var failures: UInt64 = 0
         /// Whether an open link has ended without a goodbye, and no attempt has failed since.
         ///
-        /// A failure then suggests that the process is gone (docs/invariants.md, "Fast failover").
+        /// A failure then suggests that the process is gone
+        /// (docs/design/elections.md#fast-failover).
         var followsLoss = false
         /// The IP address that this attempt uses because the node's name has failed, or `nil`.
         ///
@@ -88,7 +89,7 @@ package final class Peer {
     package internal(set) var levels: LevelRange?
     /// The release that the node runs; empty if unknown.
     package internal(set) var software = ""
-    /// The number of the node's current process (docs/invariants.md, "Incarnations").
+    /// The number of the node's current process (docs/design/elections.md#incarnations).
     package internal(set) var incarnation: UInt64 = 0
     /// The identity of the node's data directory; zero if unknown.
     package internal(set) var storeID = UniqueID.zero
@@ -144,7 +145,8 @@ package final class Peer {
         isDialingFallback || dial.failures.isMultiple(of: 2) ? address : otherAddress ?? address
     }
 
-    /// Whether the current attempt goes to the source of the incoming link (decision 116).
+    /// Whether the current attempt goes to the source of the incoming link
+    /// (docs/design/elections.md#readiness-and-redialing).
     package var isDialingFallback: Bool { dial.fallback != nil }
 
     /// Sets the node's address, or with `nil` marks the entry as unused.

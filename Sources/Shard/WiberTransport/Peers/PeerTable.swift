@@ -209,7 +209,7 @@ package final class PeerTable {
         leaderWait.scaled(by: length > MessageSize.large ? 4 : 1)
     }
 
-    /// Extends a timeout while disks or links are slow (docs/invariants.md, "Slow is not dead").
+    /// Extends a timeout while disks or links are slow (docs/design/elections.md#slow-is-not-dead).
     package func adapted(_ wait: Instant.Span) -> Instant.Span {
         let base = Swift.max(
             shard.diskPace.extended(wait, at: shard.now),

@@ -2,7 +2,7 @@ package import WiberBase
 package import WiberPeerProtocol
 import WiberShardContext
 
-/// Sends frames, and the parts of large ones (decision 58).
+/// Sends frames, and the parts of large ones (docs/design/write-ahead-log.md#large-messages).
 extension PeerTransport {
     /// Queues a frame for the end of the turn, or drops it if the link is idle.
     ///

@@ -5,7 +5,7 @@ package import WiberShardContext
 /// Opens and closes the links between nodes, and sends and receives their frames.
 ///
 /// A link carries frames in one direction. The sender dials it and opens it with HELLO. A link that
-/// ends without a goodbye makes the peer suspect (docs/invariants.md, "Fast failover").
+/// ends without a goodbye makes the peer suspect (docs/design/elections.md#fast-failover).
 ///
 /// Peers are identified by their index in the ``PeerTable``.
 package final class PeerTransport {
@@ -111,7 +111,8 @@ package final class PeerTransport {
         }
     }
 
-    /// Counts a failed attempt, and chooses the address of the next one (decision 116).
+    /// Counts a failed attempt, and chooses the address of the next one
+    /// (docs/design/elections.md#readiness-and-redialing).
     ///
     /// A name server may still have the old address of a node that has moved. So each failure of
     /// the name is followed by one attempt at the address from which the node is sending.

@@ -2,7 +2,8 @@ package import WiberBase
 package import WiberPeerProtocol
 package import WiberShardContext
 
-/// Carries byte streams between nodes as frames on their links (decision 44).
+/// Carries byte streams between nodes as frames on their links
+/// (docs/design/security.md#peers-and-tunnels).
 ///
 /// A tunnel has a connection ID, and components write to it, pause it and close it with the same
 /// effects as a socket. This class performs those effects in place of the host.

@@ -4,7 +4,7 @@ import WiberNode
 import WiberShardContext
 
 /// Checks that disk use follows the live data, and that freeing space loses no message ID
-/// (docs/invariants.md, "Disk use").
+/// (docs/design/disk-space.md#disk-use).
 ///
 /// It measures the files of the simulated disks, and not what the nodes report about them.
 final class DiskUseChecker {

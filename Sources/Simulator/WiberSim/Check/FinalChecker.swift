@@ -56,7 +56,8 @@ extension World {
     }
 
     /// Reads every log from every disk, and compares it with the committed entries
-    /// (docs/invariants.md, "Acknowledged messages", "Identical replicas").
+    /// (docs/design/publishing.md#acknowledged-messages,
+    /// docs/design/elections.md#identical-replicas).
     func checkLogs() {
         for machine in machines {
             guard let core = machine.core else { continue }

@@ -3,7 +3,8 @@ import WiberNode
 import WiberRaft
 import WiberShardContext
 
-/// Checks that a leader without contact to a quorum steps down (docs/invariants.md, "Heartbeats").
+/// Checks that a leader without contact to a quorum steps down
+/// (docs/design/elections.md#heartbeats).
 extension World {
     /// A leader must have heard from a quorum within this time, in nanoseconds.
     ///

@@ -2,8 +2,8 @@ import WiberBase
 import WiberMeta
 import WiberNode
 
-/// Checks that checkpoints and reused slots change nothing (docs/invariants.md, "Metadata
-/// checkpoints").
+/// Checks that checkpoints and reused slots change nothing
+/// (docs/design/metadata.md#metadata-checkpoints).
 struct MetadataChecker {
     /// The result of a replay from the first entry, by the index of its last entry.
     private var states = [MetaState()]

@@ -94,7 +94,7 @@ extension SafetyChecker {
     }
 
     /// Checks that a node keeps the vote of a deleted topic until its meta log starts after the
-    /// deletion (docs/invariants.md, "Slot reuse").
+    /// deletion (docs/design/metadata.md#slot-reuse).
     private func checkSlots(_ recovery: Recovery, on machine: Machine) {
         if machine.isDamaged || recovery.impaired.contains(.meta) {
             repairedMachines.insert(machine.index)
@@ -188,8 +188,8 @@ extension SafetyChecker {
         }
     }
 
-    /// Checks that the sender's disk has all state that the frames report (docs/invariants.md,
-    /// "Durable before sent").
+    /// Checks that the sender's disk has all state that the frames report
+    /// (docs/design/elections.md#durable-before-sent).
     func sent(_ bytes: [UInt8], by machine: Machine, to target: Int, _ world: World) {
         bytes.withUnsafeBytes { raw in
             FrameWalk.forEach(in: raw) { kind, _, body in
@@ -244,7 +244,7 @@ extension SafetyChecker {
 
     /// Checks that a leader discards a follower's old acknowledgements at the handshake.
     ///
-    /// The restarted follower may have lost those entries (docs/invariants.md, "Incarnations").
+    /// The restarted follower may have lost those entries (docs/design/elections.md#incarnations).
     func checkMatches(
         _ view: GroupView,
         of machine: Machine,

@@ -2,8 +2,8 @@ import WiberBase
 import WiberLog
 import WiberNode
 
-/// Checks which messages exist, on every replica and in every relocation (docs/invariants.md,
-/// "Relocation").
+/// Checks which messages exist, on every replica and in every relocation
+/// (docs/design/segments.md#relocation).
 extension SafetyChecker {
     /// Checks that a committed relocation has exactly the messages that exist in its range.
     func checkRelocation(_ chunk: Chunk, _ view: GroupView, _ world: World) {

@@ -2,7 +2,7 @@ import WiberBase
 import WiberNode
 
 /// Retention deletes messages only if they are too many, too large or too old
-/// (docs/invariants.md, "Log time").
+/// (docs/design/time.md#log-time).
 extension SafetyChecker {
     /// The maximum size of a message body beyond its payload, in bytes.
     private static let bodySlack: UInt64 = 64

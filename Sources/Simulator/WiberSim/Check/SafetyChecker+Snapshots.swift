@@ -2,8 +2,8 @@ import WiberBase
 import WiberNode
 import WiberPeerProtocol
 
-/// Checks that snapshots contain only committed entries (docs/invariants.md, "Committed
-/// snapshots").
+/// Checks that snapshots contain only committed entries
+/// (docs/design/elections.md#committed-snapshots).
 extension SafetyChecker {
     /// Checks a snapshot that `machine` is sending.
     func check(_ snapshot: InstallSnapshot, _ machine: Machine) {

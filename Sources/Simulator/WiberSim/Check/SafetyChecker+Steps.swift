@@ -11,8 +11,8 @@ extension SafetyChecker {
         checkRestart(step, on: machine)
     }
 
-    /// Checks that a founder campaigns only in its own terms (docs/invariants.md, "Cluster
-    /// formation").
+    /// Checks that a founder campaigns only in its own terms
+    /// (docs/design/membership.md#cluster-formation).
     private func checkCampaign(_ step: RaftStep, on machine: Machine) {
         let (state, voters) = (step.after.hardState, step.before.configuration.voters)
         guard step.before.areTermsDivided, state.term > step.before.currentTerm,
@@ -27,7 +27,7 @@ extension SafetyChecker {
     }
 
     /// Checks that a leader counts no entries for a node that has just restarted
-    /// (docs/invariants.md, "Incarnations").
+    /// (docs/design/elections.md#incarnations).
     private func checkRestart(_ step: RaftStep, on machine: Machine) {
         guard case .restarted(let node) = step.input, step.after.role == .leader,
             let member = step.before.configuration.members.first(where: { $0.node == node.node }),

@@ -16,7 +16,7 @@ package struct Violation: Error, Equatable, Sendable {
 }
 
 /// Checks every node after every turn, every Raft message before it is sent, and every entry when
-/// it is committed (docs/invariants.md, "Raft safety").
+/// it is committed (docs/design/elections.md#invariants).
 final class SafetyChecker {
     /// The observed history of one group, across all nodes.
     struct GroupRecord {
@@ -190,10 +190,10 @@ final class SafetyChecker {
         )
     }
 
-    /// Checks that a term has one leader (docs/invariants.md, "Election safety").
+    /// Checks that a term has one leader (docs/design/elections.md#election-safety).
     ///
-    /// The leader must have every committed entry of earlier terms (docs/invariants.md, "Leader
-    /// completeness").
+    /// The leader must have every committed entry of earlier terms
+    /// (docs/design/elections.md#leader-completeness).
     private func checkLeader(
         _ view: GroupView,
         _ slot: GroupSlot,
@@ -232,8 +232,8 @@ final class SafetyChecker {
         )
     }
 
-    /// Checks that a leader's commit index is durable on a majority (docs/invariants.md, "Majority
-    /// commit").
+    /// Checks that a leader's commit index is durable on a majority
+    /// (docs/design/elections.md#majority-commit).
     ///
     /// The majority may be of the current configuration, or of the one before this turn.
     private func checkQuorum(
@@ -255,8 +255,8 @@ final class SafetyChecker {
         )
     }
 
-    /// Checks that all nodes apply the same entries (docs/invariants.md, "Identical replicas"), and
-    /// that the messages are those that the clients published.
+    /// Checks that all nodes apply the same entries (docs/design/elections.md#identical-replicas),
+    /// and that the messages are those that the clients published.
     private func apply(
         _ view: GroupView,
         after applied: LogIndex,

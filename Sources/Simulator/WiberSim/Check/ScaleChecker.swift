@@ -3,7 +3,8 @@ import WiberNode
 import WiberRaft
 import WiberShardContext
 
-/// Checks that many groups neither lengthen a turn nor keep electing (docs/invariants.md, "Many groups").
+/// Checks that many groups neither lengthen a turn nor keep electing
+/// (docs/design/elections.md#many-groups).
 struct ScaleChecker {
     /// The time within which the elections must end, in nanoseconds.
     static let timeout: UInt64 = 30_000_000_000

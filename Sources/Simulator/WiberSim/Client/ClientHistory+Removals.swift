@@ -51,7 +51,8 @@ extension ClientHistory {
             for sequence in removal.first.rawValue..<removal.end.rawValue {
                 if removal.isErasing {
                     guard topic.deletionRequests.contains(sequence) else {
-                        // An erasure covers the deleted messages that may be copies (decision 145).
+                        // An erasure covers the deleted messages that may be copies
+                        // (docs/design/segments.md#erasing-copies).
                         if topic.live[sequence] == nil, !topic.deletionRequests.isEmpty { continue }
                         return "message \(sequence) of \(name) was erased without a request"
                     }

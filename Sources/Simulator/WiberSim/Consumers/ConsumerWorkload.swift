@@ -98,8 +98,8 @@ final class ConsumerWorkload {
         _ = world.run(within: Simulation.recoveryTimeout) { world.isSettled }
     }
 
-    /// Checks that every client gets its remaining messages without a stall (docs/invariants.md,
-    /// "Consumer liveness").
+    /// Checks that every client gets its remaining messages without a stall
+    /// (docs/design/consumers.md#consumer-liveness).
     ///
     /// A slow consumer need not finish.
     private func checkProgress(_ world: World) {
@@ -168,7 +168,7 @@ final class ConsumerWorkload {
     }
 
     /// Checks that the logs stop growing and that abandoned consumers end, while one client never
-    /// acknowledges its message (docs/invariants.md, "Idle consumers").
+    /// acknowledges its message (docs/design/consumers.md#idle-consumers).
     private func checkIdleness(_ world: World) {
         for worker in workers {
             worker.mode = .paused

@@ -5,7 +5,7 @@ import WiberJetStream
 /// A simulated NATS client that reads a topic through volatile consumers.
 ///
 /// Like an ordered consumer of the client libraries, it checks only the consumer sequences, and
-/// creates a new consumer when one is wrong (docs/invariants.md, "Ordered consumers").
+/// creates a new consumer when one is wrong (docs/design/consumers.md#ordered-consumers).
 final class OrderedReader {
     private static let check = "ordered consumers"
     private static let heartbeat: UInt64 = 500_000_000

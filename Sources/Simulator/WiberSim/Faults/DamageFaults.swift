@@ -6,8 +6,8 @@ struct DamageFaults {
 
     /// Whether the damage would hit the last WAL batch before it is proven.
     ///
-    /// Such damage cannot be told from a torn write, so it is not injected (docs/invariants.md,
-    /// "Torn writes").
+    /// Such damage cannot be told from a torn write, so it is not injected
+    /// (docs/design/write-ahead-log.md#torn-writes).
     private func isOpenEnd(
         _ fault: Fault,
         _ machine: Machine,

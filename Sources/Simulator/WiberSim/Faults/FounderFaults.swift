@@ -3,14 +3,14 @@ import WiberLog
 import WiberNode
 import WiberRaft
 
-/// Disks that are lost while a cluster forms (docs/invariants.md, "Cluster formation").
+/// Disks that are lost while a cluster forms (docs/design/membership.md#cluster-formation).
 struct FounderFaults {
     unowned let world: World
 
     /// Whether a majority still has the `form` entry after this disk is lost.
     ///
     /// Otherwise the cluster has lost its majority, and forced founders can form a second one
-    /// (`docs/decisions/0006`).
+    /// (docs/design/elections.md#whose-votes-count).
     func mayWipe(_ machine: Machine) -> Bool {
         func end(_ machine: Machine) -> LogIndex { machine.durable[.meta]?.through ?? .zero }
         // Until the entry is committed, assume that only the longest log has it.

@@ -41,7 +41,7 @@ struct ProcessFaults {
     /// Restarts a node several times while the other nodes' disks hang.
     ///
     /// Each process forwards publishes, and the last one receives the replies to all of them
-    /// (docs/invariants.md, "Forwarding").
+    /// (docs/design/publishing.md#forwarding).
     func crashLoop(_ machineIndex: Int, _ random: inout RandomSource) {
         let uptime = random.draw(50_000_000...200_000_000)
         let restarts: UInt64 = 3

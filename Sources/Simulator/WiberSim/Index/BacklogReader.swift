@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberJetStream
 
 /// The client of a filtered consumer, which is absent for most of the time, so that a backlog grows
-/// (docs/invariants.md, "Pending counts", "Consumer liveness").
+/// (docs/design/consumers.md#pending-counts, docs/design/consumers.md#consumer-liveness).
 final class BacklogReader {
     private let session: NATSSession
     private let topic: IndexChecker

@@ -87,7 +87,7 @@ final class JobWorkload {
         for worker in workers { worker.mode = .paused }
     }
 
-    /// Checks that a converged cluster ends all jobs (docs/invariants.md, "Job liveness").
+    /// Checks that a converged cluster ends all jobs (docs/design/jobs.md#job-liveness).
     func finish(_ world: World) {
         guard world.checker.violation == nil else { return }
         steps.append { [client] in client.listSchedules($0, then: $1) }

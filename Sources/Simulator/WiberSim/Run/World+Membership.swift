@@ -2,8 +2,8 @@ import WiberBase
 import WiberNode
 import WiberRaft
 
-/// Predicts which machines the cluster accepts as members (docs/invariants.md, "Cluster
-/// formation").
+/// Predicts which machines the cluster accepts as members
+/// (docs/design/membership.md#cluster-formation).
 extension World {
     /// Whether a machine returned with an empty disk after the cluster had registered its old one.
     ///

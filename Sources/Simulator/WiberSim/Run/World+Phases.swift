@@ -28,7 +28,7 @@ extension World {
     /// Heals a quorum, and keeps the other nodes down.
     ///
     /// Every topic with a majority of its replicas in that quorum must then accept publishes within
-    /// a bounded time (docs/invariants.md, "Liveness").
+    /// a bounded time (docs/design/elections.md#liveness).
     func checkLiveness() {
         guard checker.violation == nil else { return }
         FaultInjector(world: self).healAll()
@@ -72,7 +72,7 @@ extension World {
     }
 
     /// Checks that a node that cannot reach a leader does not depose it while a quorum can
-    /// (docs/invariants.md, "Fast failover").
+    /// (docs/design/elections.md#fast-failover).
     ///
     /// The nodes outside the quorum restart, but are cut off from one of its members.
     private func checkStability(_ quorum: [Int]) {
@@ -235,7 +235,7 @@ extension World {
             // A join or removal may still have to finish on the nodes that were down.
             _ = run(within: Simulation.recoveryTimeout) { !areNodesChanging }
             // Under load, a new replica's fetches are throttled, so a long log needs more time
-            // (decision 17).
+            // (docs/design/repair.md#fetching-segments).
             if isCatchingUp {
                 _ = run(within: Simulation.recoveryTimeout) { !areNodesChanging }
             }

@@ -107,7 +107,8 @@ package final class Machine {
     var durable: [GroupID: DurableState] = [:]
     /// The state that a later batch or a closing batch records as durable.
     ///
-    /// Damage to it cannot be mistaken for a torn write (docs/invariants.md, "Torn writes").
+    /// Damage to it cannot be mistaken for a torn write
+    /// (docs/design/write-ahead-log.md#torn-writes).
     package var proven: [GroupID: DurableState] = [:]
     /// The end of each group's log if the job that a crash interrupted has reached the disk.
     ///
@@ -150,8 +151,8 @@ package final class Machine {
     /// An idle log is proven within this time, in nanoseconds.
     private static let provenAfter: UInt64 = 60_000_000
 
-    /// Treats the entire log as proven if it has been idle for long enough (docs/invariants.md,
-    /// "Torn writes").
+    /// Treats the entire log as proven if it has been idle for long enough
+    /// (docs/design/write-ahead-log.md#torn-writes).
     ///
     /// Call it before the process stops.
     package func noteIdleLog(_ now: UInt64) {

@@ -261,7 +261,7 @@ extension World {
         }
     }
 
-    /// Handles a disk error as the real host does (docs/invariants.md, "Write errors").
+    /// Handles a disk error as the real host does (docs/design/write-ahead-log.md#write-errors).
     ///
     /// The job is retried if the disk is full. Any other error terminates the process.
     private func failed(

@@ -3,7 +3,8 @@ public import WiberBase
 /// A marker in a topic's folder that keeps its owner from deleting objects that another topic reads.
 ///
 /// It is the object `holds/<term>-<attempt>-<cluster>-<group>`. The first two numbers name the
-/// newest object that is held, and the others name the borrower (decision 95).
+/// newest object that is held, and the others name the borrower
+/// (docs/design/backups.md#borrowed-objects).
 public struct ArchiveHold: Equatable, Sendable {
     private static let subfolder = "/holds"
 

@@ -1,7 +1,8 @@
 public import WiberBase
 import WiberMeta
 
-/// The object from which a topic can be restored without its cluster (decision 82).
+/// The object from which a topic can be restored without its cluster
+/// (docs/design/backups.md#manifests).
 ///
 /// The newest manifest in a topic's folder is valid. All objects that it names exist.
 ///

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// Objects in the archive whose messages a restored topic takes over in place (decision 95).
+/// Objects in the archive whose messages a restored topic takes over in place
+/// (docs/design/backups.md#borrowed-objects).
 ///
 ///     byte  size  field
 ///     0     16    totals   the number and the size of the messages that are not in a gap

@@ -1,7 +1,8 @@
 public import WiberBase
 import WiberMeta
 
-/// One page of everything that a topic owns besides its messages, for a standby (decision 94).
+/// One page of everything that a topic owns besides its messages, for a standby
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// A page states facts, so it may be applied again. It counts only once the standby has the
 /// messages before ``sequences``' end.

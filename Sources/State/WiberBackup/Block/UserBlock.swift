@@ -1,7 +1,7 @@
 public import WiberAuth
 public import WiberBase
 
-/// Some stored users of one account, with their hashes (decision 130).
+/// Some stored users of one account, with their hashes (docs/design/backups.md#copied-users).
 ///
 /// In a backup, these blocks follow the topics, and form one chain of checksums. The checksums prove
 /// nothing about the author, so a reader must check each user as it would check a request.

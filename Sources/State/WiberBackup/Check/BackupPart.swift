@@ -1,7 +1,8 @@
 public import WiberBase
 public import WiberTopic
 
-/// Some messages of a topic, as `STREAM.EXPORT` returns them (decision 94).
+/// Some messages of a topic, as `STREAM.EXPORT` returns them
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// It is a `topic` block whose ID is the topic's identity, any `messages` blocks, and an `end` block.
 public struct BackupPart: Sendable {

@@ -3,7 +3,8 @@ import WiberBase
 /// The messages of a filtered consumer that match and have not been delivered yet.
 ///
 /// A search of the stored messages builds the set, which then follows the applied chunks. When
-/// memory is short, only the first matches are listed, and the others are counted (decision 121).
+/// memory is short, only the first matches are listed, and the others are counted
+/// (docs/design/consumers.md#shrinking-backlogs).
 struct Backlog {
     /// The words that a bitmap keeps when it shrinks, and the matches below which it is refilled.
     private static let wordsMin = 4

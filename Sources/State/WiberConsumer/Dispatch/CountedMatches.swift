@@ -3,7 +3,8 @@ import WiberBase
 /// The later part of a backlog, of which only the number of matches in each range is known.
 ///
 /// A *review* searches a range again, to list its matches or to correct their number. A deletion
-/// names no subject, so it leaves its range stale until the next review (decision 121).
+/// names no subject, so it leaves its range stale until the next review
+/// (docs/design/consumers.md#shrinking-backlogs).
 struct CountedMatches {
     private struct Part {
         var start: Sequence

@@ -16,7 +16,7 @@ public protocol DispatchHost: AnyObject {
     var hasSpareMemory: Bool { get }
     /// Whether the topic is a job queue.
     var isJobQueue: Bool { get }
-    /// Whether the topic is a FIFO queue (decision 158).
+    /// Whether the topic is a FIFO queue (docs/design/sqs.md#fifo-queues).
     var isFIFOQueue: Bool { get }
     /// Whether the queue logs the time of each job's first delivery, also if no pull asks for it.
     var logsFirstDeliveries: Bool { get }

@@ -5,7 +5,7 @@ extension Dispatcher {
     /// Applies a client's verdict on a delivery, whose numbers come from the ack subject.
     ///
     /// Only an open message that was delivered can change, so a forged or stale subject never
-    /// moves the cursor (docs/invariants.md, "Consumer acknowledgements").
+    /// moves the cursor (docs/design/consumers.md#consumer-acknowledgements).
     ///
     /// - Returns: Whether the client may get a confirmation, once the changes are committed. It is
     ///   `false` if this leader knows of no such delivery, so that the message will come again.

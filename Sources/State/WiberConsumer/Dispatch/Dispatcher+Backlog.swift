@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// Shrinking the list of a filtered consumer's unread messages, and refilling it (decision 121).
+/// Shrinking the list of a filtered consumer's unread messages, and refilling it
+/// (docs/design/consumers.md#shrinking-backlogs).
 ///
 /// Sizes are in words, which are the groups of 64 sequences that have a match.
 extension Dispatcher {

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Dead letters (decision 37).
+/// Dead letters (docs/design/consumers.md#copying-dead-messages).
 ///
 /// A dead message stays open, and is never delivered again. The dispatcher's owner copies it to the
 /// dead-letter topic once the death is committed, and then reports the copy.

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The subscriber of a push consumer, and the ack policy `flow_control` (decision 80).
+/// The subscriber of a push consumer, and the ack policy `flow_control`
+/// (docs/design/copies.md#copies-on-nats-server).
 extension Dispatcher {
     /// Acknowledges the deliveries up to `last`, which a flow control reply reports as stored.
     public mutating func acknowledgeFlow(through last: Sequence, _ host: any DispatchHost) {

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Turns among keys, and priorities (decision 101).
+/// Turns among keys, and priorities (docs/design/consumers.md#keys-and-priorities).
 extension Dispatcher {
     /// Whether the next run has messages to read, even without a client.
     public var hasKeysToRead: Bool { keys?.hasWork == true }

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Deliveries that are logged before they are sent (docs/invariants.md, "Leases").
+/// Deliveries that are logged before they are sent (docs/design/consumers.md#leases).
 extension Dispatcher {
     /// The time for which reservations wait for a client, such as one whose request has expired.
     private static let reservationWait = Instant.Span.seconds(5)

@@ -24,7 +24,8 @@ extension FinishedMessage {
     }
 }
 
-/// The facts that work-queue and interest retention need (decision 36).
+/// The facts that work-queue and interest retention need
+/// (docs/design/consumers.md#retention-by-consumers).
 extension Dispatcher {
     /// Starts or stops listing the messages that become done.
     public mutating func listFinished(_ isListing: Bool) {
@@ -43,7 +44,7 @@ extension Dispatcher {
     /// Makes up to `most` matching messages before `end` done, without delivering them.
     ///
     /// A mirror or a source reads its origin directly, and uses a consumer only to
-    /// acknowledge what it has committed (decision 40).
+    /// acknowledge what it has committed (docs/design/copies.md#logged-positions).
     public mutating func acknowledgeUnread(
         before end: Sequence,
         most: Int,

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The messages in the table of waiting retries (decision 124).
+/// The messages in the table of waiting retries (docs/design/consumers.md#waiting-retries).
 extension Dispatcher {
     /// The number of them that are due, and wait for a client or a place.
     var dueRetryCount: Int { tracker.progress.retryTable.listedCount }

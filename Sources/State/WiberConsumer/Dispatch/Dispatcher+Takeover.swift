@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The records that a leader leaves for the next one (docs/invariants.md, "Leases").
+/// The records that a leader leaves for the next one (docs/design/consumers.md#leases).
 extension Dispatcher {
     /// Makes the progress exact, for the last state entry before a handover.
     public mutating func prepareHandover(at now: Instant) {

@@ -3,8 +3,9 @@ public import WiberBase
 /// A consumer on its topic's leader: decides which message goes to which client, and when.
 ///
 /// The dispatcher delivers first and logs afterwards, unless it serves one worker at a time or has
-/// limits for keys or rates (decision 51). Its owner calls ``run(_:)`` after every input and at ``deadline``, and
-/// writes the changes by their ``urgency`` (decision 33).
+/// limits for keys or rates (docs/design/consumers.md#deadlines-and-reservations). Its owner calls
+/// ``run(_:)`` after every input and at ``deadline``, and writes the changes by their ``urgency``
+/// (docs/design/consumers.md#state-in-the-log).
 public struct Dispatcher {
     /// The way in which a consumer came to this leader.
     public enum Origin: Sendable {

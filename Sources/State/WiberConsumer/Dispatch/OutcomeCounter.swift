@@ -49,7 +49,8 @@ public struct DeletionHistory: Sendable {
     public init() {}
 }
 
-/// Counts how the messages of a consumer end, on its leader (decision 96).
+/// Counts how the messages of a consumer end, on its leader
+/// (docs/design/monitoring.md#message-outcomes).
 ///
 /// A consumer without filters is not told about deletions ahead of its cursor, so that idle ones
 /// cost nothing. ``settle(ended:first:_:)`` finds their number by subtraction.

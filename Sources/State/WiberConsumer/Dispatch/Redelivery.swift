@@ -3,7 +3,7 @@ import WiberBase
 /// The timers of a consumer's open messages, and the queue of those that must be delivered again.
 ///
 /// Each message's deadline is in the ``ProgressTracker``, which logs it for later leaders
-/// (docs/invariants.md, "Leases", "Retry deadlines").
+/// (docs/design/consumers.md#leases, docs/design/consumers.md#retry-deadlines).
 struct Redelivery {
     /// The time after a takeover in which answers may still be on their way to the new leader.
     private static let grace = (

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The messages that the leader has logged as about to be sent, oldest first (decision 51).
+/// The messages that the leader has logged as about to be sent, oldest first
+/// (docs/design/consumers.md#deadlines-and-reservations).
 ///
 /// Each reservation has a number. It is granted once the log has committed it.
 struct Reservations {

@@ -2,8 +2,9 @@ public import WiberBase
 
 /// A copy of an undelivered match, which ends a watcher's first pass if all matches are deleted.
 ///
-/// A watcher that was told of pending messages waits for one that says "0 pending" (decision 143).
-/// To the client, the copy is a message that was on its way when it was deleted.
+/// A watcher that was told of pending messages waits for one that says "0 pending"
+/// (docs/design/subject-index.md#long-searches). To the client, the copy is a message that was on
+/// its way when it was deleted.
 public struct SpareMatch {
     let sequence: Sequence
     private let time: Timestamp

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The deliveries of one channel that its node has received (decision 147).
+/// The deliveries of one channel that its node has received
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 /// A large job can be overtaken, so the numbers may have gaps for a while.
 public struct ChannelReport: Equatable, Sendable {

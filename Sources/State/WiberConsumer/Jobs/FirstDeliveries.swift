@@ -3,7 +3,7 @@ import WiberBase
 /// The times of the first deliveries of some jobs, which the log has with their attempts.
 ///
 /// They are kept beside the open messages and the waiting retries, so that those of other consumers
-/// need no more memory (decision 155).
+/// need no more memory (docs/design/sqs.md#queue-features).
 struct FirstDeliveries: Sendable {
     /// The approximate memory for one job, in bytes.
     static let entryBytes = 32

@@ -1,4 +1,4 @@
-/// A worker's answer to the delivery of a job (decision 147).
+/// A worker's answer to the delivery of a job (docs/design/jobs.md#answers-and-leases).
 ///
 /// Durations are in nanoseconds.
 public enum JobAnswer: Equatable, Sendable {

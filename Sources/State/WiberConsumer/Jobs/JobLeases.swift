@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Gives a queue's jobs to its pulls, on the leader (decision 147).
+/// Gives a queue's jobs to its pulls, on the leader (docs/design/jobs.md#answers-and-leases).
 ///
 /// A job is charged to its pull when it is reserved, so the log can name the pull and its lease.
 /// The job is sent after the commit, and the pull's final status follows it.

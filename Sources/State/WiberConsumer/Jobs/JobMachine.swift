@@ -1,6 +1,7 @@
 import WiberBase
 
-/// Decides what a worker's answer does to a job, for every protocol (decision 147).
+/// Decides what a worker's answer does to a job, for every protocol
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 /// `docs/reference/job-states.md` is generated from this table.
 public enum JobMachine {
@@ -52,7 +53,7 @@ public enum JobMachine {
         case setLease
         /// The worker gives its lease a length of 0.
         case endLease
-        /// The job's deadline passes (decision 150).
+        /// The job's deadline passes (docs/design/jobs.md#deadlines).
         case expire
     }
 

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The facts that the log has about a delivered job, beyond those of any message (decision 147).
+/// The facts that the log has about a delivered job, beyond those of any message
+/// (docs/design/jobs.md#answers-and-leases).
 ///
 /// They take 8 bytes, and keep their defaults in other consumers.
 struct JobTerms: Equatable, Sendable {

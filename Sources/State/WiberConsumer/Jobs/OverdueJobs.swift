@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The running jobs whose deadline has passed, which only the leader knows (decision 150).
+/// The running jobs whose deadline has passed, which only the leader knows
+/// (docs/design/jobs.md#deadlines).
 public struct OverdueJobs {
     /// The jobs, and some that have ended since.
     private var sequences = SequenceBitmap()

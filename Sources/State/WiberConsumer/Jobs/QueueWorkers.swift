@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The operations on the list of a queue's workers, which other consumers lack (decision 154).
+/// The operations on the list of a queue's workers, which other consumers lack
+/// (docs/design/jobs.md#known-workers).
 public enum QueueWorkers {
     /// Notes a request from the worker with this encoded ``WorkerIdentity``.
     ///

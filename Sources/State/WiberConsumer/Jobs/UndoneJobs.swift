@@ -3,7 +3,7 @@ import WiberBase
 /// The recent jobs that were delivered and have left the consumer without being done.
 ///
 /// A receipt has no job ID, so this is how a repeated success is told from one that came too late
-/// (decision 147). Such jobs are much rarer than those that are done.
+/// (docs/design/jobs.md#answers-and-leases). Such jobs are much rarer than those that are done.
 struct UndoneJobs: Sendable {
     static let countMax = 4_096
 

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// A queue's worker, as its node describes it with each pull and progress report (decision 154).
+/// A queue's worker, as its node describes it with each pull and progress report
+/// (docs/design/jobs.md#known-workers).
 ///
 ///     byte  size  field
 ///     0     8     id       never 0

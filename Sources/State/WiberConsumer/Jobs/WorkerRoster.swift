@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The workers of a queue and their jobs, in the leader's memory (decision 154).
+/// The workers of a queue and their jobs, in the leader's memory
+/// (docs/design/jobs.md#known-workers).
 ///
 /// The roster has no timer, and affects no delivery. A survey drops the workers that have left.
 final class WorkerRoster {

@@ -10,7 +10,7 @@ public enum WorkerState: String, CaseIterable, Sendable {
     case unknown
 }
 
-/// The workers of a queue at one moment (decision 154).
+/// The workers of a queue at one moment (docs/design/jobs.md#known-workers).
 public struct WorkerSurvey: Sendable {
     /// One worker.
     public struct Entry: Sendable {

@@ -1,4 +1,5 @@
-/// How a consumer's messages have ended, since it was created, reset or restored (decision 96).
+/// How a consumer's messages have ended, since it was created, reset or restored
+/// (docs/design/monitoring.md#message-outcomes).
 ///
 /// A message counts once. One that is acknowledged after it was given up stays given up.
 public struct MessageOutcomes: Equatable, Sendable {

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// A consumer's waiting retries, sorted by sequence (decision 124).
+/// A consumer's waiting retries, sorted by sequence (docs/design/consumers.md#waiting-retries).
 ///
 /// The entries are in pages, so a change moves few of them, and copies of the table share the rest.
 /// Each page knows its earliest due time. A new leader therefore has no index to build.

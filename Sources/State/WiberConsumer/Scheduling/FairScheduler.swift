@@ -1,11 +1,12 @@
 import WiberBase
 
-/// Decides which key's message is delivered next (decision 101).
+/// Decides which key's message is delivered next (docs/design/consumers.md#keys-and-priorities).
 ///
 /// The keys that have a message and are within their limits take turns, one message at a time. A key
 /// stands in the line of its most urgent message, and goes to its end after as many turns as its
-/// weight allows (decision 152). At a turn, a redelivery goes first, which in a job queue holds only
-/// within its priority. Messages without a key take their turns together, and have no limits.
+/// weight allows (docs/design/consumers.md#limits-and-weights). At a turn, a redelivery goes first,
+/// which in a job queue holds only within its priority. Messages without a key take their turns
+/// together, and have no limits.
 struct FairScheduler {
     /// A message whose turn it is.
     struct Turn {

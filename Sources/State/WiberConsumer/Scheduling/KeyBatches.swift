@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The jobs in flight of each key of a FIFO queue, in log order (decision 158).
+/// The jobs in flight of each key of a FIFO queue, in log order (docs/design/sqs.md#fifo-queues).
 ///
 /// Only the first job of a key can have a turn. Each other one can only follow its predecessor into
 /// the same pull.

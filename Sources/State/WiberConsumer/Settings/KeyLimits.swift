@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The pause and the limits that an operator has set for one key of a consumer (decision 127).
+/// The pause and the limits that an operator has set for one key of a consumer
+/// (docs/design/consumers.md#limits-and-weights).
 ///
 ///     field     encoding
 ///     flags     u8: 1 paused, 2 no rate, 4 own rate, 8 no in-flight limit,

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The delays between a failed attempt and the next one, which double up to a limit (decision 124).
+/// The delays between a failed attempt and the next one, which double up to a limit
+/// (docs/design/consumers.md#waiting-retries).
 public struct RetryDelays: Equatable, Sendable {
     /// The metadata key of the setting.
     public static let metadataKey: ByteString = "wiber.retry"

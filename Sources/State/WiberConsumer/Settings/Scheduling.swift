@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The settings that decide which message a consumer delivers next, and when (decision 101).
+/// The settings that decide which message a consumer delivers next, and when
+/// (docs/design/consumers.md#keys-and-priorities).
 ///
 /// They are stored as metadata. A value that is invalid counts as absent, and the API refuses it.
 public struct Scheduling: Equatable, Sendable {

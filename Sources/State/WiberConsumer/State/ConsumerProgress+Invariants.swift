@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The checks that only tests and the simulator run (docs/invariants.md, "Consumer bookkeeping").
+/// The checks that only tests and the simulator run
+/// (docs/design/consumers.md#consumer-bookkeeping).
 extension ConsumerProgress {
     /// The approximate number of entries that ``checkConsistency()`` visits.
     var checkSize: Int {

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// A consumer's progress with one stored message (decision 126).
+/// A consumer's progress with one stored message (docs/design/jobs.md#job-requests).
 public struct JobProgress: Equatable, Sendable {
     /// The stage of the message.
     public enum Phase: Sendable {

@@ -18,7 +18,7 @@ struct ProgressMarks: Equatable, Sendable {
     /// The watermark of event-time order.
     var watermark = Timestamp.zero
     /// The consumer sequence from which the open deliveries are probably acknowledged before the
-    /// next record; 0 if there are none (decision 51).
+    /// next record; 0 if there are none (docs/design/consumers.md#deadlines-and-reservations).
     var recentFrom: UInt64 = 0
 
     init(start: Sequence) {
@@ -165,7 +165,8 @@ extension [ProgressRun] {
 public struct ConsumerProgress: Sendable {
     var marks: ProgressMarks
     var open = OpenMessages()
-    /// The messages that wait for the turn of their key or their priority (decision 101).
+    /// The messages that wait for the turn of their key or their priority
+    /// (docs/design/consumers.md#keys-and-priorities).
     var waiting = SequenceBitmap()
     /// The messages whose last permitted delivery was not acknowledged.
     var exhausted = SequenceBitmap()

@@ -1,9 +1,11 @@
 public import WiberBase
 
-/// The transfer of consumers to a standby, in pages that each fit into one log entry (decision 94).
+/// The transfer of consumers to a standby, in pages that each fit into one log entry
+/// (docs/design/standby.md#following-a-primary).
 ///
 /// The pages go by name, so that a consumer and the one that replaces it are in the same page.
-/// A large consumer continues in further pages, each with a range of its sequences (decision 124).
+/// A large consumer continues in further pages, each with a range of its sequences
+/// (docs/design/consumers.md#waiting-retries).
 extension ConsumerState {
     /// The size at which a page is complete, in bytes.
     private static let pageBytes = 256 << 10
@@ -87,7 +89,8 @@ extension ConsumerState {
 }
 
 extension StoredConsumer {
-    /// Makes messages done, because the dead-letter topic has their copies (decision 112).
+    /// Makes messages done, because the dead-letter topic has their copies
+    /// (docs/design/standby.md#reconciliation).
     ///
     /// The cursor moves past the last of them. `passed` must have all matching messages from the
     /// cursor up to there, which then wait for their delivery.

@@ -28,7 +28,8 @@ public struct StoredConsumer: Sendable {
 
 /// The consumers of a topic, as a function of the records that were applied.
 ///
-/// Every replica keeps one for the state entries of its log (decision 33).
+/// Every replica keeps one for the state entries of its log
+/// (docs/design/consumers.md#state-in-the-log).
 public struct ConsumerState: Sendable {
     private var consumers: [UInt64: StoredConsumer] = [:]
     private var idOfName: [ByteString: UInt64] = [:]

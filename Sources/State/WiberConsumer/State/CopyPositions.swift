@@ -17,7 +17,8 @@ public struct CopyPosition: Equatable, Sendable {
     }
 }
 
-/// The positions of a topic's mirror or sources, by the key of their origin (decision 40).
+/// The positions of a topic's mirror or sources, by the key of their origin
+/// (docs/design/copies.md#logged-positions).
 ///
 /// A position that belongs to copied messages is logged directly before their chunk. It counts only
 /// if the next entry has the same term, because that entry is then the chunk.

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The keys of a consumer that are paused, or have their own limits (decision 127).
+/// The keys of a consumer that are paused, or have their own limits
+/// (docs/design/consumers.md#limits-and-weights).
 public struct KeyRecords: Sendable {
     /// The state of one key, which default limits remove.
     struct Entry: Equatable {

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The time at which a delivered message is delivered again (decision 51).
+/// The time at which a delivered message is delivered again
+/// (docs/design/consumers.md#deadlines-and-reservations).
 public struct RetryTimer: Sendable {
     /// The reason why an open message is not delivered now, as the log records it.
     public enum Wait: UInt8, Sendable {

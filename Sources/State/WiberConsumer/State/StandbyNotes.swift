@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The latest erasures of a topic, from which a standby repeats them (decision 112).
+/// The latest erasures of a topic, from which a standby repeats them
+/// (docs/design/standby.md#reconciliation).
 ///
 /// They are stored as positions with the highest keys, so checkpoints and outlines carry them.
 ///
@@ -71,11 +72,12 @@ public struct ErasureList: Sendable {
     }
 }
 
-/// The end of the last outline that a standby topic has applied completely (decision 112).
+/// The end of the last outline that a standby topic has applied completely
+/// (docs/design/standby.md#reconciliation).
 ///
 /// The topic's positions and deletions include the effects of all earlier messages. The mark is
 /// stored as a position whose origin stands for the primary's log. A job queue has it from its first
-/// import until its leader has deleted the replaced forms (decision 146).
+/// import until its leader has deleted the replaced forms (docs/design/jobs.md#one-log).
 public enum OutlineMark {
     /// The key of the position.
     public static let key = UInt64.max
@@ -91,7 +93,8 @@ public enum OutlineMark {
     }
 }
 
-/// The time up to which a lost primary may have run the schedules of a job queue (decision 128).
+/// The time up to which a lost primary may have run the schedules of a job queue
+/// (docs/design/jobs.md#schedules).
 public enum ScheduleMark {
     /// The key of the position, which outlines carry like that of an origin.
     public static let key = ErasureList.singleKeys.lowerBound - 1
@@ -107,7 +110,8 @@ public enum ScheduleMark {
     }
 }
 
-/// The time up to which a purge has freed the deduplication IDs of a job queue (decision 155).
+/// The time up to which a purge has freed the deduplication IDs of a job queue
+/// (docs/design/sqs.md#queue-features).
 public enum FreedIDsMark {
     /// The key of the position, which outlines carry like that of an origin.
     public static let key = ScheduleMark.key - 1
@@ -123,7 +127,8 @@ public enum FreedIDsMark {
     }
 }
 
-/// The sequence before which a queue has sent all dead jobs to its `dead_queue` (decision 159).
+/// The sequence before which a queue has sent all dead jobs to its `dead_queue`
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// The earlier dead jobs that it still has are expired, so a new leader need not read them.
 public enum DeadJobsMark {

@@ -1,7 +1,8 @@
 public import WiberBase
 import WiberLog
 
-/// An immutable file with the index rows of a topic in a range of sequences (decision 119).
+/// An immutable file with the index rows of a topic in a range of sequences
+/// (docs/design/subject-index.md#index-files).
 ///
 /// The file has a header, a tree of pages (`PageReader`) and a filter (``IndexFilter``). The root
 /// is the last page of the tree. The header is written last, and its integers are little-endian:

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The file beside a topic's segments that spares a start the replay of removals (decision 120).
+/// The file beside a topic's segments that spares a start the replay of removals
+/// (docs/design/write-ahead-log.md#short-starts).
 ///
 /// The file is only a cache, and its contents mean nothing to the log. It is a series of *pages*,
 /// which are control chunks with these header fields:

@@ -3,7 +3,7 @@
 /// Paths are relative to the data directory and use `/` as the separator. A `write` is durable once
 /// `sync` of its file has returned. A new or renamed file also needs `syncDirectory` of its
 /// directory. After a failed write or sync the disk's contents are unknown, and the process must
-/// exit (docs/invariants.md, "Write errors").
+/// exit (docs/design/write-ahead-log.md#write-errors).
 public protocol Disk: AnyObject, Sendable {
     /// The names in a directory in any order, or none if the directory does not exist.
     func list(_ directory: String) throws(DiskError) -> [String]

@@ -25,8 +25,9 @@ public struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// Whether a file could not be created or extended because the disk is full (ENOSPC).
     ///
-    /// This is the only error that the process survives (docs/invariants.md, "Write errors"). The
-    /// write-ahead log is preallocated, so only new files and segments are affected. The whole job
-    /// can be retried once there is space. A failed sync never counts as this error.
+    /// This is the only error that the process survives
+    /// (docs/design/write-ahead-log.md#write-errors). The write-ahead log is preallocated, so only
+    /// new files and segments are affected. The whole job can be retried once there is space. A
+    /// failed sync never counts as this error.
     public var isNoSpace: Bool { code == 28 && operation != "sync" }
 }

@@ -3,7 +3,7 @@ public import WiberBase
 /// The first retained entry of another replica's log, which serves as a Raft snapshot.
 ///
 /// All earlier messages have left the topic or follow in relocations, and the chunk's header
-/// carries the topic's state (decision 8).
+/// carries the topic's state (docs/design/repair.md#snapshots).
 public struct LogSnapshot: Sendable {
     /// No real index or sequence reaches this limit, which keeps later arithmetic from overflowing.
     private static let most: UInt64 = 1 << 62

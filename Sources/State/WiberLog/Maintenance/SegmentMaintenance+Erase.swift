@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Erases message bodies from the disk (decision 15).
+/// Erases message bodies from the disk (docs/design/segments.md#erasure).
 ///
 /// An entry that requests an erasure starts a new segment, so that the previous one can be
 /// compacted.

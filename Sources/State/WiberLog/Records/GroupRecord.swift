@@ -13,8 +13,9 @@ import WiberBase
 ///
 /// The second copy is written only after the group's hard state is durable. A group with a second
 /// copy but no hard state is therefore damaged, and never new
-/// (docs/invariants.md, "Replica identity"). Both copies are written again when the replica is
-/// removed or added back, and when another group takes over the slot (decision 39).
+/// (docs/design/write-ahead-log.md#replica-identity). Both copies are written again when the
+/// replica is removed or added back, and when another group takes over the slot
+/// (docs/design/metadata.md#checkpoints).
 struct GroupRecord: TwoCopyRecord {
     static let magic: UInt32 = 0x3152_4757
     static let recordSize = 512

@@ -27,7 +27,7 @@ public struct Superblock: Equatable, Sendable {
     /// The version of this record, which each change increments.
     public internal(set) var generation: UInt64 = 1
     /// The cluster's ID, or zero until the cluster has formed
-    /// (docs/invariants.md, "Cluster formation").
+    /// (docs/design/membership.md#cluster-formation).
     public internal(set) var clusterID = UniqueID.zero
     /// A random ID of this directory's contents, which changes if the directory is wiped.
     public internal(set) var storeID: UniqueID

@@ -1,7 +1,7 @@
 import WiberBase
 
 /// A small record that is stored twice, in two pages, so that one bad write never loses it
-/// (docs/invariants.md, "Hard state").
+/// (docs/design/write-ahead-log.md#hard-state).
 ///
 /// All slots share this layout, with little-endian integers.
 ///

@@ -48,7 +48,7 @@ struct LogOpening {
             for path in unneeded { try disk.remove(path) }
             // A suspect group keeps its segments up to their last synced entry. The previous
             // process may have truncated them and written them again without a sync
-            // (docs/invariants.md, "Page cache").
+            // (docs/design/write-ahead-log.md#page-cache).
             if tails.contains(where: \.isSuspect) { try disk.syncAll() }
         }
         var wal = try makeDurable(&superblock, log)
@@ -294,8 +294,8 @@ struct LogOpening {
 
     /// Writes and syncs all entries that are not in segments to a fresh WAL file.
     ///
-    /// They may have existed only in the page cache (docs/invariants.md, "Page cache"). The next
-    /// replay starts at that file.
+    /// They may have existed only in the page cache (docs/design/write-ahead-log.md#page-cache).
+    /// The next replay starts at that file.
     private mutating func startFreshFile(
         _ superblock: inout Superblock,
         _ log: FoundLog

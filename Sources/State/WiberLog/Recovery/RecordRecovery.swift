@@ -10,7 +10,7 @@ struct RecordRecovery {
     /// Damaged copies whose other copy is intact.
     private(set) var badCopies: [Damage] = []
     /// The writes that must finish before the node answers any peer
-    /// (docs/invariants.md, "Hard state").
+    /// (docs/design/write-ahead-log.md#hard-state).
     var repairSteps: [DiskStep] {
         [.sync(path: GroupRecord.path)] + groupSteps + superblockSteps + hardSteps + reuseSteps
     }

@@ -47,7 +47,7 @@ struct RecoveredSegments: Sendable {
             case .remove(let path): try disk.removeIfThere(path)
             case .erase(let path):
                 // The name of its replacement may exist only in the page cache
-                // (docs/invariants.md, "Page cache").
+                // (docs/design/write-ahead-log.md#page-cache).
                 try disk.syncDirectory(DiskStep.directory(of: path))
                 try disk.overwrite(path, 0..<Int.max)
                 try disk.sync(path)
@@ -62,8 +62,8 @@ struct RecoveredSegments: Sendable {
 /// Reads a group's segment files at startup.
 ///
 /// Entries that the write-ahead log still has are cut from the segments and flushed again, because
-/// the segments may not have been synced (docs/invariants.md, "Torn writes"). All earlier entries
-/// must be intact.
+/// the segments may not have been synced (docs/design/write-ahead-log.md#torn-writes). All earlier
+/// entries must be intact.
 struct SegmentRecovery {
     let disk: any Disk
     let group: GroupRecord

@@ -80,6 +80,6 @@ public struct Recovery: Sendable {
     /// The number of entries read from the write-ahead log.
     public var replayedEntries = 0
     /// The bytes of entries that were written again to a fresh file
-    /// (docs/invariants.md, "Page cache").
+    /// (docs/design/write-ahead-log.md#page-cache).
     public var rewrittenBytes = 0
 }

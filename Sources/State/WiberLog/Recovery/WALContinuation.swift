@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Continues the write-ahead log in its existing files, when a start has no space for a fresh one
-/// (docs/invariants.md, "Start without space").
+/// (docs/design/disk-space.md#start-without-space).
 struct WALContinuation {
     private let files: [WALFile]
     private let chain: WALScan.Chain

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Rebuilds each group's tail from the write-ahead log (docs/invariants.md, "WAL replay").
+/// Rebuilds each group's tail from the write-ahead log (docs/design/write-ahead-log.md#wal-replay).
 ///
 /// Damage either leaves a hole with a known index and term, or makes a group suspect.
 struct WALReplay {
@@ -121,7 +121,8 @@ struct WALReplay {
         tails[row.group] = tail
     }
 
-    /// Whether a group has no slot, and was created before the meta log's start (decision 39).
+    /// Whether a group has no slot, and was created before the meta log's start
+    /// (docs/design/metadata.md#checkpoints).
     private func isForgotten(_ group: GroupID) -> Bool {
         !listed.contains(group) && group.rawValue < starts[.meta]?.rawValue ?? 0
     }

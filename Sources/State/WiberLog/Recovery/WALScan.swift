@@ -4,8 +4,8 @@ import WiberBase
 ///
 /// The scan examines every block of every file, so that a damaged batch is never taken for the end.
 /// Only the last batch may be discarded, and only if neither a header nor the ``DurableMark``
-/// records it as durable (docs/invariants.md, "Torn writes"). Any other missing batch is a *gap*,
-/// which makes every group suspect.
+/// records it as durable (docs/design/write-ahead-log.md#torn-writes). Any other missing batch is a
+/// *gap*, which makes every group suspect.
 struct WALScan {
     /// An intact batch header and its location.
     struct Found {
@@ -135,7 +135,8 @@ struct WALScan {
         return chain
     }
 
-    /// Compares the end of the log with the durable mark (docs/invariants.md, "Durable mark").
+    /// Compares the end of the log with the durable mark
+    /// (docs/design/write-ahead-log.md#durable-mark).
     private mutating func checkEnd(_ top: Found) {
         guard let marked else {
             isEndKnown = false

@@ -12,7 +12,7 @@ extension SegmentWriter {
     /// - Parameters:
     ///   - group: Any group but the meta group.
     ///   - since: The index of the meta entry that removes the replica. The call has no effect if a
-    ///     later entry has been applied (docs/invariants.md, "Explicit deletion").
+    ///     later entry has been applied (docs/design/metadata.md#explicit-deletion).
     /// - Returns: `false` if the caller must retry, because a snapshot is being installed.
     public func remove(_ group: GroupID, since: LogIndex) -> Bool {
         guard group != .meta, let slot = logs.slots[group], logs.groups[slot].removal == nil

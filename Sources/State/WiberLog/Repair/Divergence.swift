@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// A leader's log contradicts entries that this replica knows to be committed
-/// (docs/invariants.md, "Committed entries are never overwritten").
+/// (docs/design/repair.md#committed-entries-are-never-overwritten).
 ///
 /// Raft rules this out, so another node must have lost acknowledged data. The usual cause is a
 /// data directory that was replaced by an older copy.

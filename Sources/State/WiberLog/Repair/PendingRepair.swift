@@ -37,7 +37,7 @@ struct PendingRepair: Sendable {
     ///
     /// The name must be durable before the header is written. A restarted process appends after any
     /// header that it finds, even if the name is only in the page cache
-    /// (docs/invariants.md, "Page cache").
+    /// (docs/design/write-ahead-log.md#page-cache).
     private static func creation(of path: String) -> [DiskStep] {
         var directories: [String] = []
         var directory = DiskStep.directory(of: path)

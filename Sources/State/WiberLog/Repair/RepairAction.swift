@@ -54,7 +54,7 @@ public struct ChunkPosition: Hashable, Sendable {
 }
 
 /// The action that repairs a damaged part of a segment
-/// (docs/invariants.md, "Repair from replicas").
+/// (docs/design/repair.md#repair-from-replicas).
 ///
 /// Uncompacted segments are identical on all replicas, so a peer's copy of an entry fits at the
 /// same offset.

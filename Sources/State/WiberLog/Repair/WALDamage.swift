@@ -1,11 +1,11 @@
 public import WiberBase
 
 /// The tail of a group's log after damage to the write-ahead log
-/// (docs/invariants.md, "Torn writes").
+/// (docs/design/write-ahead-log.md#torn-writes).
 ///
 /// The group is out of service, so it neither votes nor acknowledges. If every lost entry is a hole
 /// with a known index and term, the originals are fetched from any replica. Otherwise the group is
-/// suspect (docs/invariants.md, "Suspect logs"). Its log then restarts after its segments, and
+/// suspect (docs/design/repair.md#suspect-logs). Its log then restarts after its segments, and
 /// catches up on everything that was committed when the process started.
 struct WALDamage: Sendable {
     /// The entries and holes that the WAL had after the segments.

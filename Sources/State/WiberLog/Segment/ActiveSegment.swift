@@ -3,8 +3,8 @@ import WiberBase
 /// The segment to which committed chunks are appended.
 ///
 /// Its layout depends only on the log's contents, so all replicas split their logs at the same
-/// entries (docs/invariants.md, "Chunk format"). A replica that flushes again after a crash writes
-/// the same bytes at the same offsets (docs/invariants.md, "Torn writes").
+/// entries (docs/design/write-ahead-log.md#chunk-format). A replica that flushes again after a
+/// crash writes the same bytes at the same offsets (docs/design/write-ahead-log.md#torn-writes).
 struct ActiveSegment: Equatable, Sendable {
     let header: SegmentHeader
     let path: String

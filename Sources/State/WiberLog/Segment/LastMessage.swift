@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The facts about a topic's last message that outlive its entry (decision 144).
+/// The facts about a topic's last message that outlive its entry
+/// (docs/design/deduplication.md#stored-digests).
 ///
 /// Each ``TrimAnnouncement`` repeats them. A segment is deleted only after a later announcement, so
 /// every log has either the message's entry or these facts.

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Reads for one message (decision 34).
+/// Reads for one message (docs/design/reads.md#pages).
 ///
 /// A page is the run of chunks from one row of the sparse index to the next, or one window of the
 /// bodies of a larger chunk. Pages do not overlap, so a cache of them keeps each body once.

@@ -1,7 +1,7 @@
 public import WiberBase
 
 extension SegmentWriter {
-    /// The most files that are synced individually (docs/invariants.md, "File syncing").
+    /// The most files that are synced individually (docs/design/write-ahead-log.md#file-syncing).
     static let syncedFilesMax = 64
 
     /// A flush job under construction.
@@ -202,7 +202,7 @@ extension SegmentWriter {
         dirtyDirectories = []
     }
 
-    /// Creates the next WAL file ahead of time (docs/invariants.md, "File syncing").
+    /// Creates the next WAL file ahead of time (docs/design/write-ahead-log.md#file-syncing).
     private func prepareFile(_ parts: inout Parts) -> WALFile? {
         // On a full disk the log thread creates no files, and may lack space to record a release.
         let isNeeded = !writer.wal.isFileComing || writer.hasMetFullDisk || writer.wal.awaitsFile

@@ -60,7 +60,7 @@ extension GroupLogs {
         groups.filter { $0.walDamage != nil && $0.recovery == nil }.map(\.id).sorted()
     }
 
-    /// Whether the group may have lost unknown entries (docs/invariants.md, "Suspect logs").
+    /// Whether the group may have lost unknown entries (docs/design/repair.md#suspect-logs).
     public func isSuspect(_ group: GroupID) -> Bool {
         slots[group].map { groups[$0].walDamage?.isSuspect ?? false } ?? false
     }

@@ -58,7 +58,7 @@ public struct LogJob: Sendable {
     ///
     /// - Throws: ``DiskError``. If ``DiskError/isNoSpace`` is set, the same job can run again.
     ///   After any other error the disk's contents are unknown, and the process must exit
-    ///   (docs/invariants.md, "Write errors").
+    ///   (docs/design/write-ahead-log.md#write-errors).
     public func run(on disk: any Disk) throws(DiskError) {
         for step in steps {
             if Mutant.diskErrorIgnored.isOn {

@@ -3,7 +3,7 @@ public import WiberBase
 /// The Raft logs and hard states of all groups of a shard, stored in one data directory.
 ///
 /// The store makes no system calls after ``open(_:options:identity:)``
-/// (docs/invariants.md, "Pure core"). It returns pending writes as a ``LogJob`` or a ``FlushJob``.
+/// (docs/design/code.md#pure-core). It returns pending writes as a ``LogJob`` or a ``FlushJob``.
 /// The caller runs the job and passes it back to `complete(_:)`. At most one job of each kind is in
 /// flight.
 ///

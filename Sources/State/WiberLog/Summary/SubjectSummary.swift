@@ -1,13 +1,14 @@
 import WiberBase
 
-/// The file beside a closed segment that lists its messages without their bodies (decision 35).
+/// The file beside a closed segment that lists its messages without their bodies
+/// (docs/design/segments.md#summary-files).
 ///
 /// A summary is only a cache. It is never synced, and one that is missing or damaged is written
 /// again from the segment. It belongs to one segment file, and is zeroed and deleted with that file.
 /// Only the flush thread changes either, so a summary cannot outlive an erasure.
 ///
 /// The file is a series of ``SummaryPage``s. They cover the segment's own sequences, and those of
-/// the messages that were relocated to it (decision 38).
+/// the messages that were relocated to it (docs/design/segments.md#relocating-old-messages).
 struct SubjectSummary: Sendable {
     /// A summary may take this share of its segment's size, because the disk quota ignores it.
     private static let shareMax = 4

@@ -1,7 +1,7 @@
 import WiberBase
 
 /// The header of a batch, the unit that one write and one sync make durable
-/// (docs/invariants.md, "Torn writes").
+/// (docs/design/write-ahead-log.md#torn-writes).
 ///
 /// A batch starts on a 4 KiB block of its file and is padded with zeros to the next one.
 ///

@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// Records outside the write-ahead log how far that log is durable
-/// (docs/invariants.md, "Durable mark").
+/// (docs/design/write-ahead-log.md#durable-mark).
 ///
 /// Without it, a log whose last writes were lost by the disk would look like a shorter, intact
 /// log. The file `durable` has three pages, each with one copy of a ``TwoCopyRecord``:

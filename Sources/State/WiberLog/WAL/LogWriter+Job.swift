@@ -136,7 +136,8 @@ extension LogWriter {
         }
     }
 
-    /// Copies entire unflushed tails in order, to free a file (docs/invariants.md, "WAL replay").
+    /// Copies entire unflushed tails in order, to free a file
+    /// (docs/design/write-ahead-log.md#wal-replay).
     private func takeReappends(_ parts: inout Parts) {
         for slot in pinnedByUncommitted where parts.payload < logs.options.batchTarget {
             if logs.groups[slot].walDamage != nil {
@@ -171,7 +172,8 @@ extension LogWriter {
         marks = []
     }
 
-    /// Writes each repaired tail atomically, in one batch (docs/invariants.md, "WAL replay").
+    /// Writes each repaired tail atomically, in one batch
+    /// (docs/design/write-ahead-log.md#wal-replay).
     private func takeHealed(_ parts: inout Parts) {
         for slot in healing {
             guard let walDamage = logs.groups[slot].walDamage else { continue }
@@ -227,7 +229,7 @@ extension LogWriter {
     /// Switches files if the batch does not fit, and returns `false` if no file is ready.
     ///
     /// Records leave one block for their closing batch, because a full disk may not allow a next
-    /// file (docs/invariants.md, "Torn writes").
+    /// file (docs/design/write-ahead-log.md#torn-writes).
     private func makeRoom(records: Int, payload: Int, _ parts: inout Parts) -> Bool {
         let closing = records > 0 ? WALFile.blockSize : 0
         let length = Batch.length(records: records, payload: payload) + closing

@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// Writes the files that all groups share: the write-ahead log (WAL), the hard states, the list of
-/// groups, the durable mark and the superblock (decision 46).
+/// groups, the durable mark and the superblock (docs/design/resources.md#adding-shards).
 ///
 /// Its methods queue writes, which ``LogStore/nextJob()`` takes as one ``LogJob``.
 public final class LogWriter {
@@ -121,7 +121,8 @@ public final class LogWriter {
         logs.noteFlushable(slot)
     }
 
-    /// Whether the last batch still needs a ``writeClosingBatch()`` (docs/invariants.md, "Torn writes").
+    /// Whether the last batch still needs a ``writeClosingBatch()``
+    /// (docs/design/write-ahead-log.md#torn-writes).
     ///
     /// Write it at a clean shutdown and after 20 ms without jobs, even if entries wait for disk space.
     public var needsClosingBatch: Bool {

@@ -13,10 +13,10 @@ struct RecordHeader: Equatable, Sendable {
         /// An entry, whose bytes are the payload.
         case entry = 0
         /// A damaged entry with a known index and term, and no payload
-        /// (docs/invariants.md, "Torn writes").
+        /// (docs/design/write-ahead-log.md#torn-writes).
         case hole = 1
         /// The group may have lost unknown entries, and its earlier rows are void
-        /// (docs/invariants.md, "Suspect logs").
+        /// (docs/design/repair.md#suspect-logs).
         case suspect = 2
         /// The group is no longer suspect.
         case trusted = 3

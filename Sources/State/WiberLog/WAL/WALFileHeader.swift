@@ -84,7 +84,7 @@ struct WALFile: Equatable, Sendable {
     }
 
     /// Creates the zero-filled file with its header, and syncs it and its directory
-    /// (docs/invariants.md, "File syncing").
+    /// (docs/design/write-ahead-log.md#file-syncing).
     func creationSteps(salt: UInt32) -> [DiskStep] {
         let header = WALFileHeader(number: number, size: UInt64(size))
         let steps: [DiskStep] = [

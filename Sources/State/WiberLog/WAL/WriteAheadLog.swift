@@ -44,7 +44,8 @@ struct WriteAheadLog: Sendable {
     /// The slots of groups whose commit index has advanced since a batch recorded it.
     private(set) var unrecordedCommits = RingBuffer<LogSlot>()
 
-    /// Continues after the synced batch that startup wrote (docs/invariants.md, "Page cache").
+    /// Continues after the synced batch that startup wrote
+    /// (docs/design/write-ahead-log.md#page-cache).
     init(
         salt: UInt32,
         active: WALFile,

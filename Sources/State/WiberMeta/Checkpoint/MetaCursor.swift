@@ -4,7 +4,8 @@ public import WiberBase
 /// Applies the entries of the meta log to a ``MetaState``, and bridges a gap with a checkpoint.
 ///
 /// A checkpoint changes nothing in a state that has seen every entry. After a gap, the state stays
-/// as it was until a checkpoint is complete, and is then replaced (decision 39).
+/// as it was until a checkpoint is complete, and is then replaced
+/// (docs/design/metadata.md#checkpoints).
 public struct MetaCursor: Sendable {
     /// A checkpoint in the log.
     public struct Checkpoint: Sendable {

@@ -44,7 +44,8 @@ public enum MetaCommand: Equatable, Sendable {
     case promote([GroupID])
     /// Replaces a node's tags.
     case tagNode(NodeID, tags: [String])
-    /// Cancels pending idle deletions of a topic before its leader stores messages (decision 20).
+    /// Cancels pending idle deletions of a topic before its leader stores messages
+    /// (docs/design/metadata.md#deleting-idle-topics).
     case claimTopic(GroupID, TopicClaim)
     /// Deletes an idle topic, unless a newer claim has been applied.
     case expireTopic(GroupID, TopicClaim)

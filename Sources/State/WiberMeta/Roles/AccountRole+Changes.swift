@@ -18,7 +18,7 @@ public struct RoleRefusal: Error, Equatable, Sendable {
     init(_ text: String) { self.text = text }
 }
 
-/// All changes of a role (decision 110).
+/// All changes of a role (docs/design/standby.md#roles-and-epochs).
 ///
 /// Each may be repeated, and then changes nothing. The caller commits the result with
 /// ``FailoverCommand/Action/setRole(_:)``.

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// A change of an account's role or of its inert topics (decision 110).
+/// A change of an account's role or of its inert topics (docs/design/standby.md#roles-and-epochs).
 ///
 /// It is encoded as the account's name, the version, a tag of 8 bits, and the action's fields.
 public struct FailoverCommand: Equatable, Sendable {

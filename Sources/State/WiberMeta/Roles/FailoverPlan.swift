@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The effects of a ``FailoverCommand`` on the metadata (decision 110).
+/// The effects of a ``FailoverCommand`` on the metadata (docs/design/standby.md#roles-and-epochs).
 ///
 /// The leader's check and every node's application make the same plan, so they cannot disagree.
 struct FailoverPlan {

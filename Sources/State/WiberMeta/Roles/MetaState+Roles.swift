@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The roles of accounts (decision 110).
+/// The roles of accounts (docs/design/standby.md#roles-and-epochs).
 extension MetaState {
     /// The reason why an account that was a primary refuses a write.
     public static let closedText =

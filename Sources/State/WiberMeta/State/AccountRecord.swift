@@ -43,7 +43,8 @@ public struct AccountRecord: Equatable, Sendable {
     }
 }
 
-/// The account JWTs of a cluster, in which an older JWT never replaces a newer one (decision 75).
+/// The account JWTs of a cluster, in which an older JWT never replaces a newer one
+/// (docs/design/security.md#operator-mode).
 public struct AccountRecords: Equatable, Sendable {
     /// The total size of the records, in bytes, beyond which none may grow.
     private static let bytesMax = 256 << 20

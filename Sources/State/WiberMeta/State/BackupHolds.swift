@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The backups in progress that need jobs to stay in the queues that they leave (decision 159).
+/// The backups in progress that need jobs to stay in the queues that they leave
+/// (docs/design/jobs.md#dead-letter-queues).
 ///
 /// A backup captures its queues one after another. A job that moved from a later queue to an earlier
 /// one in between would otherwise be in neither.

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The links from job queues to their dead-letter queues (decision 159).
+/// The links from job queues to their dead-letter queues (docs/design/jobs.md#dead-letter-queues).
 public struct DeadQueueLinks {
     /// The most queues that a dead job can pass through.
     private static let chainMax = 64

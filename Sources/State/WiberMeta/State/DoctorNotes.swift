@@ -37,7 +37,8 @@ public struct Silence: Equatable, Sendable {
     }
 }
 
-/// A fact about operators and their backups that every node needs (decision 96).
+/// A fact about operators and their backups that every node needs
+/// (docs/design/monitoring.md#the-doctor).
 ///
 ///     note     fields
 ///     silence  1, the five strings of the scope, the reason, created u64, until u64

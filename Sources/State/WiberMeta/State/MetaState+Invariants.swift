@@ -1,7 +1,7 @@
 import WiberAuth
 import WiberBase
 
-/// The checks that only tests and the simulator run (docs/invariants.md, "Metadata indexes").
+/// The checks that only tests and the simulator run (docs/design/metadata.md#metadata-indexes).
 extension MetaState {
     /// The approximate work of ``checkConsistency()``, in entries.
     package var checkSize: Int { 4 * (topicCount + users.count) + accounts.count }

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The rules for standby topics (decision 94).
+/// The rules for standby topics (docs/design/standby.md#following-a-primary).
 extension MetaState {
     /// Returns the name of a topic that captures a subject which a standby needs at its promotion.
     public func rival(ofStandby group: GroupID) -> ByteString? {

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// A fencing token that protects a topic from idle deletions requested earlier (decision 20).
+/// A fencing token that protects a topic from idle deletions requested earlier
+/// (docs/design/metadata.md#deleting-idle-topics).
 public struct TopicClaim: Hashable, Comparable, Sendable {
     /// The term of the topic's leader that made the claim.
     public var term: Term

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The failure zones of the nodes, over which the voters of each group are spread (decision 97).
+/// The failure zones of the nodes, over which the voters of each group are spread
+/// (docs/design/membership.md#zones).
 ///
 /// A node without a zone is a zone of its own.
 public struct Zones: Sendable {

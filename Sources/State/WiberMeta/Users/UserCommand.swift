@@ -1,7 +1,8 @@
 import WiberAuth
 public import WiberBase
 
-/// Changes of one account's stored users, of which either all or none take effect (decision 129).
+/// Changes of one account's stored users, of which either all or none take effect
+/// (docs/design/security.md#the-user-store).
 ///
 ///     field    encoding
 ///     account  a string
@@ -24,7 +25,7 @@ public struct UserCommand: Equatable, Sendable {
     public var roleVersion: UInt64?
     /// Whether a closed account makes the removals, although another cluster keeps the users.
     ///
-    /// The sender must not report them as confirmed (decision 137).
+    /// The sender must not report them as confirmed (docs/design/security.md#server-powers).
     public var isLockout = false
 
     /// Creates a command.

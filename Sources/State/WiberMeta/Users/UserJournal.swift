@@ -1,7 +1,8 @@
 public import WiberAuth
 public import WiberBase
 
-/// The names of the users that changed last, so that a standby need not compare all (decision 130).
+/// The names of the users that changed last, so that a standby need not compare all
+/// (docs/design/backups.md#copied-users).
 ///
 /// Each node derives it from the entries that it has applied. A version is an index in the meta log,
 /// and so means the same on all nodes.

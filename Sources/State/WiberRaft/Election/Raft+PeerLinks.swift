@@ -2,8 +2,9 @@ import WiberBase
 
 /// Reactions to peer links that close and reopen.
 ///
-/// See docs/invariants.md, "Fast failover" and "Incarnations". A link connects two nodes, so these
-/// inputs name a node and not a member (decision 9).
+/// See docs/design/elections.md#fast-failover, docs/design/elections.md#incarnations. A link
+/// connects two nodes, so these inputs name a node and not a member
+/// (docs/design/elections.md#member-ids).
 extension Raft {
     /// The ID of the member on `node`, or `node` itself if it has no member.
     private func member(on node: NodeID) -> NodeID {

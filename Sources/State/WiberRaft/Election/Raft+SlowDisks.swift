@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Timeouts that grow while disks are slow (docs/invariants.md, "Slow is not dead").
+/// Timeouts that grow while disks are slow (docs/design/elections.md#slow-is-not-dead).
 ///
 /// Heartbeats never wait for a disk, so they tell a slow voter from a dead one. None of these rules
 /// applies while all disks are fast, and each has a limit for disks that never finish.

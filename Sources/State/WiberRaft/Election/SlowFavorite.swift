@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The candidate that a node with a slow disk has backed (docs/invariants.md, "Slow is not dead").
+/// The candidate that a node with a slow disk has backed
+/// (docs/design/elections.md#slow-is-not-dead).
 ///
 /// A candidate is silent while it syncs its term. On slow disks, rivals would start in that time,
 /// and their terms would depose each new leader. The node therefore neither campaigns nor grants

@@ -3,8 +3,9 @@ public import WiberBase
 /// The voters and learners of a group (Raft §6).
 ///
 /// A configuration with `outgoing` voters is *joint*. Every decision then needs a majority of
-/// `voters` and a majority of `outgoing` (docs/invariants.md, "Joint consensus"). A voter that is
-/// being demoted is in both `outgoing` and `learners`. All lists are sorted and free of duplicates.
+/// `voters` and a majority of `outgoing` (docs/design/elections.md#joint-consensus). A voter that
+/// is being demoted is in both `outgoing` and `learners`. All lists are sorted and free of
+/// duplicates.
 ///
 ///     byte  size  field
 ///     0     1     voters     count: 0 ... 15

@@ -28,7 +28,7 @@ extension Configuration.Target {
     }
 }
 
-/// Membership changes by joint consensus (Raft §6; docs/invariants.md, "Joint consensus").
+/// Membership changes by joint consensus (Raft §6; docs/design/elections.md#joint-consensus).
 extension Raft {
     /// Whether the active configuration is committed and not joint.
     public var isConfigurationSettled: Bool {

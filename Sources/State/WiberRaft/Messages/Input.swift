@@ -30,7 +30,7 @@ public enum Input: Equatable, Sendable {
     case linkOpened(NodeID, isSameIncarnation: Bool, isNothingMissed: Bool = false)
     /// A node restarted, so its earlier acknowledgements no longer count.
     ///
-    /// See docs/invariants.md, "Incarnations".
+    /// See docs/design/elections.md#incarnations.
     case restarted(NodeID)
     /// Requests an index at which a read is linearizable, and fails unless this node leads.
     case readIndex(context: UInt64)

@@ -20,7 +20,7 @@ struct PendingReads: Sendable {
     var isRoundOpen: Bool { started > 0 }
 }
 
-/// Linearizable reads by ReadIndex (Raft thesis §6.4; docs/invariants.md, "Linearizable reads").
+/// Linearizable reads by ReadIndex (Raft thesis §6.4; docs/design/reads.md#linearizable-reads).
 ///
 /// The leader records its commit index. A quorum then confirms its leadership in a round that
 /// started after the request. All reads that arrive during one round share the next round.

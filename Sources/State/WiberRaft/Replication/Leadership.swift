@@ -96,7 +96,7 @@ extension Raft {
     }
 
     /// Steps down if a quorum's heartbeats are missing, or if replication stalls although a quorum
-    /// has healthy disks (docs/invariants.md, "Heartbeats").
+    /// has healthy disks (docs/design/elections.md#heartbeats).
     private mutating func checkQuorum(_ liveness: Liveness, _ effects: inout [Effect]) {
         guard !configuration.isSoleVoter(id) else {
             leadership.quorumDeadline = .distantFuture  // Until the configuration changes.

@@ -2,7 +2,7 @@ public import WiberBase
 
 /// The term and vote, which a node must sync before it sends any message in that term.
 ///
-/// See Raft §5.1 and docs/invariants.md, "Durable before sent".
+/// See Raft §5.1 and docs/design/elections.md#durable-before-sent.
 public struct HardState: Equatable, Sendable, CustomStringConvertible {
     /// The highest term that this node has seen.
     public var term: Term

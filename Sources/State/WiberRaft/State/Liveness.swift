@@ -3,7 +3,7 @@ public import WiberBase
 /// The time at which each node was last heard from, and the state of its disk.
 ///
 /// Nodes exchange heartbeats, but groups do not, so an idle group sends nothing. Followers look
-/// here to see whether their leader's node is alive (docs/invariants.md, "Heartbeats"). A copy
+/// here to see whether their leader's node is alive (docs/design/elections.md#heartbeats). A copy
 /// costs one reference count.
 public struct Liveness: Sendable {
     private struct Entry {
@@ -16,9 +16,11 @@ public struct Liveness: Sendable {
     private var entries: [Entry] = []
     /// The last time at which a write to this node's own disk was overdue.
     public var ownDiskStalledAt: Instant?
-    /// Whether the group's appends wait for a large frame that is making progress (decision 58).
+    /// Whether the group's appends wait for a large frame that is making progress
+    /// (docs/design/write-ahead-log.md#large-messages).
     public var isTransferring = false
-    /// Whether the driver paces campaigns, so that they must start only at a deadline (decision 140).
+    /// Whether the driver paces campaigns, so that they must start only at a deadline
+    /// (docs/design/elections.md#paced-failover).
     public var pacesCampaigns = false
 
     /// Creates a table in which no node has been heard from.

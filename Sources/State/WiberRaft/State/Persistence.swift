@@ -35,7 +35,8 @@ struct Persistence: Sendable {
     }
 }
 
-/// Durability of the hard state and the log (Raft §5.1; docs/invariants.md, "Durable before sent").
+/// Durability of the hard state and the log (Raft §5.1;
+/// docs/design/elections.md#durable-before-sent).
 extension Raft {
     var isHardStateDurable: Bool { persistence.durable == hardState }
 

@@ -15,7 +15,7 @@ struct Fingerprint {
     }
 }
 
-/// Node-local invariants, checked after every step (docs/invariants.md, "Raft safety").
+/// Node-local invariants, checked after every step (docs/design/elections.md#invariants).
 extension Raft {
     /// Checks that the term and commit index never decrease, and a vote never changes in its term.
     ///

@@ -3,8 +3,8 @@ public import WiberBase
 /// One member of a Raft group, as a state machine that turns inputs into effects.
 ///
 /// It does no I/O and reads no clock. It emits a message only after the state that the message
-/// promises is durable (docs/invariants.md, "Durable before sent"). ``Persistence`` tracks the term
-/// and vote, and ``durableIndex`` tracks the entries.
+/// promises is durable (docs/design/elections.md#durable-before-sent). ``Persistence`` tracks the
+/// term and vote, and ``durableIndex`` tracks the entries.
 ///
 /// The *driver* is the code that calls ``step(_:now:liveness:effects:)``. It must perform the
 /// effects of a step in order, and may call `step` again while it does.
@@ -29,7 +29,7 @@ public struct Raft: Sendable {
     /// Whether each term is assigned to one voter, and only that voter may campaign in it.
     ///
     /// This keeps elections safe while a voter could vote twice, because a wiped disk cannot yet be
-    /// told from a new one (decision 6).
+    /// told from a new one (docs/design/elections.md#whose-votes-count).
     public var areTermsDivided = false
 
     /// The time of the current step.

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The ranges of a topic's messages that are in the archive, by the applied log (decision 81).
+/// The ranges of a topic's messages that are in the archive, by the applied log
+/// (docs/design/backups.md#the-archive).
 ///
 /// The ranges continue each other, from the topic's first message on. Only a replica whose log
 /// starts with a snapshot can lack some, until later entries have repeated them.

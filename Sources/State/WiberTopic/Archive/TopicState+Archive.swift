@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The part of a topic that is in the archive (decision 81).
+/// The part of a topic that is in the archive (docs/design/backups.md#the-archive).
 extension TopicState {
     /// The ranges of messages that the applied log has recorded as archived.
     public var archive: ArchiveTable { removals.archive }

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// A part of an erasure that extends to the copies of a message (decision 145).
+/// A part of an erasure that extends to the copies of a message
+/// (docs/design/segments.md#erasing-copies).
 ///
 ///     byte  size  field
 ///     0     1     kind

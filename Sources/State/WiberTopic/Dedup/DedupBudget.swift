@@ -1,4 +1,5 @@
-/// The memory for message IDs, shared by all topics of a shard (decision 57).
+/// The memory for message IDs, shared by all topics of a shard
+/// (docs/design/deduplication.md#files-of-ids).
 ///
 /// The newest IDs are in memory. Once they take a quarter of the budget, the oldest of them move to
 /// disk. Half of the budget is for the filters of the IDs on disk. The last quarter takes the IDs

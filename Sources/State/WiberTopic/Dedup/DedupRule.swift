@@ -2,8 +2,8 @@ public import WiberBase
 
 /// Computes the digests by which a topic recognizes duplicates.
 ///
-/// In a job queue, a digest also covers the job's key, so that tenants share no IDs (decision 125).
-/// A queue with `dedup_scope: queue` leaves the key out.
+/// In a job queue, a digest also covers the job's key, so that tenants share no IDs
+/// (docs/design/jobs.md#job-identity). A queue with `dedup_scope: queue` leaves the key out.
 public struct DedupRule {
     /// The first byte of the name of an ID that only deduplicates, which no ``JobOutcome`` has.
     ///

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The digests of a topic's newest messages, in log order (docs/invariants.md, "Deduplication").
+/// The digests of a topic's newest messages, in log order
+/// (docs/design/deduplication.md#deduplication).
 ///
 /// The table follows the *appended* log, including uncommitted entries. A new leader therefore
 /// knows the IDs in its uncommitted tail without a replay, and a truncation removes them.

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The message IDs in the deduplication window (decision 57).
+/// The message IDs in the deduplication window (docs/design/deduplication.md#files-of-ids).
 ///
 /// The newest IDs are in memory. The topic's owner moves older ones to disk, and passes what it
 /// finds there to ``TopicState/admit(_:digest:earlier:wall:conditions:)``.

@@ -1,6 +1,7 @@
 package import WiberBase
 
-/// The memory for tracking message TTLs and timers, shared by all topics of a shard (decision 122).
+/// The memory for tracking message TTLs and timers, shared by all topics of a shard
+/// (docs/design/resources.md#memory-budgets).
 ///
 /// Most of it is a cache: a large topic forgets its latest expiry times, and reads them from its log
 /// again. The other entries are pinned. When they fill the budget, leaders refuse more of

@@ -5,7 +5,8 @@ import WiberSubject
 ///
 /// The decision needs the message's subject and headers, which may have to be read from disk. A
 /// marker is admitted before its message is released. No log therefore has the deletion without the
-/// marker, and a later leader finds the marker and writes no second one (decision 35).
+/// marker, and a later leader finds the marker and writes no second one
+/// (docs/design/segments.md#expiry-with-markers).
 struct MarkerChecks {
     /// The sequence before which `max_age` may delete messages.
     private(set) var agedBefore = Sequence.zero

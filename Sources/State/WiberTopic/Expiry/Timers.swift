@@ -88,7 +88,8 @@ extension Heap {
     }
 }
 
-/// The timers, which are tracked and rebuilt together with the TTLs (decision 67).
+/// The timers, which are tracked and rebuilt together with the TTLs
+/// (docs/design/publishing.md#the-delay-queue).
 extension TopicState {
     /// The earliest timer, if the topic acts on timers.
     public var nextTimer: MessageTimer? {

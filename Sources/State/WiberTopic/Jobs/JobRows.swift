@@ -1,7 +1,7 @@
 public import WiberBase
 import WiberSubject
 
-/// The leader's queries about the index rows of one job ID (decision 148).
+/// The leader's queries about the index rows of one job ID (docs/design/jobs.md#unique-ids).
 public enum JobRows {
     /// Returns the newest message under a ``JobIdentity/indexName``, or `nil` if there is none.
     ///

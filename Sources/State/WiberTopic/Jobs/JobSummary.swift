@@ -3,7 +3,7 @@ public import WiberBase
 /// The facts about a finished job that the lowest byte of its remnant's timestamp has.
 ///
 /// Every copy of the deduplication window keeps that timestamp, so the facts take no space
-/// (decision 149).
+/// (docs/design/jobs.md#results).
 ///
 ///     bit  field
 ///     0-6  attempts, or 0 if they are unknown or more than 127

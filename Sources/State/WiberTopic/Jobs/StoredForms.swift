@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The messages with a `JobForm` in a queue's committed log (decision 146).
+/// The messages with a `JobForm` in a queue's committed log (docs/design/jobs.md#one-log).
 ///
 /// Every replica derives them from the tables of chunks, as it does with the deleted messages. A new
 /// leader therefore knows at once which messages its workers must not get.

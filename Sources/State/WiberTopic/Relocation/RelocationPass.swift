@@ -1,7 +1,8 @@
 public import WiberBase
 
 /// A leader's progress in repeating a topic's oldest messages and digests at the end of its log
-/// (decisions 38 and 144).
+/// (docs/design/segments.md#relocating-old-messages,
+/// docs/design/disk-space.md#freeing-space-early).
 ///
 /// The caller reads the chunks that ``needs(_:)`` names, and appends the entries that
 /// ``takeEntry(_:header:)`` builds. A pass is valid only in the term in which it began.

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The applied entries of a topic's log that hold relocated messages (decision 38).
+/// The applied entries of a topic's log that hold relocated messages
+/// (docs/design/segments.md#relocating-old-messages).
 ///
 /// Entries whose ranges continue each other form a *run*. A log has few runs, because each complete
 /// one lets retention delete those before it.

@@ -1,7 +1,8 @@
 public import WiberBase
 import WiberSubject
 
-/// A stored job that a remnant with its outcome is about to replace (decision 125).
+/// A stored job that a remnant with its outcome is about to replace
+/// (docs/design/jobs.md#job-identity).
 public struct EndedJob: Sendable {
     /// The number of jobs whose removals and remnants are certain to fit one chunk.
     public static let countMax = ChunkHeader.countMax / 2

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// A committed request to erase message bodies from this replica's disk (decision 15).
+/// A committed request to erase message bodies from this replica's disk
+/// (docs/design/segments.md#erasure).
 public struct Erasure: Equatable, Sendable {
     /// The first sequence of the range.
     public var first: Sequence

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// Chooses erasures that remove the bodies of all deleted messages in some ranges (decision 112).
+/// Chooses erasures that remove the bodies of all deleted messages in some ranges
+/// (docs/design/standby.md#reconciliation).
 ///
 /// The rewrite of a segment drops each deleted body. So one erasure is enough for each segment and
 /// each relocation.

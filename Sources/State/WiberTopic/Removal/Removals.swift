@@ -1,7 +1,7 @@
 import WiberBase
 import WiberSubject
 
-/// The messages that are deleted from the middle of a topic (decision 10).
+/// The messages that are deleted from the middle of a topic (docs/design/segments.md#removals).
 ///
 /// The leader queues a removal until a chunk records it in the log. Readers stop seeing the message
 /// once that chunk is committed.

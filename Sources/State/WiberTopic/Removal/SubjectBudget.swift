@@ -3,7 +3,7 @@ package import WiberBase
 /// The memory for subject indexes, shared by all topics of a shard.
 ///
 /// Half of it is for rows, and half for the filters of the index files. It refuses nothing, because
-/// the rows that do not fit move to files (decision 119).
+/// the rows that do not fit move to files (docs/design/subject-index.md#the-cache).
 public final class SubjectBudget {
     /// The memory of one topic's index, in bytes.
     struct Charge: Equatable {

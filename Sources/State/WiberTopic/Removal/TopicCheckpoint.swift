@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// Everything that a replay of a topic's removals yields, up to one applied entry (decision 120).
+/// Everything that a replay of a topic's removals yields, up to one applied entry
+/// (docs/design/write-ahead-log.md#short-starts).
 ///
 /// A checkpoint shares its storage with the topic, so it is cheap to take, and another thread can
 /// encode it. Integers are little-endian, and have 64 bits unless stated. Ranges exclude their end.

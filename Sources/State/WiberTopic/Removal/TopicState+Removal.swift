@@ -1,7 +1,7 @@
 public import WiberBase
 import WiberSubject
 
-/// Deletion of messages from the middle of a topic (decision 10).
+/// Deletion of messages from the middle of a topic (docs/design/segments.md#removals).
 extension TopicState {
     /// Whether the committed log has deleted a message, from the head or from the middle.
     public func isRemoved(_ sequence: Sequence) -> Bool {
@@ -67,7 +67,8 @@ extension TopicState {
 
     /// Queues the removal of a message whose body has `length` bytes, unless it is already deleted.
     ///
-    /// The removal is held back while it could bring back a replaced message (decision 142).
+    /// The removal is held back while it could bring back a replaced message
+    /// (docs/design/subject-index.md#replaced-values).
     public mutating func remove(_ sequence: Sequence, length: UInt32) {
         guard HeldRemovals.mustWait(in: self) else { return removeAtOnce(sequence, length: length) }
         if isLive(sequence) { held.add(MessageIndex.Row(sequence: sequence, length: length)) }

@@ -4,7 +4,8 @@ public import WiberBase
 public enum ImportChunks {
     /// Builds the chunk that adds the messages of objects in the archive, without copying them.
     ///
-    /// `totals` counts the messages of the entry's ranges, apart from its gaps (decision 95).
+    /// `totals` counts the messages of the entry's ranges, apart from its gaps
+    /// (docs/design/backups.md#borrowed-objects).
     ///
     /// - Throws: ``ImportError`` if the ranges cannot follow the log.
     /// - Precondition: `entry` directly follows the log, and all earlier entries are applied.

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// Restoring a backup on the leader, with the original sequences and timestamps (decision 11).
+/// Restoring a backup on the leader, with the original sequences and timestamps
+/// (docs/design/backups.md#backup-and-restore).
 ///
 /// Gaps between sequences are logged as removals. To a reader of the log, the missing messages look
 /// as if they had been stored and then deleted.

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Retention at the head of the topic (docs/invariants.md, "Log trimming").
+/// Retention at the head of the topic (docs/design/segments.md#log-trimming).
 ///
 /// The leader decides message by message, from the sizes and timestamps of the oldest messages. A
 /// message whose row is not loaded yet is deleted by a later chunk.

@@ -24,7 +24,8 @@ public struct BatchMessage {
     }
 }
 
-/// Messages that are checked as a whole, and then added to one chunk (decision 68).
+/// Messages that are checked as a whole, and then added to one chunk
+/// (docs/design/publishing.md#batches).
 public struct AtomicBatch {
     /// The messages, in order.
     public var messages: [BatchMessage] = []

@@ -16,7 +16,8 @@ public struct Tail: Equatable, Sendable {
     public var liveBytes: UInt64 = 0
     /// The last chunk's checksum.
     public var checksum: UInt32 = 0
-    /// Whether a message with an event time is not yet followed by a `time` entry (decision 24).
+    /// Whether a message with an event time is not yet followed by a `time` entry
+    /// (docs/design/time.md#reordering).
     public var awaitsTimeEntry = false
     /// Whether the log has state entries that describe consumers.
     public var hasState = false

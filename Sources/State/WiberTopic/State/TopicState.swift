@@ -5,15 +5,15 @@ import WiberSubject
 ///
 /// The log is the only durable copy. The leader computes the statistics in
 /// ``finish(group:entry:expiry:lamport:)`` and writes them into the chunk's header, and followers
-/// adopt them (decision 1).
+/// adopt them (docs/design/write-ahead-log.md#statistics-in-headers).
 ///
 /// 1. A message gets its sequence and timestamp at admission, before it is in the log.
 ///
 /// 2. A chunk's header deletes messages from the head, and its removals delete them from the middle
-/// (decision 10).
+/// (docs/design/segments.md#removals).
 ///
 /// 3. A duplicate inside the window gets the original's sequence, on any leader
-/// (docs/invariants.md, "Deduplication").
+/// (docs/design/deduplication.md#deduplication).
 ///
 /// The getters that every commit uses are inlinable. Another target would otherwise copy the whole
 /// state for each call.

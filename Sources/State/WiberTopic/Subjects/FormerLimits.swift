@@ -3,7 +3,8 @@ import WiberBase
 /// Deletes the messages that publishes have replaced under a limit that has since changed.
 ///
 /// A pass visits only the subjects on which this leader has admitted a message without its index.
-/// An earlier leader may have filled the others under a higher limit (decision 142).
+/// An earlier leader may have filled the others under a higher limit
+/// (docs/design/subject-index.md#replaced-values).
 struct FormerLimits {
     /// The first message that this leader admitted under the present limit without enforcing it.
     private var unenforcedFrom: Sequence?

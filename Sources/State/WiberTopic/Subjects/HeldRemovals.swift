@@ -1,7 +1,8 @@
 import WiberBase
 import WiberSubject
 
-/// The removals that wait until no subject can exceed its limit (decision 142).
+/// The removals that wait until no subject can exceed its limit
+/// (docs/design/subject-index.md#replaced-values).
 ///
 /// A publish replaces nothing while the subject index loads. If the new message were removed first,
 /// the old one would be within the limit again, and would stay for good. A held message therefore

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// Enforces the per-subject limit for the subjects in the index files (decision 120).
+/// Enforces the per-subject limit for the subjects in the index files
+/// (docs/design/write-ahead-log.md#short-starts).
 ///
 /// A pass reads all files, so the log tells a new leader whether it needs one:
 ///
@@ -101,7 +102,8 @@ public struct LimitSweep {
 
     /// Whether any subject may have more messages than its limit allows, apart from queued removals.
     ///
-    /// Deleting a newer message of such a subject would bring back a replaced one (decision 142).
+    /// Deleting a newer message of such a subject would bring back a replaced one
+    /// (docs/design/subject-index.md#replaced-values).
     public static func mayHaveExcess(in topic: borrowing TopicState) -> Bool {
         topic.configuration.retention.maxPerSubject != nil
             && (awaitsPass(in: topic) || topic.hasDeferredRemovals)

@@ -1,7 +1,8 @@
 public import WiberBase
 public import WiberSubject
 
-/// The split of the subject index between the memory and its files (decision 119).
+/// The split of the subject index between the memory and its files
+/// (docs/design/subject-index.md#index-files).
 extension TopicState {
     /// The sequence before which the index's rows are in files, or zero without files.
     public var storedBefore: Sequence { subjects.index?.storedBefore ?? .zero }

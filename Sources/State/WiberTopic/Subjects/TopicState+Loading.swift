@@ -50,7 +50,8 @@ extension TopicState {
     /// The approximate work of ``checkSubjects()``, in entries.
     package var subjectCheckSize: Int { (index?.subjectCount ?? 0) / 4 }
 
-    /// Checks the size and the pins of the subject index (docs/invariants.md, "Pinned subjects").
+    /// Checks the size and the pins of the subject index
+    /// (docs/design/subject-index.md#pinned-subjects).
     package func checkSubjects() {
         guard let index else { return }
         index.checkConsistency()

@@ -1,7 +1,7 @@
 import Testing
 import WiberBase
 
-@Suite("The forms of a chunk's rows (decision 146)")
+@Suite("The forms of a chunk's rows")
 struct ChunkFormsTests {
     /// Builds the messages from sequence 1 on, each of which is one byte longer than the last.
     private func chunk(

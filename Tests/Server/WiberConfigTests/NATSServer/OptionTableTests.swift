@@ -51,7 +51,7 @@ struct OptionTableTests {
         # Options of nats-server
 
         This page lists what Wiber does with each key and flag when it
-        [runs in place of nats-server](../how-to/run-in-place-of-nats-server.md). Keys may be in any case.
+        [runs in place of nats-server](../how-to/switch-from-nats-server.md#run-wiber-in-place-of-nats-server). Keys may be in any case.
 
         | Class | Meaning |
         |---|---|

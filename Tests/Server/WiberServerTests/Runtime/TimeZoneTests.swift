@@ -5,7 +5,7 @@ import WiberShardContext
 
 @testable import WiberServer
 
-@Suite("Time zones from the machine's files (decision 151)")
+@Suite("Time zones from the machine's files")
 struct TimeZoneTests {
     /// The start of 2027, and noon on 15 January.
     private static let (year, winter) = (1_798_761_600, 1_800_014_400)

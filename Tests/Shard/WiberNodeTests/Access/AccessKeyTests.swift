@@ -8,7 +8,7 @@ import WiberShardContext
 @testable import WiberFrontend
 @testable import WiberNode
 
-@Suite("Requests that are signed with an access key (decision 156)")
+@Suite("Requests that are signed with an access key")
 struct AccessKeyTests {
     private static let hashes = Hashes(imitatedBy: NodeHarness.digester)
     private static let rootKeys = RootKeys([[1], [2]], hmac: hashes.hmac)

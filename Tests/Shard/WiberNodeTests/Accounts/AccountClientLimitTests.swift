@@ -6,7 +6,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("Limits on the clients of an account (decision 73)")
+@Suite("Limits on the clients of an account")
 struct AccountClientLimitTests {
     private static let tooMany = "-ERR 'maximum account active connections exceeded'"
 

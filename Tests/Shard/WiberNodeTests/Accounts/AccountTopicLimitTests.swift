@@ -8,7 +8,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("Limits on the topics of an account (decision 73)")
+@Suite("Limits on the topics of an account")
 struct AccountTopicLimitTests {
     /// A cluster with a client of the account `A`.
     private struct Tenant {

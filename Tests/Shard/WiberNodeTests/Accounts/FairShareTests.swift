@@ -6,7 +6,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("Accounts share the time and the memory of a node (decision 73)")
+@Suite("Accounts share the time and the memory of a node")
 struct FairShareTests {
     private func node(_ change: (inout NodeHarness.Options) -> Void) -> NodeHarness {
         var options = NodeHarness.Options()

@@ -6,7 +6,7 @@ import WiberJetStreamService
 import WiberNode
 import WiberShardContext
 
-@Suite("The check of a plan (decision 115)")
+@Suite("The check of a plan")
 struct PlanCheckTests {
     private static func create(
         _ name: String,

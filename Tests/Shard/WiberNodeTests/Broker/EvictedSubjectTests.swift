@@ -5,7 +5,7 @@ import WiberIndexFiles
 @testable import WiberNode
 @testable import WiberShardContext
 
-@Suite("Publishes to subjects that have left the memory (decision 119)")
+@Suite("Publishes to subjects that have left the memory")
 struct EvictedSubjectTests {
     private static let expected = "Nats-Expected-Last-Subject-Sequence"
     private static let bucket = #""max_msgs_per_subject":1,"allow_rollup_hdrs":true"#

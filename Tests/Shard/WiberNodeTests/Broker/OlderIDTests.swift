@@ -5,7 +5,7 @@ import WiberLog
 import WiberReplica
 import WiberShardContext
 
-@Suite("Message IDs beyond the memory budget (decision 57)")
+@Suite("Message IDs beyond the memory budget")
 struct OlderIDTests {
     /// Three nodes that keep `count` IDs in memory, with the topics `news` and `other`.
     private func harness(

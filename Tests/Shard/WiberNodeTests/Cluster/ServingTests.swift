@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberNode
 
-@Suite("The readiness of a node for clients (decision 116)")
+@Suite("The readiness of a node for clients")
 struct ServingTests {
     private func serves(_ nodeIndex: Int, _ harness: NodeHarness) -> Bool {
         harness.machines[nodeIndex].core.map { $0.servingProblem() == nil } ?? false

@@ -44,7 +44,7 @@ struct TransferTests {
             #expect(harness.run { harness.leader("news") == target })
             let replies = harness.answers(client)
             // Publishes in flight during the transfer may have an unknown outcome
-            // (docs/invariants.md, "Forwarding").
+            // (docs/design/publishing.md#forwarding).
             let isAnswered = replies.allSatisfy { reply in
                 reply.hasPrefix("OK ") || reply.hasPrefix("ERR UNKNOWN ")
             }

@@ -1,7 +1,7 @@
 import Testing
 import WiberBase
 
-@Suite("Mirrors that answer for their origin (decision 70)")
+@Suite("Mirrors that answer for their origin")
 struct StandInMirrorTests {
     private static let direct = #""mirror":{"name":"S"},"mirror_direct":true"#
 

@@ -6,7 +6,7 @@ import WiberTopic
 @testable import WiberNode
 @testable import WiberReplica
 
-@Suite("Backlogs and consumer_memory (decision 121)")
+@Suite("Backlogs and consumer_memory")
 struct BacklogCacheTests {
     /// Returns a node on which the consumers `C0` to `C3` each have every fourth of 3,200 messages.
     private func shrunk(_ settings: String = "") -> NodeHarness {

@@ -3,7 +3,7 @@ import WiberBase
 import WiberLog
 import WiberShardContext
 
-@Suite("Cached messages of many keys (decision 141)")
+@Suite("Cached messages of many keys")
 struct KeyCacheTests {
     /// The bursts are in large chunks, or in chunks that are smaller than a key's share.
     @Test(arguments: [240, 3])

@@ -5,7 +5,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("Filtered consumers on a large index (decision 143)")
+@Suite("Filtered consumers on a large index")
 struct LongSearchTests {
     /// A node whose stream has one message on each `s.a.n`, and an index.
     private func node(subjects count: Int) -> NodeHarness {

@@ -5,7 +5,7 @@ import WiberBase
 import WiberJetStream
 import WiberShardContext
 
-@Suite("A promoted job queue has one form of each job (decision 146)")
+@Suite("A promoted job queue has one form of each job")
 struct JobRepairTests {
     private static let pull = "$JS.API.CONSUMER.MSG.NEXT.mail.workers"
 

@@ -1,7 +1,7 @@
 import Testing
 import WiberBase
 
-@Suite("A request that a standby's primary has lost (decision 111)")
+@Suite("A request that a standby's primary has lost")
 struct LostRequestTests {
     @Test func `the next round follows the timeout of an outline at once`() {
         let sites = LaggingStandby()

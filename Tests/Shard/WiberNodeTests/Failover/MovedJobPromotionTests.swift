@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberJetStream
 
-@Suite("A promotion keeps the jobs that move between queues (decision 159)")
+@Suite("A promotion keeps the jobs that move between queues")
 struct MovedJobPromotionTests {
     private let sites = LaggingStandby()
     private var harness: NodeHarness { sites.harness }

@@ -9,7 +9,7 @@ import WiberShardContext
 @testable import WiberBroker
 @testable import WiberNode
 
-@Suite("A promotion makes the topics agree (decision 112)")
+@Suite("A promotion makes the topics agree")
 struct ReconciliationTests {
     private let sites = LaggingStandby()
     private var harness: NodeHarness { sites.harness }

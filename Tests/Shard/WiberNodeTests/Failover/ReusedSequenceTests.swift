@@ -9,7 +9,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("A promotion does not confuse the sequences of two histories (decision 112)")
+@Suite("A promotion does not confuse the sequences of two histories")
 struct ReusedSequenceTests {
     @Test(arguments: [false, true])
     func `an acknowledgement from the old primary counts only for a shared message`(

@@ -5,7 +5,7 @@ import WiberNode
 import WiberShardContext
 import WiberSubject
 
-@Suite("Subject mappings on a node (decision 64)")
+@Suite("Subject mappings on a node")
 struct MappingTests {
     private static let connect = #"CONNECT {"verbose":false,"headers":true,"no_responders":true}"#
 

@@ -1,7 +1,7 @@
 import Testing
 import WiberBase
 
-@Suite("Runs of publishes (decision 60)")
+@Suite("Runs of publishes")
 struct PublishRunTests {
     /// Streaks of publishes, with the exceptions that must end a run.
     private static let publishes: [String] = {

@@ -9,7 +9,7 @@ import WiberTopic
 @testable import WiberNode
 @testable import WiberReplica
 
-@Suite("A standby closes its primary (decision 110)")
+@Suite("A standby closes its primary")
 struct ClosedPrimaryTests {
     private static let close = "$JS.API.STANDBY.CLOSE"
 

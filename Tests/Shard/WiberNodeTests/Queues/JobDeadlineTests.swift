@@ -3,7 +3,7 @@ import WiberBase
 import WiberJetStream
 import WiberShardContext
 
-@Suite("The deadlines of jobs (decision 150)")
+@Suite("The deadlines of jobs")
 struct JobDeadlineTests {
     /// The two ways in which a job gets a deadline of 4 seconds.
     enum Source: CaseIterable {

@@ -6,7 +6,7 @@ import WiberShardContext
 
 @testable import WiberLog
 
-@Suite("Delayed jobs, dead jobs and schedules in their queue's log (decision 146)")
+@Suite("Delayed jobs, dead jobs and schedules in their queue's log")
 struct JobFormTests {
     /// Stores a schedule, a delayed job and a dead job, at the sequences 1, 2 and 4.
     private func addForms(_ desk: JobDesk) {

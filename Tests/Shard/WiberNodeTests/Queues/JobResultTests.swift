@@ -7,7 +7,7 @@ import WiberShardContext
 @testable import WiberDelivery
 @testable import WiberNode
 
-@Suite("The results and the progress of jobs (decision 149)")
+@Suite("The results and the progress of jobs")
 struct JobResultTests {
     private static let value = #"{"n": 1.50,"text":"a-secret-result"}"#
     private static let done = #"+ACK {"result":\#(value)}"#

@@ -11,7 +11,7 @@ import WiberTopic
 @testable import WiberReplica
 @testable import WiberShardContext
 
-@Suite("The IDs and the outcomes of jobs on whole nodes (decision 125)")
+@Suite("The IDs and the outcomes of jobs on whole nodes")
 struct JobStoreTests {
     private static let keyed = ["key": "subject:2"]
 

@@ -3,7 +3,7 @@ import WiberBase
 import WiberJetStream
 import WiberShardContext
 
-@Suite("A status request that waits for the end of its job (decision 149)")
+@Suite("A status request that waits for the end of its job")
 struct JobWaitTests {
     /// A client of the last node that waits for jobs.
     private struct Caller {

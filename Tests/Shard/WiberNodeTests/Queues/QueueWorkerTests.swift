@@ -5,7 +5,7 @@ import WiberConsumer
 import WiberJetStream
 import WiberShardContext
 
-@Suite("The workers that a queue knows (decision 154)")
+@Suite("The workers that a queue knows")
 struct QueueWorkerTests {
     private static let longLease = ["ack_wait": "30m"]
 

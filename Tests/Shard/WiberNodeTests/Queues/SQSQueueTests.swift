@@ -69,7 +69,7 @@ struct QueueCustomer {
     }
 }
 
-@Suite("A queue has what SQS needs (decision 155)")
+@Suite("A queue has what SQS needs")
 struct SQSQueueTests {
     private func desk(nodes: Int = 1, _ settings: [String: String] = [:]) -> JobDesk {
         JobDesk(nodes: nodes, QueueCustomer.settings.merging(settings) { $1 }) {

@@ -6,7 +6,7 @@ import WiberJetStream
 @testable import WiberReplica
 @testable import WiberShardContext
 
-@Suite("One unfinished job for each ID (decision 148)")
+@Suite("One unfinished job for each ID")
 struct UniqueJobTests {
     private static let unique = "Wiber-Unique-Id: a"
     private static let duplicate = #""duplicate":true"#

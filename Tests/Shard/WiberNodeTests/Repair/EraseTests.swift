@@ -8,7 +8,7 @@ import WiberTopic
 @testable import WiberRepair
 @testable import WiberShardContext
 
-@Suite("Erasure from every replica's disk (decision 15)")
+@Suite("Erasure from every replica's disk")
 struct EraseTests {
     private static let secret = "the-secret-that-nobody-may-find"
 

@@ -6,7 +6,8 @@ import WiberBase
 @testable import WiberNode
 @testable import WiberShardContext
 
-/// See docs/invariants.md, "Durable mark", "Committed entries are never overwritten".
+/// See docs/design/write-ahead-log.md#durable-mark,
+/// docs/design/repair.md#committed-entries-are-never-overwritten.
 @Suite("A disk that loses synced writes")
 struct LostWriteTests {
     /// Three nodes, of which only the leader and one follower have the last ten messages.

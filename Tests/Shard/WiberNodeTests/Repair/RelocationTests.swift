@@ -8,7 +8,7 @@ import WiberTopic
 @testable import WiberReplica
 @testable import WiberShardContext
 
-@Suite("Relocation of old messages (decision 38)")
+@Suite("Relocation of old messages")
 struct RelocationTests {
     private static let padding = String(repeating: "x", count: 80)
 

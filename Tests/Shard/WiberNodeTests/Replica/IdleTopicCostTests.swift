@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberNode
 
-@Suite("Idle topics (decision 19)")
+@Suite("Idle topics")
 struct IdleTopicCostTests {
     private let names = (0..<40).map { "T\($0)" }
 

@@ -5,7 +5,7 @@ import WiberShardContext
 @testable import WiberNode
 @testable import WiberTransport
 
-@Suite("Failovers with many topics and consumers (decision 140)")
+@Suite("Failovers with many topics and consumers")
 struct ManyGroupsTests {
     private static let names = (0..<150).map { "t\($0)" }
 

@@ -6,7 +6,7 @@ import WiberJetStream
 import WiberMeta
 import WiberShardContext
 
-@Suite("Dead jobs move to a dead-letter queue (decision 159)")
+@Suite("Dead jobs move to a dead-letter queue")
 struct DeadQueueTests {
     private typealias Desk = DeadQueueDesk
 

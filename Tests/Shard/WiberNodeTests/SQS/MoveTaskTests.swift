@@ -3,7 +3,7 @@ import WiberBase
 import WiberJSON
 import WiberJetStream
 
-@Suite("Move tasks (decision 159)")
+@Suite("Move tasks")
 struct MoveTaskTests {
     private typealias Desk = DeadQueueDesk
 

@@ -8,7 +8,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("Queues of SQS (decision 157)")
+@Suite("Queues of SQS")
 struct SQSCatalogTests {
     private let desk = JobDesk(nodes: 3) { $0.app = AppSettings() }
     private var harness: NodeHarness { desk.harness }

@@ -9,7 +9,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("FIFO queues of SQS (decision 158)")
+@Suite("FIFO queues of SQS")
 struct SQSFIFOTests {
     private static let queue = "q.fifo"
     private static let all = #""MaxNumberOfMessages":10,"AttributeNames":["All"]"#

@@ -7,7 +7,7 @@ import WiberShardContext
 
 @testable import WiberNode
 
-@Suite("Messages of SQS (decision 157)")
+@Suite("Messages of SQS")
 struct SQSMessageTests {
     private let desk = JobDesk(nodes: 3) { $0.app = AppSettings() }
     private var harness: NodeHarness { desk.harness }

@@ -7,7 +7,7 @@ import WiberPeerProtocol
 @testable import WiberNode
 @testable import WiberShardContext
 
-@Suite("A full budget spares the bystanders, and nothing stays broken (decision 122)")
+@Suite("A full budget spares the bystanders, and nothing stays broken")
 struct BystanderTests {
     private enum Ability: CaseIterable {
         case connect, createTopic, publish, delay, get, consume
@@ -69,7 +69,8 @@ struct BystanderTests {
                 keeps: [.connect, .get],
                 free: { user in
                     user.call("STREAM.PURGE.full")
-                    // The log stays for as long as a restart needs its message IDs (decision 13).
+                    // The log stays for as long as a restart needs its message IDs
+                    // (docs/design/deduplication.md#stored-digests).
                     user.harness.run(for: .seconds(120))
                 }
             )

@@ -5,7 +5,7 @@ import WiberLog
 @testable import WiberNode
 @testable import WiberStorage
 
-/// See docs/invariants.md, "Torn writes".
+/// See docs/design/write-ahead-log.md#torn-writes.
 @Suite("The closing batch of an idle log")
 struct ClosingBatchTests {
     @Test func `the log gets one closing batch, 20 ms after the last write`() throws {

@@ -8,7 +8,7 @@ import WiberLog
 @testable import WiberReplica
 @testable import WiberShardContext
 
-@Suite("Disk use follows the live data (decision 144)")
+@Suite("Disk use follows the live data")
 struct DiskUseTests {
     private static let padding = String(repeating: "x", count: 2_000)
     private static let count = 60

@@ -6,7 +6,7 @@ import WiberBase
 @testable import WiberReplica
 @testable import WiberShardContext
 
-/// See docs/invariants.md, "Write errors".
+/// See docs/design/write-ahead-log.md#write-errors.
 @Suite("A full disk")
 struct FullDiskTests {
     private static let text = String(repeating: "x", count: 900)

@@ -9,7 +9,7 @@ import WiberTopic
 @testable import WiberReplica
 @testable import WiberShardContext
 
-@Suite("The life cycle of index files (decision 119)")
+@Suite("The life cycle of index files")
 struct IndexLifeCycleTests {
     private static let budget = 32 << 10
     private static let indexed = #""allow_direct":true"#

@@ -7,7 +7,7 @@ import WiberBase
 @testable import WiberReplica
 @testable import WiberShardContext
 
-/// See docs/invariants.md, "Deleting on a full disk".
+/// See docs/design/disk-space.md#deleting-on-a-full-disk.
 @Suite("Freeing space on a full disk")
 struct ReclaimTests {
     private static let publish = "PUB s.a " + String(repeating: "x", count: 900)

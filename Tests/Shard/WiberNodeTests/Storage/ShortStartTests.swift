@@ -8,7 +8,7 @@ import WiberTopic
 @testable import WiberNode
 @testable import WiberReplica
 
-@Suite("Starts and failovers that do not read a whole topic (decision 120)")
+@Suite("Starts and failovers that do not read a whole topic")
 struct ShortStartTests {
     /// The size of the topic that `store` fills, in bytes.
     private static let size = 600_000

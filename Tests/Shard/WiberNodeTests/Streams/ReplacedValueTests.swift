@@ -3,7 +3,7 @@ import WiberBase
 import WiberLog
 import WiberShardContext
 
-@Suite("Values that are replaced while the subject index loads (decision 142)")
+@Suite("Values that are replaced while the subject index loads")
 struct ReplacedValueTests {
     /// A node that has just restarted with slow reads, and whose subjects `s.n` have the message n.
     ///

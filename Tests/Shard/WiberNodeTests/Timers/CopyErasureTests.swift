@@ -10,7 +10,7 @@ import WiberTopic
 @testable import WiberRepair
 @testable import WiberShardContext
 
-@Suite("Erasure of the copies of a message (decision 145)")
+@Suite("Erasure of the copies of a message")
 struct CopyErasureTests {
     private static let secret = "the-secret-that-nobody-may-find"
 

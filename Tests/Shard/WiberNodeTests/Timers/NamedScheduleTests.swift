@@ -4,7 +4,7 @@ import WiberBase
 import WiberJetStream
 import WiberShardContext
 
-@Suite("Named schedules (decision 128)")
+@Suite("Named schedules")
 struct NamedScheduleTests {
     private func settings(_ cron: String, _ subject: String = "mail.a.x") -> String {
         #"{"cron":"\#(cron)","subject":"\#(subject)"}"#

@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberJetStream
 
-@Suite("Schedules that skip overlapping runs (decision 151)")
+@Suite("Schedules that skip overlapping runs")
 struct ScheduleOverlapTests {
     private func settings(_ cron: String = "@every 2s", key: String = "acme") -> String {
         #"{"cron":"\#(cron)","subject":"mail.\#(key).report","overlap":"skip"}"#

@@ -6,7 +6,7 @@ import WiberBase
 @testable import WiberShardContext
 @testable import WiberTransport
 
-@Suite("A node whose name still has its old address (decision 116)")
+@Suite("A node whose name still has its old address")
 struct MovedNodeTests {
     /// Restarts n3 at a new address, and returns n1's view of it.
     private func move(_ harness: NodeHarness, wipes: Bool = false) throws -> Peer {

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberConsumer
 
-@Suite("Backlogs that have shrunk (decision 121)")
+@Suite("Backlogs that have shrunk")
 struct ShrunkBacklogTests {
     let rig = Rig()
 

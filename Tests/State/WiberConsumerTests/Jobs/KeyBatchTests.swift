@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberConsumer
 
-@Suite("Several jobs of one key in a pull (decision 158)")
+@Suite("Several jobs of one key in a pull")
 struct KeyBatchTests {
     private static let second = FakeHost.second
 

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Torn writes", "Chunk format".
+/// See docs/design/write-ahead-log.md#torn-writes, docs/design/write-ahead-log.md#chunk-format.
 @Suite("Bit flips and truncations in segments")
 struct SegmentDamageTests {
     /// The allowed results of a flipped bit: a failed start, a failed read or a repair.

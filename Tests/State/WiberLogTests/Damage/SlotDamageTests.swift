@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Hard state", "Replica identity".
+/// See docs/design/write-ahead-log.md#hard-state, docs/design/write-ahead-log.md#replica-identity.
 @Suite("Bit flips and truncations in the hard state, groups and superblock files")
 struct SlotDamageTests {
     @Test(arguments: ["super", "groups", "hard"])

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Page cache", "Torn writes".
+/// See docs/design/write-ahead-log.md#page-cache, docs/design/write-ahead-log.md#torn-writes.
 @Suite("Bit flips and truncations in the write-ahead log")
 struct WALDamageTests {
     private static let size = Sweep.isFull ? Fixture.Size.full : .short

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Erasure of messages from the log's files (decision 15)")
+@Suite("Erasure of messages from the log's files")
 struct EraseTests {
     private static let group = GroupID(7)
 

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Hard state".
+/// See docs/design/write-ahead-log.md#hard-state.
 @Suite("Records with two copies")
 struct SlotTests {
     static let hard: HardStateRecord = {

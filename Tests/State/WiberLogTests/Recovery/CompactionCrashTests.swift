@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Page cache".
+/// See docs/design/write-ahead-log.md#page-cache.
 @Suite("A crash during compaction, followed by a power cut")
 struct CompactionCrashTests {
     private static let group = GroupID(7)

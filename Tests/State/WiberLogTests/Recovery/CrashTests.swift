@@ -4,7 +4,8 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "WAL replay", "Hard state", "Page cache", "Torn writes".
+/// See docs/design/write-ahead-log.md#wal-replay, docs/design/write-ahead-log.md#hard-state,
+/// docs/design/write-ahead-log.md#page-cache, docs/design/write-ahead-log.md#torn-writes.
 @Suite("A crash at every operation")
 struct CrashTests {
     /// Runs a workload until the disk fails.

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Startup truncates a compressed segment (decision 16)")
+@Suite("Startup truncates a compressed segment")
 struct ExpansionTests {
     private static let group = GroupID(7)
 

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Replica identity".
+/// See docs/design/write-ahead-log.md#replica-identity.
 @Suite("Groups that are registered together")
 struct RegistrationTests {
     @Test func `a power cut while several groups are registered causes no damage`() throws {

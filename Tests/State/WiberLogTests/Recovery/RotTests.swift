@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Torn writes".
+/// See docs/design/write-ahead-log.md#torn-writes.
 @Suite("Corrupt data is never taken for valid data")
 struct RotTests {
     /// A directory with closed and active segments and a proven write-ahead log.

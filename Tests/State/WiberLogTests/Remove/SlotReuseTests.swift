@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "Slot reuse".
+/// See docs/design/metadata.md#slot-reuse.
 @Suite("Reusing the slot of a deleted topic")
 struct SlotReuseTests {
     private static let (old, new) = (GroupID(7), GroupID(90))

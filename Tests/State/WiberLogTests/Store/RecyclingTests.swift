@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// See docs/invariants.md, "WAL replay", "File syncing".
+/// See docs/design/write-ahead-log.md#wal-replay, docs/design/write-ahead-log.md#file-syncing.
 @Suite("Reuse of WAL files and memory")
 struct RecyclingTests {
     /// Appends, commits and flushes `rounds` times.

@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberMeta
 
-@Suite("Roles and inert topics in the meta log (decision 110)")
+@Suite("Roles and inert topics in the meta log")
 struct FailoverTests {
     /// The metadata of one cluster, with the steps that its nodes would take.
     private final class Site {

@@ -3,7 +3,7 @@ import WiberBase
 import WiberSubject
 import WiberTopic
 
-@Suite("The identity of a job (decision 125)")
+@Suite("The identity of a job")
 struct JobIdentityTests {
     private let job = JobIdentity(key: "acme".utf8, id: "one".utf8)
 

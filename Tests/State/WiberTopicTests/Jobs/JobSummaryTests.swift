@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberTopic
 
-@Suite("The summary in the timestamp of a remnant (decision 149)")
+@Suite("The summary in the timestamp of a remnant")
 struct JobSummaryTests {
     @Test(arguments: [nil, 0, 1, 127, 128] as [UInt64?], [false, true])
     func `a summary delays a timestamp by less than 256 ns`(attempts: UInt64?, hasResult: Bool) {

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("The forms in a job queue's log (decision 146)")
+@Suite("The forms in a job queue's log")
 struct StoredFormsTests {
     private struct Row {
         let form: JobForm?

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("Erasures are recorded in the log (decision 15)")
+@Suite("Erasures are recorded in the log")
 struct ErasureTests {
     /// The leader's state of a topic with ten committed messages.
     private func topic() -> TopicState {

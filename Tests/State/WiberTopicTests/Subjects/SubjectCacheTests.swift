@@ -4,7 +4,7 @@ import WiberBase
 @testable import WiberSubject
 @testable import WiberTopic
 
-@Suite("The subjects in memory are a cache of the index files (decision 119)")
+@Suite("The subjects in memory are a cache of the index files")
 struct SubjectCacheTests {
     private func expecting(_ sequence: UInt64, of pattern: String? = nil) -> PublishConditions {
         var conditions = PublishConditions()

@@ -46,7 +46,7 @@ extension OptionBlock {
         .honored("timeout", "The time that a client has to send its credentials."),
         .honored(
             "auth_callout auth_hook",
-            "The [service](../how-to/use-an-auth-callout.md) that decides about logins.",
+            "The [service](../how-to/manage-users.md#use-an-auth-callout) that decides about logins.",
             .callout
         ),
         proxyRequired,

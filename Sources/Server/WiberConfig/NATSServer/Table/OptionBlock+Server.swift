@@ -73,7 +73,7 @@ extension OptionBlock {
         .ignored("no_system_account no_system no_sys_acc", "The system account always exists."),
         .honored(
             "operator operators root roots root_operator root_operators",
-            "The JWT of an [operator](../how-to/use-operator-mode.md), or its file."
+            "The JWT of an [operator](../how-to/share-a-cluster.md#use-operator-mode), or its file."
         ),
         .honored(
             "trusted trusted_keys",

@@ -1,7 +1,8 @@
 import WiberBase
 import WiberConsumer
 
-/// Makes the frozen topics of an account agree with each other, for one attempt (decision 112).
+/// Makes the frozen topics of an account agree with each other, for one attempt
+/// (docs/design/standby.md#reconciliation).
 ///
 /// A standby's messages are newer than its positions, deletions and consumers. Each repair derives
 /// the missing changes from those messages, and can be repeated after an interruption.

@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Checks that no message, name or count of one account reaches another without an export
-/// (docs/invariants.md, "Isolated accounts").
+/// (docs/design/accounts.md#isolated-accounts).
 ///
 /// Clients put a mark such as `team_a_17_` into each payload, header and private name. The checker
 /// scans all bytes that any client receives, and all stored messages. It does not use the nodes'

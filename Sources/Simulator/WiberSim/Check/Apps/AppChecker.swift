@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Checks the promises of the application port (docs/invariants.md, "Event streams").
+/// Checks the promises of the application port (docs/design/protocols.md#event-streams).
 ///
 /// Each topic keeps only the newest messages of each key, which is the last byte of a payload. The
 /// committed log therefore tells which messages may have been deleted.

@@ -4,7 +4,7 @@ import WiberNode
 import WiberReplica
 import WiberTopic
 
-/// Checks the archive against a model of each topic's committed log (docs/invariants.md).
+/// Checks the archive against a model of each topic's committed log (docs/design/README.md).
 final class ArchiveChecker {
     /// A topic as its committed entries describe it.
     private final class Model {

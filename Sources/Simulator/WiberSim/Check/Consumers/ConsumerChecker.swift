@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberNode
 
 /// Replays the state entries of each topic from entry 1, and checks the consumers against them
-/// (docs/invariants.md, "Consumer state", "Consumer acknowledgements").
+/// (docs/design/consumers.md#consumer-state, docs/design/consumers.md#consumer-acknowledgements).
 final class ConsumerChecker {
     /// The result of a topic's committed entries.
     private final class Topic {
@@ -50,7 +50,7 @@ final class ConsumerChecker {
     }
 
     /// The messages whose nak's delay has grown, because a clock was set back while the topic had no
-    /// leader (decision 51).
+    /// leader (docs/design/consumers.md#deadlines-and-reservations).
     private func postponed(in consumer: LoggedConsumer, _ world: World) -> [UInt64] {
         guard deadlines.clockSpread > PlannedConsumer.waitMax,
             let time = world.machines.compactMap({ $0.core?.inspector.clocks.1.rawValue }).max()
@@ -123,7 +123,8 @@ final class ConsumerChecker {
         if view.name == RemovalChecker.topic { removalChecker(world).checkState(world) }
     }
 
-    /// Confirms the position of a copy, which counts only once its messages follow (decision 40).
+    /// Confirms the position of a copy, which counts only once its messages follow
+    /// (docs/design/copies.md#logged-positions).
     private func followPositions(of topic: Topic, to chunk: Chunk) {
         let before = topic.state.positions.restated
         topic.state.positions.follow(chunk.id)

@@ -3,7 +3,7 @@ import WiberClientProtocols
 import WiberConsumer
 
 /// Checks that a dead message reaches its dead-letter topic once, and is not done before
-/// (docs/invariants.md, "Dead letters").
+/// (docs/design/consumers.md#dead-letters).
 final class DeadLetterChecker {
     /// The dead-letter topic of all simulated consumers.
     static let topic = "dead"
@@ -90,7 +90,8 @@ final class DeadLetterChecker {
         }
     }
 
-    /// Whether the erasure of a dead letter's original was requested (decision 145).
+    /// Whether the erasure of a dead letter's original was requested
+    /// (docs/design/segments.md#erasing-copies).
     func mayBeErased(_ sequence: UInt64, _ history: ClientHistory) -> Bool {
         guard let origin = origins[sequence] else { return false }
         return history.topics[origin.topic]?.erasureRequests.contains(origin.sequence) ?? false

@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberNode
 import WiberShardContext
 
-/// Checks that no leader postpones a committed deadline (docs/invariants.md, "Retry deadlines").
+/// Checks that no leader postpones a committed deadline (docs/design/consumers.md#retry-deadlines).
 struct DeadlineChecker {
     /// The time after a takeover in which a leader repeats no delivery, in nanoseconds.
     private static let grace: UInt64 = 2_000_000_000

@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberNode
 
 /// Checks that one consumer repeats no delivery before its lease or its nak's delay has ended
-/// (docs/invariants.md, "Leases").
+/// (docs/design/consumers.md#leases).
 ///
 /// A client cannot know when a delivery was sent, so a lease counts from its pull request. All times
 /// are true times in nanoseconds.

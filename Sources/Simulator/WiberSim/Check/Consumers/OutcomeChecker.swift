@@ -1,8 +1,8 @@
 import WiberBase
 import WiberConsumer
 
-/// Checks that the logged outcomes of a consumer account for its messages (docs/invariants.md,
-/// "Message outcomes").
+/// Checks that the logged outcomes of a consumer account for its messages
+/// (docs/design/consumers.md#message-outcomes).
 ///
 /// It compares their growth since a baseline with the messages that the log has ended since then.
 struct OutcomeChecker {

@@ -1,6 +1,6 @@
 import WiberConsumer
 
-/// How far a client has come at one moment (docs/invariants.md, "Consumer liveness").
+/// How far a client has come at one moment (docs/design/consumers.md#consumer-liveness).
 struct ProgressSample {
     /// The messages that the client must still finish.
     ///

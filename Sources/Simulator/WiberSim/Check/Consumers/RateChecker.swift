@@ -2,7 +2,7 @@ import WiberBase
 import WiberConsumer
 
 /// Checks that one consumer keeps its rate limits, with one more burst for each new leader
-/// (docs/invariants.md, "Delivery limits").
+/// (docs/design/consumers.md#delivery-limits).
 ///
 /// A client cannot know when a delivery was sent, so each period starts at a pull request. All times
 /// are true times in nanoseconds.

@@ -1,8 +1,8 @@
 import WiberBase
 import WiberConsumer
 
-/// Checks work-queue and interest retention against a topic's committed log (docs/invariants.md,
-/// "Removal by consumers").
+/// Checks work-queue and interest retention against a topic's committed log
+/// (docs/design/consumers.md#removal-by-consumers).
 struct RemovalChecker {
     /// The topic that can have a retention policy.
     static let topic = "keys"

@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberNode
 
 /// Checks the responses to one request against the committed state at its start and at its end
-/// (docs/invariants.md, "Confirmed progress", "Pending counts").
+/// (docs/design/consumers.md#confirmed-progress, docs/design/consumers.md#pending-counts).
 ///
 /// It checks nothing if the consumer was reset or deleted meanwhile.
 final class RequestChecker {

@@ -2,8 +2,8 @@ import WiberBase
 import WiberConsumer
 
 /// Checks the committed states of one consumer under one leader: no key exceeds its limit on messages
-/// in flight, and none waits for longer than one round (docs/invariants.md, "Delivery limits", "Turns
-/// among keys").
+/// in flight, and none waits for longer than one round (docs/design/consumers.md#delivery-limits,
+/// docs/design/consumers.md#turns-among-keys).
 ///
 /// A lane is a key, or a level of priority if the consumer has no key. The wait of a lane is the number
 /// of first deliveries to other lanes, while the leader knows its next message and no limit holds it.

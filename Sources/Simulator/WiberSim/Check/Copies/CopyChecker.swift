@@ -2,7 +2,7 @@ import WiberBase
 import WiberClientProtocols
 
 /// Checks that a source copies each message once and in order, and that a mirror equals its origin
-/// (docs/invariants.md, "Copies").
+/// (docs/design/copies.md#copies).
 ///
 /// A copy may skip only the messages that its origin has deleted.
 final class CopyChecker {

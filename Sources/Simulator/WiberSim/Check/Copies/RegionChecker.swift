@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Checks that copies between two clusters have no gap and no duplicate, and that an origin removes
-/// only what they have committed (docs/invariants.md, "Copies between clusters").
+/// only what they have committed (docs/design/copies.md#copies-between-clusters).
 ///
 /// Each payload starts with its origin's name and the number of the edge's installation. The
 /// checker uses no timestamp.

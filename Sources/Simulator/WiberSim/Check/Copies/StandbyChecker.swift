@@ -1,7 +1,7 @@
 import WiberBase
 
-/// Checks that a standby lacks nothing older than the lag that it reports (docs/invariants.md,
-/// "A standby").
+/// Checks that a standby lacks nothing older than the lag that it reports
+/// (docs/design/standby.md#a-standby).
 ///
 /// The primary has a job queue with delays, whose worker publishes a result before it acknowledges.
 /// The standby must have each job either in the queue, among the delayed messages, or as a result.

@@ -1,8 +1,8 @@
 import WiberBase
 import WiberMeta
 
-/// Checks that no order of a standby's commands loses or repeats a message (docs/invariants.md,
-/// "Failovers").
+/// Checks that no order of a standby's commands loses or repeats a message
+/// (docs/design/standby.md#failovers).
 ///
 /// Each payload is a number that is published once. A job's result or dead letter has the job's
 /// number, so the number stays in some topic while it moves through the queues.

@@ -1,5 +1,5 @@
-/// Checks that one entry has all messages of a batch, or that none is stored (docs/invariants.md,
-/// "Atomic batches").
+/// Checks that one entry has all messages of a batch, or that none is stored
+/// (docs/design/publishing.md#atomic-batches).
 final class AtomicBatchChecker {
     private struct Batch {
         let count: Int

@@ -1,5 +1,5 @@
-/// Checks that each value of a counter is the one before plus its increment (docs/invariants.md,
-/// "Counters").
+/// Checks that each value of a counter is the one before plus its increment
+/// (docs/design/publishing.md#counters).
 final class CounterChecker {
     /// The increments that are not part of a batch.
     private var singles: [(stored: FeatureChecker.Stored?, isRefused: Bool)] = []

@@ -1,4 +1,5 @@
-/// Checks the order and the acknowledgements of fast ingest (docs/invariants.md, "Fast ingest").
+/// Checks the order and the acknowledgements of fast ingest
+/// (docs/design/publishing.md#fast-ingest).
 final class FastIngestChecker {
     private struct Batch {
         /// Whether it has the mode `fail`.

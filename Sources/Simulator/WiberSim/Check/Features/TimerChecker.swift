@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Checks that delayed messages and schedules fire once and on time, unless they are withdrawn
-/// (docs/invariants.md, "Delayed messages").
+/// (docs/design/publishing.md#delayed-messages).
 final class TimerChecker {
     /// A delayed message or a schedule.
     struct Timer {

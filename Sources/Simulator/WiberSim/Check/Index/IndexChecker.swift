@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Checks the publishes and lookups of one ``IndexedTopic`` against its committed log
-/// (docs/invariants.md, "Lookups by subject").
+/// (docs/design/subject-index.md#lookups-by-subject).
 ///
 /// ``ClientHistory`` checks that each deletion has a cause.
 final class IndexChecker {

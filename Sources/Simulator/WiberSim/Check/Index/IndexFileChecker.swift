@@ -3,7 +3,7 @@ import WiberIndexFiles
 import WiberSubject
 
 /// Counts the work on index files, and checks each new file of the scenario `index`
-/// (docs/invariants.md, "Lookups by subject").
+/// (docs/design/subject-index.md#lookups-by-subject).
 ///
 /// A client notices a missing row only if it asks that replica before the key is replaced.
 final class IndexFileChecker {

@@ -4,7 +4,8 @@ import WiberNode
 import WiberShardContext
 
 /// Checks the deleted messages, the erasures, the memory and the starts of each node in the
-/// scenario `index` (docs/invariants.md, "Local checkpoints", "Index memory").
+/// scenario `index` (docs/design/write-ahead-log.md#local-checkpoints,
+/// docs/design/subject-index.md#index-memory).
 final class IndexReplicaChecker {
     /// A replica since its last start or snapshot.
     private struct Replica: Hashable {
@@ -95,7 +96,8 @@ final class IndexReplicaChecker {
         if inspector.subjectBytes > world.settings.memory.subjects {
             return "\(machine.name) uses \(inspector.subjectBytes) bytes of subject_memory"
         }
-        // Beside a topic that fills the budget, the other one may use half as much (decision 121).
+        // Beside a topic that fills the budget, the other one may use half as much
+        // (docs/design/consumers.md#shrinking-backlogs).
         let limit = world.settings.memory.consumers
         guard inspector.consumerBytes > limit + limit / 2 else { return nil }
         return "\(machine.name) uses \(inspector.consumerBytes) bytes of consumer_memory"

@@ -1,7 +1,7 @@
 import WiberConsumer
 import WiberJetStream
 
-/// Checks the outcome that a worker learns for an answer (docs/invariants.md, "Answers to jobs").
+/// Checks the outcome that a worker learns for an answer (docs/design/jobs.md#answers-to-jobs).
 ///
 /// A reply follows the commit, so the log already shows the effect of an applied answer.
 struct AnswerChecker {

@@ -1,8 +1,8 @@
 import WiberBase
 import WiberConsumer
 
-/// Checks when the attempts of a queue's jobs start (docs/invariants.md, "Job retries", "Paused and
-/// limited keys").
+/// Checks when the attempts of a queue's jobs start (docs/design/jobs.md#job-retries,
+/// docs/design/jobs.md#paused-and-limited-keys).
 ///
 /// A queue logs each attempt before it sends it. The rules are therefore checked on the log, and a
 /// delivery needs only its own reservation, however late it arrives. All times are true times in

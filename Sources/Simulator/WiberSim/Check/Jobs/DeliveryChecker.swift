@@ -1,8 +1,9 @@
 import WiberBase
 import WiberConsumer
 
-/// Follows each delivery of a queue from its reservation to its end (docs/invariants.md, "Job
-/// retries", "Job leases", "Answers to jobs").
+/// Follows each delivery of a queue from its reservation to its end
+/// (docs/design/jobs.md#job-retries, docs/design/jobs.md#job-leases,
+/// docs/design/jobs.md#answers-to-jobs).
 ///
 /// A check of the log is repeated when a delivery arrives late, or an answer turns out to be stale.
 /// All times are true times in nanoseconds.

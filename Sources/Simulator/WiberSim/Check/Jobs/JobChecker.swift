@@ -4,7 +4,7 @@ import WiberJetStream
 import WiberNode
 
 /// Follows each job through the committed log of its queue, and checks that none vanishes or returns
-/// (docs/invariants.md, "Stored jobs", "One form").
+/// (docs/design/jobs.md#stored-jobs, docs/design/jobs.md#one-form).
 final class JobChecker {
     static let check = "stored jobs"
 

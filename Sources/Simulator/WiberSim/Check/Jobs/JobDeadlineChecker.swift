@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Checks that a job starts only before its deadline, and is dead soon after it
-/// (docs/invariants.md, "Job deadlines").
+/// (docs/design/jobs.md#job-deadlines).
 ///
 /// All times are true times in nanoseconds.
 enum JobDeadlineChecker {

@@ -1,8 +1,8 @@
 import WiberBase
 import WiberNode
 
-/// Checks that no file has the payload or an error of an erased job (docs/invariants.md, "Erased
-/// jobs").
+/// Checks that no file has the payload or an error of an erased job
+/// (docs/design/jobs.md#erased-jobs).
 final class JobErasureChecker {
     private let queue: PlannedQueue
     private var erased: [JobRecord] = []

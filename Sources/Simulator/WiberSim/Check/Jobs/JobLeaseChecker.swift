@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Checks that leases end on time, and that no job is lost on its way to a worker
-/// (docs/invariants.md, "Job leases").
+/// (docs/design/jobs.md#job-leases).
 ///
 /// The queue's schedule commits an entry every second, so the log shows whether there is a leader.
 /// All times are true times in nanoseconds.

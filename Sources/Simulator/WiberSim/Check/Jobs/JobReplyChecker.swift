@@ -1,8 +1,8 @@
 import WiberBase
 import WiberJetStream
 
-/// Checks the successful reply to one request about jobs (docs/invariants.md, "Job status",
-/// "Canceled jobs").
+/// Checks the successful reply to one request about jobs (docs/design/jobs.md#job-status,
+/// docs/design/jobs.md#canceled-jobs).
 struct JobReplyChecker {
     static let statusCheck = "job status"
     static let cancelCheck = "canceled jobs"

@@ -2,7 +2,7 @@ import WiberBase
 import WiberTopic
 
 /// The messages in the committed log of a job queue, by the job or the schedule that each stands for
-/// (docs/invariants.md, "One form").
+/// (docs/design/jobs.md#one-form).
 struct QueueForms {
     static let check = "one form"
 

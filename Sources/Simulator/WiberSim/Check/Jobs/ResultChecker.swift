@@ -1,8 +1,8 @@
 import WiberBase
 import WiberJetStream
 
-/// Checks that a job's status has the result that its worker has sent (docs/invariants.md, "Job
-/// results").
+/// Checks that a job's status has the result that its worker has sent
+/// (docs/design/jobs.md#job-results).
 ///
 /// Each success of every other job has a result, which differs between the job's deliveries.
 struct ResultChecker {

@@ -2,7 +2,7 @@ import WiberBase
 import WiberJetStream
 
 /// Checks that each run of a queue's schedule is stored once, or counted as missed or as skipped
-/// (docs/invariants.md, "Scheduled runs").
+/// (docs/design/jobs.md#scheduled-runs).
 final class ScheduleChecker {
     static let check = "scheduled runs"
     static let tenant = "cron"

@@ -2,7 +2,8 @@ import WiberBase
 import WiberNode
 
 /// Follows the jobs of a queue with `ids: uuid` through its log, its replies and its deliveries
-/// (docs/invariants.md, "Job UUIDs", "Job times", "Complete purges").
+/// (docs/design/jobs.md#job-uuids, docs/design/jobs.md#job-times,
+/// docs/design/jobs.md#complete-purges).
 final class UUIDQueueChecker {
     /// A job that the committed log has stored.
     final class Job {

@@ -1,4 +1,4 @@
-/// Checks that an ID belongs to one unfinished job at a time (docs/invariants.md, "Unique jobs").
+/// Checks that an ID belongs to one unfinished job at a time (docs/design/jobs.md#unique-jobs).
 enum UniqueJobChecker {
     static let check = "unique jobs"
     /// The only tenant that uses an ID for several jobs.

@@ -1,7 +1,7 @@
 import WiberBase
 
-/// Checks that two busy keys get turns in proportion to their weights (docs/invariants.md, "Turns
-/// among keys").
+/// Checks that two busy keys get turns in proportion to their weights
+/// (docs/design/consumers.md#turns-among-keys).
 ///
 /// The weight was set before the faults, so the check also finds one that a failover has lost.
 struct WeightChecker {

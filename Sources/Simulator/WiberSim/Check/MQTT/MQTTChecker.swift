@@ -1,7 +1,8 @@
 import WiberBase
 
 /// Checks what the devices of the scenario `mqtt` receive, and what their writes leave in the topics
-/// (docs/invariants.md, "MQTT deliveries", "Wills", "Fenced sessions").
+/// (docs/design/protocols.md#mqtt-deliveries, docs/design/protocols.md#wills,
+/// docs/design/protocols.md#fenced-sessions).
 ///
 /// A payload starts with the name of its publisher, and with the message's position in ``messages``.
 final class MQTTChecker {

@@ -3,7 +3,7 @@ import WiberJetStream
 import WiberMeta
 
 /// Follows jobs through the committed logs of several queues, and checks that each is in exactly
-/// one (docs/invariants.md, "Moves between queues").
+/// one (docs/design/jobs.md#moves-between-queues).
 ///
 /// A planned switchover continues the logs in another cluster, so one checker serves both.
 final class MoveChecker {

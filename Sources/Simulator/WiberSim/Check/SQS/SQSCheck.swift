@@ -1,4 +1,4 @@
-/// A check of the scenario `sqs` (docs/invariants.md, "The SQS API").
+/// A check of the scenario `sqs` (docs/design/sqs.md#invariants).
 enum SQSCheck: String {
     case sends = "SQS sends"
     case contents = "SQS contents"

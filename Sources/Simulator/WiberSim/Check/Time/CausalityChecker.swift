@@ -2,7 +2,7 @@ import WiberBase
 import WiberNode
 
 /// Checks that a message has higher logical clocks than those that happened before it
-/// (docs/invariants.md, "Causal order").
+/// (docs/design/time.md#causal-order).
 ///
 /// Message A happened before B if B's publisher names A's clocks in its headers, or if it sends B
 /// to a process that has applied or acknowledged A. The topics and their leaders may differ.

@@ -3,7 +3,7 @@ import WiberNode
 import WiberTime
 
 /// Compares the nodes' measurements and timestamps with true time
-/// (docs/invariants.md, "Clock bounds").
+/// (docs/design/time.md#clock-bounds).
 struct ClockChecker {
     /// The maximum age of a reading, in nanoseconds: the longest round trip plus the longest time
     /// that it stays in use.

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Checks that messages expire, and do not expire early (docs/invariants.md, "Log time").
+/// Checks that messages expire, and do not expire early (docs/design/time.md#log-time).
 struct ExpiryChecker {
     private struct Stored {
         var timestamp: UInt64

@@ -2,7 +2,7 @@ import WiberBase
 import WiberTime
 
 /// A client's subscription in event-time order, which checks each line that it gets
-/// (docs/invariants.md, "Event-time order").
+/// (docs/design/time.md#event-time-order).
 struct OrderedSubscription {
     /// The topic with event times.
     ///

@@ -2,7 +2,8 @@ import WiberAuth
 import WiberBase
 import WiberMeta
 
-/// Checks that planned switchovers undo no confirmed revocation (docs/invariants.md, "Stored users").
+/// Checks that planned switchovers undo no confirmed revocation
+/// (docs/design/security.md#stored-users).
 ///
 /// No command adds a name or a password twice. A cluster that is not the primary may lag.
 final class RevocationChecker {

@@ -2,7 +2,7 @@ import WiberAuth
 import WiberBase
 import WiberMeta
 
-/// Checks that a confirmed change of users holds (docs/invariants.md, "Stored users").
+/// Checks that a confirmed change of users holds (docs/design/security.md#stored-users).
 ///
 /// A node must know each change that it has confirmed, or that was committed before its start. It
 /// may or may not know any later change, until a lease has passed.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Chooses the program from the container's command. Decision 85 gives the reasons.
+# Chooses the program from the container's command. docs/design/builds.md#the-image gives the reasons.
 set -eu
 
 # Prints the nats-server configuration that was mounted over one of the image's own, if any.

@@ -502,7 +502,7 @@ targets += folder(
             [
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
                 "WiberJSON", "WiberJetStream", "WiberManagementAPI", "WiberNodeClient",
-                "WiberSettings",
+                "WiberSettings", "WiberTopic", "Crypto",
             ]
         ),
         library("WiberSeries", ["WiberBase", "WiberJSON", "WiberNIO", "WiberNode"]),
@@ -601,8 +601,8 @@ targets += folder(
             "WiberAdminClientTests",
             [
                 "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench", "WiberClient",
-                "WiberConfig", "WiberManagementAPI", "WiberNodeClient", "WiberOperations",
-                "WiberTopic",
+                "WiberConfig", "WiberConsumer", "WiberJetStream", "WiberManagementAPI",
+                "WiberNodeClient", "WiberOperations", "WiberTopic",
             ]
         ),
         tests(

@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberBackup
 import WiberBase
 import WiberManagementAPI
+import WiberNIO
 import WiberNodeClient
 import WiberTerminal
 
@@ -87,7 +88,7 @@ struct RestoreCommand: AsyncParsableCommand {
     var copy = false
     @Option(
         help: ArgumentHelp(
-            "Leave out delayed-messages or message-ids. Can be repeated.",
+            "Leave out delayed-messages, message-ids or unavailable-topics. Can be repeated.",
             valueName: "what"
         )
     )
@@ -145,9 +146,11 @@ struct RestoreCommand: AsyncParsableCommand {
             let saved = try await store.find(source, allowsUnencrypted: allowUnencrypted)
             if case .backup(let backup) = saved { try await Self.verify(backup, changes) }
             var report = BackupReport(doing: "Restoring")
-            var run = RestoreOperation(servers: try client.serverWithAccount, changes: changes) {
-                report.show($0)
-            }
+            var run = RestoreOperation(
+                servers: try client.serverWithAccount,
+                changes: changes,
+                digester: sha256Digester
+            ) { report.show($0) }
             run.onWait = { Terminal.printError(Terminal.safe($0)) }
             var summary: BackupReport.Summary
             switch saved {
@@ -164,7 +167,7 @@ struct RestoreCommand: AsyncParsableCommand {
                 summary = report.summary(of: outcome)
             }
             if users { summary.add("Restored", users: run.users.restored) }
-            summary.add(lacking: run.missingDeadQueues + notes(on: run.users))
+            summary.add(lacking: run.lacks + notes(on: run.users))
             for (folder, end) in run.lenders.sorted(by: { $0.key < $1.key }) {
                 Terminal.printError(
                     Terminal.safe(
@@ -175,9 +178,6 @@ struct RestoreCommand: AsyncParsableCommand {
             }
             for queue in run.incompleteQueues { Terminal.printError(Self.incompleteNote(queue)) }
             for queue in run.renamedQueues { Terminal.printError(Self.renamedNote(queue)) }
-            for queue in run.formerQueues.sorted() {
-                Terminal.printError(Self.formerQueueNote(queue))
-            }
             for topic in run.alreadyRestored {
                 Terminal.printError(
                     "Skipped topic \(topic), which was already restored from this backup."
@@ -239,16 +239,6 @@ struct RestoreCommand: AsyncParsableCommand {
         Terminal.safe(
             "Any schedules of queue \(queue) are paused, and keep their old subjects. To use one,"
                 + " give it a new subject with `wiber schedule add`, and then resume it."
-        )
-    }
-
-    private static func formerQueueNote(_ queue: TopicName) -> String {
-        let name = queue.name
-        return Terminal.safe(
-            "Warning: \(queue) was a job queue of an earlier build, and is no longer one. Its"
-                + " delayed jobs and schedules will not run. The backup has it as the ordinary"
-                + " topics \(name), \(DelayQueue.name(for: name)) and DEAD_\(name). Create a new"
-                + " queue with `wiber queue add`, and add those jobs and schedules again."
         )
     }
 

@@ -120,21 +120,44 @@ package struct BackupSource {
         let contents = try await contents(of: folder)
         for (index, entry) in contents.topics.enumerated()
         where selection.includes(TopicName(qualified: entry.name)) {
-            let name = BackupFile.name(of: entry.name, index: index)
-            do {
-                var check = BackupCheck()
-                try await open(name, in: folder) { try await Self.visit($0, &check, visit) }
-                guard check.isBetweenTopics else { throw BackupError.incomplete }
-                guard check.topics == [entry] else { throw BackupError.otherTopics }
-            } catch let error as BackupError {
-                throw ClientError.backup(path: folder + "/" + name, error)
+            // Only a queue's own first block tells that a topic with this name has its dead jobs.
+            var dead: TopicName?
+            try await visitTopic(index, of: contents, in: folder) { item, bytes in
+                if case .topic(let topic) = item, let part = FormerPart(topic, bytes),
+                    part.kind == .jobs
+                {
+                    dead = FormerPart.Kind.dead.topic(of: part.queue)
+                }
+                try await visit(item, bytes)
             }
+            guard let dead, !selection.includes(dead),
+                let other = contents.topics.firstIndex(where: { $0.name == ByteString(dead) })
+            else { continue }
+            try await visitTopic(other, of: contents, in: folder, visit)
         }
         guard let checksum = contents.usersChecksum, selection.topic == nil else { return }
         var check = BackupCheck()
         try await open(BackupFile.users, in: folder) { try await Self.visit($0, &check, visit) }
         guard check.isBetweenTopics, check.topics.isEmpty else { throw BackupError.otherTopics }
         guard check.usersChecksum == checksum else { throw BackupError.incomplete }
+    }
+
+    private func visitTopic(
+        _ index: Int,
+        of contents: ContentsBlock,
+        in folder: String,
+        _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
+    ) async throws {
+        let entry = contents.topics[index]
+        let name = BackupFile.name(of: entry.name, index: index)
+        do {
+            var check = BackupCheck()
+            try await open(name, in: folder) { try await Self.visit($0, &check, visit) }
+            guard check.isBetweenTopics else { throw BackupError.incomplete }
+            guard check.topics == [entry] else { throw BackupError.otherTopics }
+        } catch let error as BackupError {
+            throw ClientError.backup(path: folder + "/" + name, error)
+        }
     }
 
     private func contents(of folder: String) async throws -> ContentsBlock {

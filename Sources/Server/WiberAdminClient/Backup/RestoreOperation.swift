@@ -46,6 +46,8 @@ package struct RestoreOperation {
 
     var servers: Servers
     var changes: Changes
+    /// The function with which the nodes hash IDs.
+    let digester: Digester
     private let observer: BackupObserver
     var progress = BackupProgress(topic: "")
     /// The name of the topic being restored; `nil` while a topic is skipped.
@@ -79,10 +81,9 @@ package struct RestoreOperation {
     package private(set) var renamedQueues: [TopicName] = []
     /// The restored queues that have kept their `dead_queue`, and the accounts of their requests.
     private var links: [(source: TopicName, target: TopicName, account: AccountName?)] = []
-    /// A sentence for each restored queue that has lost or lacks its dead-letter queue.
-    package private(set) var missingDeadQueues: [String] = []
-    /// The queues of commit c7260db3 whose jobs were restored as messages, by their saved names.
-    package private(set) var formerQueues: Set<TopicName> = []
+    /// A sentence for each thing that a restored queue lacks, such as its dead-letter queue.
+    package internal(set) var lacks: [String] = []
+    var formerParts = FormerParts()
     /// One failure for each topic that the cluster refused, or that the archive cannot supply.
     package internal(set) var refused: [APIFailure] = []
     /// The folders of the archive that topics now read in place, each up to a sequence.
@@ -93,7 +94,13 @@ package struct RestoreOperation {
     package var onWait: (String) -> Void = { _ in }
 
     /// Creates a restore to the first of the servers that answers.
-    package init(servers: Servers, changes: Changes, observer: @escaping BackupObserver) {
+    package init(
+        servers: Servers,
+        changes: Changes,
+        digester: @escaping Digester,
+        observer: @escaping BackupObserver
+    ) {
+        self.digester = digester
         self.servers = servers
         self.changes = changes
         self.observer = observer
@@ -108,8 +115,9 @@ package struct RestoreOperation {
     ) async throws -> [ContentsBlock.Entry] {
         heldSessions = []
         try await source.forEachBlock(of: changes.selection) { item, bytes in
-            try await take(item, bytes)
+            if try await !takeIfFormerPart(item, bytes) { try await take(item, bytes) }
         }
+        try await restoreRemainingFormerQueues()
         for topic in heldSessions.take() ?? [] {
             servers.account = topic.account
             do {
@@ -143,6 +151,12 @@ package struct RestoreOperation {
         }
     }
 
+    /// Counts a block that is only read.
+    mutating func show(_ item: BackupItem) {
+        progress.add(item)
+        observer(progress)
+    }
+
     private mutating func restore(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) async throws {
         switch item {
         case .topic(let topic): try await begin(topic, bytes)
@@ -168,7 +182,6 @@ package struct RestoreOperation {
                 renamedQueues.append(TopicName(target, in: account))
             }
             noteLink(of: TopicName(target, in: account))
-            if let queue = current.formerQueue { formerQueues.insert(queue) }
             if !isPart, try await status(of: target)?.inert == "parked" {
                 parked.append(TopicName(target, in: account))
             }
@@ -181,7 +194,7 @@ package struct RestoreOperation {
         guard queue.name != current.name else {
             return links.append((queue, TopicName(name, in: account), servers.account))
         }
-        missingDeadQueues.append(
+        lacks.append(
             "Queue \(queue) has a new name, so it has lost its dead-letter queue \(name), and keeps"
                 + " its dead jobs. To link them, run `wiber queue edit \(queue.name) --dead-queue"
                 + " \(name)`."
@@ -194,7 +207,7 @@ package struct RestoreOperation {
         for link in links where !restored.contains(ByteString(link.target)) {
             servers.account = link.account
             guard try await status(of: link.target.name.text)?.mayMoveJobs != true else { continue }
-            missingDeadQueues.append(
+            lacks.append(
                 "Queue \(link.source) lacks its dead-letter queue \(link.target.name), so its dead"
                     + " jobs cannot move. Restore or create that queue, or run `wiber queue edit"
                     + " \(link.source.name) --dead-queue none`."
@@ -208,8 +221,7 @@ package struct RestoreOperation {
         if changes.selection.keepsAccounts { servers.account = settings.account }
         target = isWanted ? try await name(for: settings) : nil
         // A topic creates the consumer with which it copies from its queue.
-        omitsConsumers =
-            changes.omitsConsumers || settings.delayTarget != nil || settings.hasFormerDelayedJobs
+        omitsConsumers = changes.omitsConsumers || settings.delayTarget != nil
         current = settings
         progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         progress.add(.topic(topic))
@@ -252,17 +264,15 @@ package struct RestoreOperation {
     private mutating func name(for topic: TopicConfiguration) async throws -> String? {
         let isNamed = changes.selection.names(topic.qualifiedName)
         guard !isNamed else { return changes.name ?? topic.name.text }
-        let omitsDelayed = changes.omissions.contains(.delayedMessages)
         guard let owner = topic.owner else {
-            let isOmitted = omitsDelayed && topic.hasFormerDelayedJobs
-            return changes.selection.topic == nil && !isOmitted ? topic.name.text : nil
+            return changes.selection.topic == nil ? topic.name.text : nil
         }
         delayQueues.insert(topic.qualifiedName)
         let name = changes.name ?? owner.text
         // Old delayed messages must not arrive in a topic that the restore leaves as it is.
         let existing = try await status(of: name)
         guard existing == nil || existing?.lost == true || existing?.restoring == true,
-            !omitsDelayed
+            !changes.omissions.contains(.delayedMessages)
         else { return nil }
         return DelayQueue.name(for: ByteString(name)).text
     }

@@ -12,6 +12,7 @@ extension JobMutant {
         case .moveInTwoEntries, .replacedFormsKept: "invariant: One form"
         case .uniqueIDIgnoresUncommitted, .deadJobRetakesID: "invariant: Unique jobs"
         case .chosenLeaseIgnored, .lostJobsNotReported, .undeliveredJobKept: "invariant: Job leases"
+        case .lateCopyReleasesJob, .repeatedJobReturned: "invariant: Job leases"
         case .earlierDeliveryCounts, .lateSuccessIgnored: "invariant: Answers to jobs"
         case .missingJobIsDone: "invariant: Job status"
         case .resultNotLogged: "invariant: Job results"

@@ -22,6 +22,10 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case lostJobsNotReported
     /// A node does not release a job whose worker has left.
     case undeliveredJobKept
+    /// A copy of a pull that has no client releases the jobs of an earlier copy.
+    case lateCopyReleasesJob
+    /// A node returns a job that it could not pass on, although an earlier copy of the pull had it.
+    case repeatedJobReturned
     /// A job that is not found is reported as done.
     case missingJobIsDone
     /// A job's result is left out of the entry with its outcome.

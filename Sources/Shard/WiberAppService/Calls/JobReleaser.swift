@@ -16,7 +16,7 @@ final class JobReleaser {
     /// The permissions at the start of the pull, which the user may have lost since.
     private let permissions: Permissions?
     /// Whether the jobs stay reserved, because a repeated pull may already have their receipts.
-    var keepsJobs: Bool
+    private let keepsJobs: Bool
     /// The jobs that wait for the rest of their batch.
     private var collected: [Receipt] = []
 

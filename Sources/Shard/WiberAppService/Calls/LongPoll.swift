@@ -64,7 +64,6 @@ final class LongPoll<Item> {
         exchange.permissionsChanged = { [self] in
             guard !exchange.mayPublish(subject) else { return }
             exchange.abandonRequest()
-            releaser.keepsJobs = false
             if releaser.hasCollected { items = [] }
             releaser.releaseCollected()
             finish(or: Problem(.forbidden, "This user may no longer pull from the consumer."))

@@ -29,6 +29,8 @@ final class JobWorker {
     private let checker: JobChecker
     private let consumer: PlannedConsumer
     private let session: NATSSession
+    /// A connection that the worker has given up, usually to another node.
+    private let oldSession: NATSSession
     /// Sends requests about a job at the moments at which it changes.
     private let client: JobClient
     private var random: RandomSource
@@ -41,6 +43,7 @@ final class JobWorker {
         self.client = client
         random = RandomSource(seed: seed)
         session = NATSSession(name: name, seed: random.next())
+        oldSession = NATSSession(name: "\(name)-old", seed: random.next())
         var settings = ConsumerConfiguration()
         settings.name = JobQueue.consumerName
         consumer = PlannedConsumer(settings, topic: checker.queue.name)
@@ -84,13 +87,30 @@ final class JobWorker {
         deliveries.leases.willSend(new)
         send(new, world)
         if givesUp { giveUp(pull.subscription, world) }
-        guard !request.id.isEmpty, random.chance(perMille: 600) else { return }
+        guard !request.id.isEmpty else { return }
+        if random.chance(perMille: 400) {
+            world.after(drawSpan()) { [self] in sendLateCopy(of: new, $0) }
+        }
+        guard random.chance(perMille: 600) else { return }
         world.after(random.draw(1_000_000...400_000_000)) { [self] world in
             guard mode == .random else { return }
             if random.chance(perMille: 200) { session.disconnect(world) }
             if !session.isOpen { session.connect(world) }
             send(new, world)
         }
+    }
+
+    /// Sends a copy of a pull for which nobody waits, as a network does that has held it up.
+    private func sendLateCopy(of pull: JobPull, _ world: World) {
+        guard mode == .random else { return }
+        if !oldSession.isOpen { oldSession.connect(world) }
+        pull.sendCount += 1
+        let inbox = oldSession.newSubject()
+        // With a subscriber, the job gets as far as the worker's node.
+        let subscription =
+            random.chance(perMille: 500) ? oldSession.subscribe(inbox, world) { _, _ in } : nil
+        oldSession.publish(consumer.subject("MSG.NEXT"), pull.request.json, reply: inbox, world)
+        if let subscription { oldSession.drain(subscription, world) }
     }
 
     /// Returns 0 or a few seconds, in nanoseconds.
@@ -154,8 +174,6 @@ final class JobWorker {
         let text =
             "\(session.name) gets delivery \(delivery.count) for \(pull.lease / 1_000_000) ms"
         delivery.job.note("\(text), as pulled at \(sentAt / 1_000_000) ms", world)
-        // The node releases a job that the second request does not reach.
-        if !pull.request.id.isEmpty { delivery.job.permit(.release) }
         deliveries.arrived(delivery, as: message, for: pull, sentAt: sentAt, world)
         return delivery
     }

@@ -25,7 +25,9 @@ extension Redelivery {
         else { return }
         tracker.update(at: position, .now) { $0.mark = .canceling }
         // This leader has not sent a message that is still reserved, so the next run ends it.
-        guard tracker.progress.open[position].stage == .reserved else { return }
+        guard tracker.progress.open[position].stage == .reserved,
+            !resumeLease(at: position, &tracker)
+        else { return }
         setDeadline(at: position, now, &tracker)
     }
 }

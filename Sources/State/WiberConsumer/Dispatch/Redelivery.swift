@@ -342,7 +342,8 @@ struct Redelivery {
         let time = host.time
         tracker.forEachOpen { tracker, position, open in
             let old = max(open.dueAt, time)
-            let new = open.isTimed ? Timestamp(deadline: open.deadline, now: now, time: time) : time
+            let isTimed = open.isTimed || open.terms.isRepeat
+            let new = isTimed ? Timestamp(deadline: open.deadline, now: now, time: time) : time
             guard max(old, new).rawValue - min(old, new).rawValue > Self.dueAtErrorMax else {
                 return
             }
@@ -473,6 +474,8 @@ extension OpenMessages {
         var overdue: [Sequence] = []
         var next = Instant.distantFuture
         visitAll { open in
+            // A reservation for a repeated pull ends with a new lease, or resumes the old one.
+            guard open.stage != .reserved else { return }
             if open.deadline <= now {
                 overdue.append(open.sequence)
             } else {

@@ -121,7 +121,10 @@ final class JobLeases {
 
     private func assign(_ sequence: Sequence, to claim: Claim, _ queue: inout Dispatcher) {
         let request = claim.pull.request
-        let channel = request.origin.channel?.rawValue ?? 0
+        var channel = request.origin.channel?.rawValue ?? 0
+        // Another copy of the pull may have delivered the job, so no node may return it.
+        if queue.tracker.progress.unfinished(sequence)?.terms.isRepeat == true { channel = 0 }
+        if JobMutant.repeatedJobReturned.isOn { channel = request.origin.channel?.rawValue ?? 0 }
         let recipient = Recipient(pull: request.digest, channel: channel, number: claim.number)
         queue.tracker.setRecipient(recipient, of: sequence)
         workers.assign(sequence, to: request.worker, queue.tracker.progress.open)
@@ -153,16 +156,14 @@ final class JobLeases {
         return number == entry.claim?.number ? queue.reservedPosition(of: entry.sequence) : nil
     }
 
-    /// Lets reserved jobs wait again, and their pulls ask for others.
+    /// Lets reserved jobs wait again or resume their leases, and their pulls ask for others.
     func undo(_ entries: [Reservations.Entry], _ queue: inout Dispatcher, at now: Instant) {
         for entry in entries {
             if let claim = entry.claim { queue.pulls.refund(claim.pull, size: claim.size) }
         }
         for entry in entries.reversed() {
             guard let position = position(of: entry, queue) else { continue }
-            if queue.tracker.progress.open[position].terms.isRepeat {
-                queue.tracker.endDelivery(at: position, .release)
-            }
+            if queue.redelivery.resumeLease(at: position, &queue.tracker) { continue }
             queue.tracker.setRecipient(nil, of: entry.sequence)
             guard !queue.redelivery.overdue.expire(at: position, &queue.tracker) else { continue }
             queue.unreserve(at: position, now)
@@ -252,7 +253,9 @@ final class JobLeases {
         _ host: any DispatchHost
     ) -> DeliveryStop? {
         guard !host.isExpired(job) else {
-            queue.tracker.expire(at: position)
+            if !queue.redelivery.resumeLease(at: position, &queue.tracker) {
+                queue.tracker.expire(at: position)
+            }
             return nil  // The next step finds the reservation without its job.
         }
         var open = queue.tracker.progress.open[position]
@@ -419,7 +422,6 @@ final class JobLeases {
                 job.terms.lease = pull.request.lease
                 job.stage = .reserved
                 job.wait = .send
-                job.deadline = .distantFuture
             }
             let claim = claim(pull, size: 0, pin: pull.request.pin)
             queue.reservations.append(.init(sequence: sequence, claim: claim), at: host.now)

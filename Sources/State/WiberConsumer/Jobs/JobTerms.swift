@@ -19,6 +19,8 @@ struct JobTerms: Equatable, Sendable {
     }
 
     /// Whether the job is reserved for a repeated pull, which gets the same delivery again.
+    ///
+    /// A worker may have the job, which therefore keeps the deadline of its lease.
     var isRepeat: Bool {
         get { packed & 8 != 0 }
         set { packed = newValue ? packed | 8 : packed & ~8 }
@@ -50,7 +52,7 @@ struct JobTerms: Equatable, Sendable {
 struct Recipient: Equatable, Sendable {
     /// The digest of the pull's ID and its user; 0 if it has no ID.
     var pull: UInt64 = 0
-    /// The raw ID of the pull's channel; 0 if it has none.
+    /// The raw ID of the only channel that can have the job, whose node may return it; 0 for none.
     var channel: UInt64 = 0
     /// The number of the reservation, which each leader counts up from a random start.
     var number: UInt64 = 0
@@ -126,6 +128,25 @@ extension ProgressTracker {
             job.terms.isRepeat = false
             if end == .release, job.attempts > 0 { job.terms.releases += 1 }
         }
+    }
+}
+
+extension Redelivery {
+    /// Ends a job's reservation for a repeated pull, or returns `false` if it has none.
+    ///
+    /// An earlier copy of the pull may have delivered the job, so its lease goes on.
+    mutating func resumeLease(at position: Int, _ tracker: inout ProgressTracker) -> Bool {
+        guard tracker.progress.open[position].terms.isRepeat else { return false }
+        if JobMutant.lateCopyReleasesJob.isOn {
+            tracker.endDelivery(at: position, .release)
+            return false
+        }
+        tracker.update(at: position, .now) { job in
+            job.terms.isRepeat = false
+            job.wait = .ack
+        }
+        setDeadline(at: position, tracker.progress.open[position].deadline, &tracker)
+        return true
     }
 }
 

@@ -58,8 +58,6 @@ extension ProgressTracker {
     /// Makes a job dead, with the error of its last attempt unless `error` is newer.
     mutating func expire(at position: Int, error: String? = nil) {
         let sequence = progress.open[position].sequence
-        // A pull is repeated because its worker has not got the job.
-        if progress.open[position].terms.isRepeat { endDelivery(at: position, .release) }
         setRecipient(nil, of: sequence)
         markDead(at: position, .expired(error ?? progress.lastError(of: sequence)?.text ?? ""))
     }

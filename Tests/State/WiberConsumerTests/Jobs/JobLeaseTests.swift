@@ -306,13 +306,52 @@ struct JobLeaseTests {
         #expect(rig.dispatcher.progress.job(Sequence(2)).attempts == 1)
     }
 
-    @Test func `a late return does not take a job from a repeated pull`() {
+    @Test(arguments: [0, 1], [false, true])
+    func `no node returns a job that two copies of a pull have had`(
+        copy: Int,
+        failsOver: Bool
+    ) throws {
         create()
         for _ in 0..<2 { pull { ($0.id, $0.origin.channel) = ("p", Self.channel) } }
-        rig.dispatcher.takeBack(.one(Sequence(1), rig.host.positions[0]), rig.host)
-        #expect(first.phase == .running)
-        rig.dispatcher.takeBack(.one(Sequence(1), rig.host.positions[1]), rig.host)
-        #expect((first.attempts, first.releases) == (0, 1))
+        try rig.flush()
+        if failsOver { try rig.failOver() }
+        rig.dispatcher.takeBack(.one(Sequence(1), rig.host.positions[copy]), rig.host)
+        rig.dispatcher.takeBack(.allBut(ChannelReport(Self.channel)), rig.host)
+        #expect((first.phase, first.attempts, first.releases) == (.running, 1, 0))
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func `a late copy without a client leaves a lease as it is`(
+        hasKeys: Bool,
+        failsOver: Bool
+    ) throws {
+        create(hasKeys: hasKeys)
+        pull { $0.id = "p" }
+        rig.wait(milliseconds: 10_000)
+        rig.commitsAtOnce = false
+        rig.pull(1, to: "gone") { $0.id = "p" }
+        rig.host.reaches["gone"] = Reach.none
+        try rig.commit()
+        rig.run()
+        rig.commitsAtOnce = true
+        try rig.flush()
+        if failsOver { try rig.failOver() }
+        #expect(pull(3) == ["2/1", "3/1"])
+        rig.wait(milliseconds: 19_000)
+        #expect((first.phase, first.attempts, first.releases) == (.running, 1, 0))
+        rig.wait(milliseconds: 2_000)
+        #expect(first.phase == .retrying)
+    }
+
+    @Test func `a job that is canceled during a repeated pull keeps its lease`() throws {
+        create()
+        pull { $0.id = "p" }
+        rig.commitsAtOnce = false
+        pull { $0.id = "p" }
+        rig.dispatcher.cancel(running: Sequence(1), at: rig.host.now)
+        try rig.commit()
+        rig.wait(milliseconds: 1_000)
+        #expect(first.phase == .canceling)
     }
 
     @Test func `deliveries that arrive in any order leave no gap`() {

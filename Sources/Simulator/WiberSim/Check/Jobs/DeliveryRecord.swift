@@ -66,8 +66,8 @@ final class DeliveryRecord {
     /// Whether the log has this delivery as the running one of its job.
     var isRunning: Bool { job.delivery === self && job.phase.isRunning }
 
-    /// Whether the worker's node may hand the job back, because it has reached no subscriber.
-    var mayBeReturned: Bool { !hasArrived || pull?.isRepeated == true }
+    /// Whether a node may hand the job back, because no copy of its pull has reached a subscriber.
+    var mayBeReturned: Bool { !hasArrived }
 
     func add(_ answer: JobAnswer?, sentAt: UInt64) -> Request {
         let request = Request(answer, sentAt: sentAt)

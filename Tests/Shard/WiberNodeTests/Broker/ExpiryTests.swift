@@ -36,6 +36,19 @@ struct ExpiryTests {
         harness.run(for: .milliseconds(500))
     }
 
+    @Test func `a backlog of many times the memory for TTLs expires in time`() {
+        let harness = NodeHarness.single(#""allow_msg_ttl":true"#) { $0.memory.timesToLive = 2_048 }
+        let client = harness.natsClient(0)
+        for _ in 0..<40 {
+            for _ in 0..<100 { harness.begin(client, "s.a", ["Nats-TTL: 10s"]) }
+            harness.run(for: .milliseconds(20))
+        }
+        #expect(harness.eventually(within: 5) { harness.contents()[0] == 4_000 })
+        harness.run(for: .seconds(12))
+        #expect(harness.contents()[0] == 0)
+        #expect(harness.machines[0].core?.metric("wiber_messages_expired_total") == 4_000)
+    }
+
     @Test(arguments: 0..<3)
     func `a message expires after its TTL, and others stay`(nodeIndex: Int) {
         let harness = harness()

@@ -14,13 +14,18 @@ struct DiskUseTests {
     private static let count = 60
 
     /// A stream `S` with a window of an hour, and segments that these tests never fill.
-    private func stream(nodes: Int = 3, _ settings: String) -> NodeHarness {
+    private func stream(
+        nodes: Int = 3,
+        _ settings: String,
+        options change: (inout NodeHarness.Options) -> Void = { _ in }
+    ) -> NodeHarness {
         var options = NodeHarness.Options()
         options.nodes = nodes
         options.log.segmentSize = 1 << 20
         options.cleanup.reclaimBytesMin = 4 << 10
         options.cleanup.restTime = .milliseconds(500)
         options.limits.replicaAbsence = .seconds(1)
+        change(&options)
         let harness = NodeHarness(options)
         #expect(harness.machines.indices.allSatisfy(harness.becomesReady))
         let all = #""num_replicas":\#(nodes),"duplicate_window":3600000000000,\#(settings)"#
@@ -109,6 +114,31 @@ struct DiskUseTests {
         harness.kill(leader)
         #expect(harness.run { harness.leader("S").map { $0 != leader } ?? false })
         expectDuplicates(harness, at: absent)
+    }
+
+    @Test func `a follower frees dead messages that take little space on its leader`() throws {
+        let harness = stream(#""compression":"s2""#) { options in
+            options.log.segmentSize = 32 << 10
+            options.cleanup.reclaimBytesMin = 256 << 10
+            // The follower must have applied the purge before it looks for segments to compress.
+            options.limits.compactionPause = .seconds(5)
+        }
+        let leader = try #require(harness.leader("S"))
+        let absent = (leader + 1) % 3
+        harness.kill(absent)
+        harness.run(for: .seconds(3))
+        // The IDs keep the segments after the purge.
+        for number in 1...300 {
+            let reply = harness.ask(node: leader, "PUBID s.a id\(number) \(Self.padding)")
+            #expect(reply.first == "OK \(number)")
+        }
+        #expect(harness.eventually { size(harness, leader) < 200_000 })
+        #expect(harness.streams("PURGE.S", at: leader).contains("success"))
+
+        harness.start(absent)
+        #expect(harness.eventually { size(harness, absent) > 500_000 })
+        #expect(harness.eventually(within: 60) { size(harness, absent) < 320_000 })
+        #expect(harness.ask(node: absent, "PUBID s.a id1 x").first == "OK 1 duplicate")
     }
 
     /// Purges the stream, and returns the `last_ts` that it had before.

@@ -85,7 +85,7 @@ package final class Broker {
         let markers = MarkerWriter(lower, commits, admission)
         retention = Retention(lower, commits, consumerLog, backups, markers, reclaim)
         relocator = Relocator(lower, commits, consumerLog, backups.finishedJobs, retention)
-        indexer = SubjectIndexer(lower, commits)
+        indexer = SubjectIndexer(lower, commits, retention)
         purger = Purger(lower, commits, consumerLog)
         subjectCaches = SubjectCacheSweeper(lower)
         jobs = JobKeeper(lower, admission, retention, backups, purger, internalPublisher)

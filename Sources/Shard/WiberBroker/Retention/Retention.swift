@@ -109,8 +109,7 @@ package final class Retention: TopicComponent {
             if local.canRelease(from: states[slot].replicatedTo, slot) { announceIfDue(slot) }
             return
         }
-        let expired = clocks.expireMessages(slot)
-        counters.messagesExpired += UInt64(expired)
+        didExpire(count: clocks.expireMessages(slot))
         if groups[slot].configuration.writesDeleteMarkers { markers.advance(slot) }
         guard
             groups[slot].topic.mayTrim || groups[slot].topic.ids.count > 0
@@ -127,6 +126,9 @@ package final class Retention: TopicComponent {
         else { return }
         proposeTrim(slot)
     }
+
+    /// Counts messages whose TTL this node has expired as the leader.
+    func didExpire(count: Int) { counters.messagesExpired += UInt64(count) }
 
     /// Asks for a sweep at the time of the next expiry or announcement.
     private func scheduleSweep(_ slot: GroupSlot) {

@@ -22,7 +22,9 @@ package final class SubjectIndexer: TopicComponent {
     private let store: SubjectStore
     private let groups: GroupTable
     private let topics: TopicWriter
+    private let clocks: TopicClocks
     private let commits: CommitQueue
+    private let retention: Retention
     private let readiness: Readiness
 
     /// The maximum number of subjects that one sweep visits.
@@ -50,7 +52,7 @@ package final class SubjectIndexer: TopicComponent {
         var summarized = LogIndex.zero
     }
 
-    init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ retention: Retention) {
         work = lower.shard.work
         log = lower.storage.log
         topics = lower.topics
@@ -59,7 +61,9 @@ package final class SubjectIndexer: TopicComponent {
         store = lower.replicas.subjects
         groups = lower.replicas.groups
         readiness = lower.cluster.readiness
+        clocks = lower.replicas.clocks
         self.commits = commits
+        self.retention = retention
         store.onSpace = { [unowned self] slot in
             if groups.withTopic(slot, { $0.lacksMessages }) { buildIndex(slot) }
         }
@@ -183,7 +187,9 @@ package final class SubjectIndexer: TopicComponent {
         readiness.noteLoading()
         work.charge(bytes: chunk.bytes.count)
         work.charge(steps: 2 * Int(chunk.header.count))
-        topics[slot].feedIndex(chunk, from: start)
+        let expiry = clocks.backlogExpiry(slot)
+        let expired = topics[slot].feedIndex(chunk, from: start, expiry: expiry)
+        retention.didExpire(count: expired)
     }
 
     // MARK: - Summaries
@@ -237,7 +243,9 @@ package final class SubjectIndexer: TopicComponent {
             readiness.noteLoading()
             work.charge(bytes: 16 * (pages.first?.bytes.count ?? 0))
             if end == nil { states[slot].unsummarized = segment }
-            topics[slot].finishFeeding(from: next, before: end ?? .zero)
+            let (before, expiry) = (end ?? .zero, clocks.backlogExpiry(slot))
+            let expired = topics[slot].finishFeeding(from: next, before: before, expiry: expiry)
+            retention.didExpire(count: expired)
             buildIndex(slot)
         }
         states[slot].indexRead = (token, next)

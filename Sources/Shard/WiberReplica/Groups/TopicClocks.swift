@@ -2,7 +2,7 @@ package import WiberBase
 import WiberRaft
 import WiberShardContext
 package import WiberTime
-import WiberTopic
+package import WiberTopic
 import WiberTransport
 
 /// Derives the time of each topic from cluster time and from the topic's log.
@@ -72,6 +72,18 @@ package final class TopicClocks {
         let topic = updatedClock(slot)
         let latest = agingTime(of: groups[slot].topic.newestTime, slot)
         return groups[slot].topic.expireMessages(at: latest) { [clock = shard.clock] stamp in
+            clock.agingTime(of: stamp, in: topic)
+        }
+    }
+
+    /// Returns the times by which messages expire during a read, if this node decides that.
+    package func backlogExpiry(_ slot: GroupSlot) -> BacklogExpiry? {
+        guard groups[slot].isLeader, !shard.isStopping,
+            groups.withTopic(slot, { $0.wantsDeadlines })
+        else { return nil }
+        let topic = updatedClock(slot)
+        let newest = groups.withTopic(slot) { $0.newestTime }
+        return BacklogExpiry(at: agingTime(of: newest, slot)) { [clock = shard.clock] stamp in
             clock.agingTime(of: stamp, in: topic)
         }
     }

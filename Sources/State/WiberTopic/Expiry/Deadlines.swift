@@ -76,6 +76,8 @@ struct Deadlines {
     var end: Sequence { max(next, reread?.end ?? next) }
     /// The number of tracked messages that cannot be forgotten, and that may stay for long.
     var pinnedCount: Int { postponed.count + held.count + permanent.count }
+    /// Whether a message waits for its own aging time after a clock step.
+    var hasPostponed: Bool { !postponed.isEmpty }
     /// The approximate memory in use, in bytes.
     var byteCount: Int { count * Self.entrySize + timers.count * Timers.entrySize }
 

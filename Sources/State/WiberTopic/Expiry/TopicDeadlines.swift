@@ -183,7 +183,13 @@ public struct TopicDeadlines {
         updateCharge()
     }
 
-    private mutating func updateCharge() {
+    /// Whether the due entries should expire now, because ``noteMemory()`` might forget them.
+    ///
+    /// After a clock step they could all be postponed instead, and would then stay in memory.
+    var needsEarlyExpiry: Bool { budget.isExcessive(charge) && tracked?.hasPostponed == false }
+
+    /// Updates the budget, and forgets nothing.
+    mutating func updateCharge() {
         let schedules = holdsDelayed ? 0 : tracked?.timers.count ?? 0
         var new = DeadlineBudget.Charge()
         new.pinned =

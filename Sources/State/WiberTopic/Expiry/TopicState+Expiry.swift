@@ -1,5 +1,4 @@
 public import WiberBase
-import WiberSubject
 
 /// Expiry of messages with a TTL, which the leader decides and records in the log as removals.
 ///
@@ -30,25 +29,8 @@ extension TopicState {
         at time: Timestamp,
         agingTime: (Timestamp) -> Timestamp = { _ in Timestamp(.max) }
     ) -> Int {
-        guard wantsDeadlines, !limitsWait, deadlines.next != nil else { return 0 }
-        if HeldRemovals.mustWait(in: self) { return 0 }
-        let gone = removals.committed
-        let first = committed.firstSequence
-        var count = 0
-        while removals.queueCount + markers.queueCount < Self.removalQueueMax,
-            let entry = deadlines.takeExpired(
-                at: time,
-                agingTime: agingTime,
-                floor: floor,
-                isRemoved: { $0 < first || gone.contains($0) }
-            )
-        {
-            guard isLive(entry.sequence) else { continue }
-            let row = MessageIndex.Row(sequence: entry.sequence, length: entry.length)
-            if configuration.writesDeleteMarkers { markers.hold(row) } else { removals.add(row) }
-            count += 1
-        }
-        if count > 0 { subjects.index?.goneFromWithin() }
+        guard BacklogExpiry.mayExpire(in: self) else { return 0 }
+        let count = BacklogExpiry.queueDue(in: &self, at: time, agingTime: agingTime)
         deadlines.rewind(from: openChunk.next)
         deadlines.noteMemory()
         return count

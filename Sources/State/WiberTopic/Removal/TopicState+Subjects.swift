@@ -112,11 +112,23 @@ extension TopicState {
     }
 
     /// Adds the next chunk of a read that began at `start`, and skips any gap before it.
-    public mutating func feedIndex(_ chunk: Chunk, from start: Sequence) {
+    ///
+    /// - Returns: The number of messages that a leader's `expiry` has queued for deletion.
+    @discardableResult
+    public mutating func feedIndex(
+        _ chunk: Chunk,
+        from start: Sequence,
+        expiry: BacklogExpiry? = nil
+    ) -> Int {
         skipIndex(from: start, to: chunk.header.baseSequence)
         let readers = readers(from: start)
-        if readers.deadlines, deadlines.feed(chunk) { pruneDeadlines() }
+        var expired = 0
+        if readers.deadlines, deadlines.feed(chunk) {
+            if let expiry { expired = expiry.relieve(&self) }
+            pruneDeadlines()
+        }
         if readers.index, subjects.feed(chunk) { noteIndexMemory() }
+        return expired
     }
 
     /// Adds a chunk to the index and the TTL tracking, if it has the next message that they need.
@@ -136,10 +148,20 @@ extension TopicState {
     }
 
     /// Ends a series of single messages, which has covered the sequences from `start` to `end`.
-    public mutating func finishFeeding(from start: Sequence, before end: Sequence) {
+    ///
+    /// - Returns: The number of messages that a leader's `expiry` has queued for deletion.
+    @discardableResult
+    public mutating func finishFeeding(
+        from start: Sequence,
+        before end: Sequence,
+        expiry: BacklogExpiry? = nil
+    ) -> Int {
         skipIndex(from: start, to: end)
         noteIndexMemory()
+        var expired = 0
+        if let expiry { expired = expiry.relieve(&self) }
         deadlines.noteMemory()
+        return expired
     }
 
     /// Queues the removal of up to `most` of the oldest messages that exceed a subject's limit.

@@ -118,6 +118,9 @@ package final class Broker {
     private func answerLowerLayers(_ lower: BrokerDependencies) {
         cluster.diskUsage.measureConsumers = { [unowned consumerLog] in consumerLog.stateBytes($0) }
         lower.repair.holdDeleted { [unowned backups] in backups.finishedJobs.firstHeld($0) }
+        lower.repair.compactUnfreed { [unowned policy = retention.policy] in
+            policy.watchUnfreed($0)
+        }
         cluster.commands.rules.refusalOfImport = { [unowned validator] in
             validator.refusal(of: $0)
         }

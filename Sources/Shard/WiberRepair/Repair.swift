@@ -59,6 +59,11 @@ package final class Repair {
         compactor.firstHeld = firstHeld
     }
 
+    /// Sets the test for a replica that must drop all deleted bodies, because its segments stay.
+    package func compactUnfreed(when watchUnfreed: @escaping (GroupSlot) -> Bool) {
+        compactor.watchUnfreed = watchUnfreed
+    }
+
     /// Starts the repair of the groups that are impaired at startup.
     package func begin(impaired: [GroupID]) {
         for group in impaired {

@@ -28,6 +28,8 @@ final class ReclaimPolicy: TopicComponent {
     private static let fullDiskDivisor = 64
     /// The least that is worth freeing in an account or on a disk that lacks space, in bytes.
     private static let urgentBytesMin: UInt64 = 16 << 10
+    /// The time without a new or deleted message after which a replica stops waiting for its leader.
+    private static let leaderPatience = Instant.Span.seconds(20)
 
     private let shard: ShardContext
     private let log: LogScheduler
@@ -46,6 +48,15 @@ final class ReclaimPolicy: TopicComponent {
         let proposedBytes: UInt64
         /// Whether the log has hardly grown in the period before.
         let isAtRest: Bool
+    }
+
+    /// The last seen messages of each local replica whose segments have deleted bodies, by slot.
+    private var standstills: [GroupSlot: Standstill] = [:]
+
+    private struct Standstill {
+        let since: Instant
+        let nextSequence: Sequence
+        let liveMessages: UInt64
     }
 
     private var settings: CleanupSettings { shard.configuration.cleanup }
@@ -78,6 +89,22 @@ final class ReclaimPolicy: TopicComponent {
         let isUrgent = isPressed || isTight(slot)
         guard isUrgent || isAtRest(slot, liveBytes: live) else { return nil }
         return Goal(liveBytes: live, gain: gain, isUrgent: isUrgent)
+    }
+
+    /// Notes a topic's messages, and returns whether this replica must free dead bodies itself.
+    ///
+    /// A leader measures only its own files. If it has compacted or compressed them, it may never
+    /// see a reason to free segments that are much larger on another replica.
+    func watchUnfreed(_ slot: GroupSlot) -> Bool {
+        guard groups.mayRelocate(slot) else { return false }
+        let (next, live) = groups.withTopic(slot) { ($0.appliedNextSequence, $0.liveMessages) }
+        guard let last = standstills[slot], last.nextSequence == next, last.liveMessages == live
+        else {
+            standstills[slot] = Standstill(since: shard.now, nextSequence: next, liveMessages: live)
+            return false
+        }
+        guard shard.now.since(last.since) >= Self.leaderPatience else { return false }
+        return usage.local(slot).reclaimable >= settings.reclaimBytesMin &+ usage.liveLogBytes(slot)
     }
 
     /// Returns whether a replica has enough dead entries that its closed segments should go soon.
@@ -156,7 +183,7 @@ final class ReclaimPolicy: TopicComponent {
     }
 
     private func endWatch(_ slot: GroupSlot) -> Goal? {
-        reset(slot)
+        if !watches.isEmpty { watches[slot] = nil }
         return nil
     }
 
@@ -164,5 +191,6 @@ final class ReclaimPolicy: TopicComponent {
 
     func reset(_ slot: GroupSlot) {
         if !watches.isEmpty { watches[slot] = nil }
+        if !standstills.isEmpty { standstills[slot] = nil }
     }
 }

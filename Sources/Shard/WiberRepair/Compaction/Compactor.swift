@@ -31,6 +31,8 @@ final class Compactor {
 
     /// Returns the first sequence from which a standby may still read deleted messages.
     var firstHeld: (GroupSlot) -> Sequence = { _ in Sequence(.max) }
+    /// Returns whether a replica at rest has too many dead entries, which its leader does not free.
+    var watchUnfreed: (GroupSlot) -> Bool = { _ in false }
 
     private var progress = CompactionProgress()
     private var counters = Counters()
@@ -134,7 +136,7 @@ final class Compactor {
         return nil
     }
 
-    /// The next segment that is at least half deleted, or that should be compressed.
+    /// The next segment that has enough deleted bodies, or that should be compressed.
     private func nextSegment() -> (group: GroupID, segment: SegmentSummary)? {
         for _ in 0..<CompactionProgress.scanMax {
             guard progress.slot < groups.endIndex else {
@@ -205,10 +207,13 @@ final class Compactor {
         else { return false }
         let live = topic.liveCount(from: segment.baseSequence, to: segment.nextSequence)
         let deleted = topic.goneCount(from: segment.baseSequence, to: segment.nextSequence)
-        guard segment.roomCount > 0, live <= segment.roomCount / 2 else { return false }
+        guard live < segment.roomCount else { return false }
         // Messages deleted at the head count only if space is short, because retention will
         // normally delete the whole file soon.
-        return (deleted >= max(1, live) || live > 0 && disk.lacksSpace)
+        let isHalfDeleted =
+            live <= segment.roomCount / 2
+            && (deleted >= max(1, live) || live > 0 && disk.lacksSpace)
+        return (isHalfDeleted || watchUnfreed(slot))
             && disk.hasSpace(toFreeWith: CompactionProgress.size(of: segment, keeping: live))
     }
 

@@ -51,8 +51,9 @@ soak_fixtures() {
     choose_binary
     folder=$(mktemp -d)
     run_script upgrades.generate "$folder"
-    env -C "$folder" PYTHONPATH="$PWD/Tests/Python" WIBER_BINARY="$(realpath "$WIBER_BINARY")" \
-        "$PWD/.venv/bin/python" -B -m wibertests.upgrades.check cluster.tar.xz data
+    check_fixture "$folder" check cluster data
+    check_fixture "$folder" more.check more data
+    check_fixture "$folder" more.check more backup
     rm -r "$folder"
 }
 
@@ -110,6 +111,12 @@ prepare_scripts() {
 
 run_script() {
     PYTHONPATH=$PWD/Tests/Python .venv/bin/python -B -m "wibertests.$1" "${@:2}"
+}
+
+# Runs the script $2 on the part $4 of the fixture $3 in the folder $1.
+check_fixture() {
+    env -C "$(mktemp -d -p "$1")" PYTHONPATH="$PWD/Tests/Python" WIBER_BINARY="$(realpath "$WIBER_BINARY")" \
+        "$PWD/.venv/bin/python" -B -m "wibertests.upgrades.$2" "$1/$3.tar.xz" "$4"
 }
 
 # Runs the packages in WIBER_PACKAGES, or else a quick build of the binary.

@@ -23,15 +23,23 @@ extension EndToEnd {
         /// Each fixture, with a part of it that this binary must read.
         static let readable: [(String, String)] =
             ["cluster", "held-1", "held-2"].map { ("\(bridge)/\($0)", "backup") }
-            + releases.flatMap { [("\($0)/cluster", "data"), ("\($0)/cluster", "backup")] }
+            + releases.flatMap(fixtures).flatMap { [($0, "data"), ($0, "backup")] }
+
+        /// The fixtures in a folder; the two of 0.4.0 are in separate folders.
+        private static func fixtures(of release: String) -> [String] {
+            ["\(release)/cluster", "\(release)/more"].filter {
+                FileManager.default.fileExists(atPath: folder.appending(path: $0 + ".tar.xz").path)
+            }
+        }
 
         private func check(_ fixture: String, _ part: String) throws {
             let folder = Leftovers.newFolder()
             try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
             defer { try? FileManager.default.removeItem(at: folder) }
             let file = Self.folder.appending(path: fixture + ".tar.xz")
+            let script = fixture.hasSuffix("/more") ? "more.check" : "check"
             let command = try Command.run(
-                Python.script("wibertests.upgrades.check") + [file.path, part],
+                Python.script("wibertests.upgrades." + script) + [file.path, part],
                 folder: folder,
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(600)

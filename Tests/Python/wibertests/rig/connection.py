@@ -17,8 +17,8 @@ Message = collections.namedtuple("Message", "subject reply headers payload")
 class Connection(contextlib.AbstractContextManager):
     """A blocking connection that has sent CONNECT and PING. Its first event is the verdict on the login.
 
-    `key` is a user's key with a JWT, and `options` are further fields of CONNECT. `tls` is a function that wraps the
-    socket after INFO. A read or a write raises `TimeoutError` after `patience` seconds.
+    `key` is a user's key, with or without a JWT, and `options` are further fields of CONNECT. `tls` is a function that
+    wraps the socket after INFO. A read or a write raises `TimeoutError` after `patience` seconds.
     """
 
     def __init__(self, port, key=None, *, host="127.0.0.1", tls=None, patience=PATIENCE, buffer_size=None, **options):
@@ -39,7 +39,8 @@ class Connection(contextlib.AbstractContextManager):
             self.socket = tls(self.socket)
         fields = {"verbose": False, "headers": True, "no_responders": True, "protocol": 1}
         if key:
-            fields |= {"jwt": key.jwt, "sig": key.sign(self.info.get("nonce", ""))}
+            fields |= {"jwt": key.jwt} if hasattr(key, "jwt") else {"nkey": key.public}
+            fields["sig"] = key.sign(self.info.get("nonce", ""))
         self.send(f"CONNECT {json.dumps(fields | options)}\r\nPING\r\n")
 
     def __exit__(self, *_):

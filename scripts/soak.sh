@@ -1,7 +1,9 @@
 # The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
 
-soak_parts=(costs systemd kubernetes recipes sqs opentofu fixtures failures models seeds mutants)
+soak_parts=(costs systemd kubernetes recipes sqs opentofu fixtures upgrade failures models seeds mutants)
 soak_parts_for_root='systemd|kubernetes|failures'
+# The commit of the last release, from which the part `upgrade` starts.
+last_release=c18724f8
 
 soak_costs() {
     packages
@@ -55,6 +57,15 @@ soak_fixtures() {
     check_fixture "$folder" more.check more data
     check_fixture "$folder" more.check more backup
     rm -r "$folder"
+}
+
+soak_upgrade() {
+    local old=$PWD/.build/releases/$last_release/wiber
+    prepare_scripts
+    [ -x "$old" ] || build_release "$last_release" "$old"
+    choose_binary
+    run_script upgrades.rolling.guide checker
+    run_script upgrades.rolling.guide upgrade "$old"
 }
 
 soak_failures() {
@@ -117,6 +128,25 @@ run_script() {
 check_fixture() {
     env -C "$(mktemp -d -p "$1")" PYTHONPATH="$PWD/Tests/Python" WIBER_BINARY="$(realpath "$WIBER_BINARY")" \
         "$PWD/.venv/bin/python" -B -m "wibertests.upgrades.$2" "$1/$3.tar.xz" "$4"
+}
+
+# Builds the commit $1 with its own scripts, and keeps only its binary, as the file $2.
+build_release() {
+    local sources=${2%/*}/sources
+    if ! git cat-file -e "$1^{commit}"; then
+        echo "Cannot build the release $1: this copy of the repository lacks that commit." >&2
+        echo "In a shallow clone, run: git fetch --unshallow. Or copy the release's binary to $2." >&2
+        return 1
+    fi
+    echo "Building the release $1. Later runs reuse its binary."
+    rm -rf "$sources"
+    mkdir -p "$sources"
+    git archive "$1" | tar -x -C "$sources"
+    "$sources/dev" build
+    # An interrupted copy must not count as the binary.
+    cp "$sources/.build/release/wiber" "$2.new"
+    mv "$2.new" "$2"
+    rm -rf "$sources"
 }
 
 # Runs the packages in WIBER_PACKAGES, or else a quick build of the binary.

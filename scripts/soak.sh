@@ -1,6 +1,6 @@
 # The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
 
-soak_parts=(costs systemd kubernetes recipes sqs opentofu fixtures upgrade failures models seeds mutants)
+soak_parts=(costs systemd kubernetes recipes sqs opentofu programs fixtures upgrade failures models seeds mutants)
 soak_parts_for_root='systemd|kubernetes|failures'
 # The commit of the last release, from which the part `upgrade` starts.
 last_release=c18724f8
@@ -44,6 +44,12 @@ soak_opentofu() {
     opentofu_programs
     choose_binary
     run_script sqs.opentofu queues
+}
+
+soak_programs() {
+    prepare_scripts
+    choose_binary
+    run_script programs.check pages
 }
 
 # A release needs the generator of fixtures, which would otherwise run only then.

@@ -1,0 +1,19 @@
+"""The changes that may break a program of release 0.4.0. docs/reference/stability.md says when that is allowed."""
+
+from typing import NamedTuple
+
+
+class Break(NamedTuple):
+    """An upgrade step, and the same step as an edit of the unpacked fixture.
+
+    `upgrade_step` is text under "Upgrade steps" in CHANGELOG.md, for a version after 0.4.0. `file` is a document,
+    such as `docs/tutorial.md`, or a recording, such as `options.txt`. Each `old` in that file becomes `new`.
+    """
+
+    upgrade_step: str
+    file: str
+    old: str
+    new: str
+
+
+ALLOWED: list[Break] = []

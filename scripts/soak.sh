@@ -1,7 +1,7 @@
 # The parts of `./dev soak`, which sources this file. The part NAME is the function soak_NAME.
 
-soak_parts=(costs systemd kubernetes recipes sqs opentofu programs fixtures upgrade failures models seeds mutants)
-soak_parts_for_root='systemd|kubernetes|failures'
+soak_parts=(costs benchmarks packages systemd kubernetes recipes sqs opentofu programs fixtures upgrade failures models seeds mutants)
+soak_parts_for_root='packages|systemd|kubernetes|failures'
 # The commit of the last release, from which the part `upgrade` starts.
 last_release=c18724f8
 
@@ -10,6 +10,14 @@ soak_costs() {
     install_missing $'/usr/bin/valgrind|valgrind\n/usr/bin/gcc|gcc\n/usr/bin/perl|perl'
     if [[ $* != *--help* ]]; then choose_binary; fi
     PYTHONPATH=Tests/Python:Benchmarks python3 -B -m comparison.instructions "$@"
+}
+
+soak_benchmarks() {
+    run_all_cases ComparisonTests
+}
+
+soak_packages() {
+    run_all_cases 'KubernetesTests|PackageTests|PackageInstallTests'
 }
 
 soak_systemd() {
@@ -124,6 +132,13 @@ choose_binary() {
 prepare_scripts() {
     packages tests
     clients
+}
+
+# Runs the end-to-end suites $1 with the cases that the checks leave out.
+run_all_cases() {
+    prepare_scripts
+    build_tests
+    WIBER_SOAK=1 side_by_side --name soak --filter "EndToEnd/($1)"
 }
 
 run_script() {

@@ -53,7 +53,7 @@ extension EndToEnd {
             )
         }
 
-        @Test(arguments: [
+        private static let others = [
             ("overview --nodes 1 --products wiber nats-sync floor --loads topics jobs", "% |"),
             ("fairness --nodes 1 --rounds 1", "all flood"),
             ("jobs --rounds 1", "until a new job runs"),
@@ -63,7 +63,9 @@ extension EndToEnd {
             ("costs --part idle", "Empty"),
             ("growth --part small", "First conditional publish"),
             ("recovery --column full --part topics --part sessions", "gets its own message"),
-        ])
+        ]
+
+        @Test(arguments: Settings.isSoak ? others : Array(others.prefix(1)))
         func `the other benchmarks print their tables`(line: String, expected: String) throws {
             let files = FileManager.default
             let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")

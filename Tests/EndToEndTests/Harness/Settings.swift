@@ -27,6 +27,8 @@ enum Settings {
     static let updates = number("WIBER_UPDATES")
     /// Whether to enforce timing limits that only an idle machine can meet.
     static let isStrict = number("WIBER_STRICT") == 1
+    /// Whether the tests of the chart, the packages and the benchmarks run all of their cases.
+    static let isSoak = number("WIBER_SOAK") == 1
     /// Whether the benchmarks run at full size.
     static let isBench = number("WIBER_BENCH") == 1
 

@@ -268,7 +268,15 @@ def reuse_a_volume(cluster, load):
     assert len(members(cluster)) == 4
 
 
-def secured(cluster):
+EVENTS = (restart, renew, back_up, grow_volumes, lose_one_volume, scale_up, scale_down, reuse_a_volume)
+
+
+def short(cluster):
+    """Installs the chart with TLS and users, and restarts its pods."""
+    secured(cluster, [restart])
+
+
+def secured(cluster, events=EVENTS):
     cluster.secrets["users"] = {"admin-token": "a" * 32, "metrics-token": "m" * 32, "shop": "s", "guest": "first"}
     users = [{"user": x, "passwordKey": x} for x in ("shop", "guest")]
     topics = TOPICS + [{"name": "single", "replicas": 1}]
@@ -286,7 +294,7 @@ def secured(cluster):
     cluster.wait_for_rollout()
     identity = status(cluster)["cluster_id"]
     load = Load(cluster, cluster.secrets["wiber-ca"]["tls.crt"], {"user": "shop", "pass": "s"})
-    for event in (restart, renew, back_up, grow_volumes, lose_one_volume, scale_up, scale_down, reuse_a_volume):
+    for event in events:
         start = time.monotonic()
         load.wait_for_progress()
         event(cluster, load)

@@ -1764,6 +1764,7 @@ export interface TopicReport {
   account?: string;
   subjects: string[];
   leader: string | null;
+  preferred_leader?: string;
   replicas: TopicReportReplica[];
   wanted_replicas?: number;
   moving_to?: string[];

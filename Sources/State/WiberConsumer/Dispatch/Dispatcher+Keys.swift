@@ -35,38 +35,6 @@ extension Dispatcher {
         keys?.run(&tracker, &backlog, host)
     }
 
-    /// Returns the next step, which is a redelivery if an `obstacle` keeps other messages back.
-    mutating func nextTurn(
-        _ keys: ReadAhead,
-        obstacle: DeliveryStop?,
-        _ pass: inout DeliveryPass,
-        _ host: any DispatchHost
-    ) -> DeliveryStep {
-        let now = pass.now
-        guard
-            let step = jobs?.continueBatch(self, obstacle: obstacle, now: now)
-                ?? keys.nextStep(tracker.progress, obstacle: obstacle, now: now)
-        else { return .stop(catchUp(pass)) }
-        if keys.postpones(step, &tracker, host) { return .none }
-        guard pass.demand > 0, pacer == nil, case .deliver(let sequence) = step else { return step }
-        // The message is read only once, when it is sent.
-        if let jobs {
-            guard pulls.bytesLeft == 0 else { return step }
-            jobs.reserve(
-                sequence,
-                storedFrom: keys.oldestTime,
-                size: 0,
-                at: nil,
-                &self,
-                &pass,
-                host
-            )
-            return .none
-        }
-        reserve(sequence, storedFrom: keys.oldestTime, at: nil, &pass)
-        return .none
-    }
-
     /// Pauses, resumes or limits a key, also for the messages that are reserved.
     ///
     /// - Precondition: The key has one of the ``KeyRecords/keyLengths``, and there is space for it.

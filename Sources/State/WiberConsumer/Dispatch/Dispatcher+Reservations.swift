@@ -43,46 +43,6 @@ extension Dispatcher {
         return time > now ? time : nil
     }
 
-    /// Reserves a message, which is open at `position` or else is waiting or the next unread one.
-    mutating func reserve(
-        _ sequence: Sequence,
-        storedFrom time: Timestamp,
-        at position: Int?,
-        claim: JobLeases.Claim? = nil,
-        _ pass: inout DeliveryPass
-    ) {
-        func mark(_ open: inout OpenMessage) {
-            (open.stage, open.wait, open.dueAt) = (.reserved, .send, .zero)
-            open.terms.lease = claim?.pull.request.lease
-        }
-        // The next leader must accept the acknowledgement.
-        tracker.updateMarks(.now) { $0.oldestTime = min($0.oldestTime, time) }
-        if let position {
-            tracker.update(at: position, .now, mark)
-        } else {
-            var open = OpenMessage(sequence: sequence)
-            mark(&open)
-            take(open, &pass)
-        }
-        keys?.endTurn(now: pass.now)
-        reservations.append(Reservations.Entry(sequence: sequence, claim: claim), at: pass.now)
-        pass.budget -= 64
-        if Mutant.sentBeforeReserved.isOn {
-            reservations.grant(before: reservations.end, after: .seconds(0))
-        }
-    }
-
-    /// Returns the position of the oldest reserved message, if it may be sent.
-    mutating func nextGranted(at now: Instant) -> Int? {
-        while let sequence = reservations.granted?.sequence {
-            if let position = reservedPosition(of: sequence) {
-                return tokenTime(after: now) == nil ? position : nil
-            }
-            reservations.popFirst()
-        }
-        return nil
-    }
-
     /// Gives up the reservations that no client wants, because a failure would delay their messages.
     mutating func expireReservations(at now: Instant) {
         guard jobs == nil, stop == .noClient || stop == .standingBy || stop == .paused else {

@@ -33,7 +33,7 @@ public struct SpareMatch {
         guard dispatcher.backlog?.isComplete == true, let spare = dispatcher.spare.take(),
             pass.unread + dispatcher.progress.heldCount == 0
         else { return false }
-        _ = dispatcher.catchUp(pass)
+        _ = pass.catchUp(&dispatcher)
         let delivery = Delivery(
             count: 1,
             sequence: spare.sequence,
@@ -47,7 +47,7 @@ public struct SpareMatch {
             marks.delivered.stream = max(marks.delivered.stream, delivery.sequence)
         }
         dispatcher.tracker.raiseFloor()
-        dispatcher.didSend(delivery, size: size, wasReserved: false, &pass, host)
+        pass.didSend(delivery, size: size, wasReserved: false, &dispatcher, host)
         return true
     }
 

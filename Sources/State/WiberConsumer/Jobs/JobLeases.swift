@@ -91,7 +91,7 @@ final class JobLeases {
             queue.priority.pinCurrent(of: &queue.pulls, id: pin, timeout: timeout, host)
         }
         let claim = claim(queue.pulls.current, size: size, pin: pin)
-        queue.reserve(sequence, storedFrom: time, at: position, claim: claim, &pass)
+        pass.reserve(sequence, storedFrom: time, at: position, claim: claim, &queue)
         assign(sequence, to: claim, &queue)
         noteFirstDelivery(of: sequence, claim.pull, at: pass.time, &queue)
         if isFIFO, claim.pull.request.takesKeyBatches, !claim.pull.request.id.isEmpty {
@@ -259,7 +259,7 @@ final class JobLeases {
             return nil  // The next step finds the reservation without its job.
         }
         var open = queue.tracker.progress.open[position]
-        if let until = queue.paceEnd(for: job, open, pass), until > pass.now {
+        if let until = pass.paceEnd(for: job, open, queue), until > pass.now {
             return .throttled(until: until)
         }
         guard job.length <= MessageSize.large || host.hasSpace(forLarge: job) else {
@@ -286,7 +286,7 @@ final class JobLeases {
         }
         notes.position = claim.pull.request.origin.channel.map { advance($0, to: claim.number) }
         let size = host.send(job, delivery, notes: notes, to: claim.pull.inbox)
-        queue.record(delivery, length: UInt32(clamping: job.length), at: position, &pass)
+        pass.record(delivery, length: UInt32(clamping: job.length), at: position, &queue)
         queue.pacer?.didDeliver(job, size: size, isFirstDelivery: isFirst, at: pass.now)
         queue.keys?.didSend(job.sequence, size: size, wasReserved: true, now: pass.now)
         queue.reservations.popFirst()

@@ -148,7 +148,14 @@ final class OutlineImporter: TopicComponent {
                 let entry = groups[slot].nextEntry,
                 let gap = groups.withTopic(
                     slot,
-                    { try? $0.importGap(to: next.value, group: id, entry: entry) }
+                    {
+                        try? ImportChunks.importGap(
+                            to: next.value,
+                            for: $0,
+                            group: id,
+                            entry: entry
+                        )
+                    }
                 )
             else { return false }
             consensus.propose(slot, gap)

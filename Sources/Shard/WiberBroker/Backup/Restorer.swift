@@ -264,8 +264,9 @@ final class Restorer: TopicComponent {
             )
         }
         guard task.messages.value.isEmpty else {
-            let next = try groups[slot].topic.importChunk(
+            let next = try ImportChunks.importChunk(
                 task.messages.value,
+                for: groups[slot].topic,
                 group: id,
                 entry: entry,
                 digester: shard.digester
@@ -274,7 +275,12 @@ final class Restorer: TopicComponent {
             return next.chunk
         }
         guard let next = task.nextSequence?.value else { return nil }
-        return try groups[slot].topic.importGap(to: next, group: id, entry: entry)
+        return try ImportChunks.importGap(
+            to: next,
+            for: groups[slot].topic,
+            group: id,
+            entry: entry
+        )
     }
 
     /// Deletes the messages of one chunk, which has their sizes, and returns whether to continue.

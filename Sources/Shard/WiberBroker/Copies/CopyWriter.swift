@@ -132,7 +132,13 @@ package final class CopyWriter {
         let all = messages.value
         let allowed = all.last?.sequence ?? .zero < limit ? all : all.prefix { $0.sequence < limit }
         let next = groups.withTopic(slot) {
-            try? $0.importChunk(allowed, group: id, entry: entry, digester: shard.digester)
+            try? ImportChunks.importChunk(
+                allowed,
+                for: $0,
+                group: id,
+                entry: entry,
+                digester: shard.digester
+            )
         }
         guard let (chunk, count) = next else {
             // Only a log that was active in this cluster has a fence, and can be ahead in time.
@@ -171,7 +177,7 @@ package final class CopyWriter {
                 return .refused(error.problem)
             }
             let gap = groups.withTopic(slot) {
-                try? $0.importGap(to: next.value, group: id, entry: entry)
+                try? ImportChunks.importGap(to: next.value, for: $0, group: id, entry: entry)
             }
             guard let gap else { return .refused(.resources) }
             shard.work.charge(steps: 64 * Int(gap.header.removalCount))

@@ -122,7 +122,8 @@ package final class SubjectIndexer: TopicComponent {
                 let id = groups[slot].id
                 let token = diskReads.start(plan) { [unowned self] in handle($0, of: id) }
                 states[slot].indexRead = (token, next)
-            case .gap(let first): topics[slot].skipIndex(from: next, to: max(first, next.next))
+            case .gap(let first):
+                IndexFeed.skip(from: next, to: max(first, next.next), in: &topics[slot])
             case .end: return
             }
         }
@@ -130,23 +131,23 @@ package final class SubjectIndexer: TopicComponent {
 
     /// Adds the uncommitted chunks if they are next, and returns the committed message to read.
     private func nextToRead(_ slot: GroupSlot) -> Sequence? {
-        let next = indexNeeds(slot)
+        let next = prepareRead(slot)
         guard groups.withTopic(slot, { $0.lacksUncommitted && !$0.pausesIndexing }) else {
             return next
         }
         let id = groups[slot].id
         var index = groups[slot].applied.next
         while let chunk = log.groups.chunk(id, at: index) {
-            topics[slot].feedIndex(chunk)
+            IndexFeed.add(chunk, in: &topics[slot])
             index = index.next
         }
         commits.finishChunk(slot)
-        return indexNeeds(slot)
+        return prepareRead(slot)
     }
 
-    private func indexNeeds(_ slot: GroupSlot) -> Sequence? {
+    private func prepareRead(_ slot: GroupSlot) -> Sequence? {
         let knowsAllForms = groups[slot].missingBefore == .zero
-        return topics[slot].indexNeeds(knowsAllForms: knowsAllForms)
+        return IndexFeed.prepareRead(knowsAllForms: knowsAllForms, in: &topics[slot])
     }
 
     /// The memory by which one read may let an index grow, in bytes.
@@ -179,7 +180,7 @@ package final class SubjectIndexer: TopicComponent {
         else { return nil }
         states[slot].indexRead = nil
         // Skip the messages that expired during the read.
-        return indexNeeds(slot) == nil ? nil : (slot, read.from)
+        return prepareRead(slot) == nil ? nil : (slot, read.from)
     }
 
     /// Adds the next chunk of a read that began at `start`.
@@ -188,7 +189,7 @@ package final class SubjectIndexer: TopicComponent {
         work.charge(bytes: chunk.bytes.count)
         work.charge(steps: 2 * Int(chunk.header.count))
         let expiry = clocks.backlogExpiry(slot)
-        let expired = topics[slot].feedIndex(chunk, from: start, expiry: expiry)
+        let expired = IndexFeed.add(chunk, from: start, expiry: expiry, in: &topics[slot])
         retention.didExpire(count: expired)
     }
 
@@ -221,7 +222,7 @@ package final class SubjectIndexer: TopicComponent {
         var stop: Sequence?
         let end = try? SummaryPage.forEachMessage(in: page) { message in
             guard stop == nil, message.sequence >= next else { return }
-            topics[slot].feedIndex(message, from: next)
+            IndexFeed.add(message, from: next, in: &topics[slot])
             bytesLeft -= MessageIndex.costMax + (message.body.subject?.count ?? 0)
             if bytesLeft <= 0 { stop = message.sequence.next }
         }
@@ -244,7 +245,12 @@ package final class SubjectIndexer: TopicComponent {
             work.charge(bytes: 16 * (pages.first?.bytes.count ?? 0))
             if end == nil { states[slot].unsummarized = segment }
             let (before, expiry) = (end ?? .zero, clocks.backlogExpiry(slot))
-            let expired = topics[slot].finishFeeding(from: next, before: before, expiry: expiry)
+            let expired = IndexFeed.finish(
+                from: next,
+                before: before,
+                expiry: expiry,
+                in: &topics[slot]
+            )
             retention.didExpire(count: expired)
             buildIndex(slot)
         }

@@ -205,8 +205,9 @@ public struct ClusterRebuild {
             bytes = 0
         }
         try append(messages, to: group, &state)
-        while let gap = try state.importGap(
+        while let gap = try ImportChunks.importGap(
             to: topic.nextSequence,
+            for: state,
             group: group,
             entry: nextEntry(of: group)
         ) {
@@ -244,8 +245,9 @@ public struct ClusterRebuild {
     ) throws {
         var rest = messages[...]
         while !rest.isEmpty {
-            let next = try state.importChunk(
+            let next = try ImportChunks.importChunk(
                 rest,
+                for: state,
                 group: group,
                 entry: nextEntry(of: group),
                 digester: digester

@@ -40,7 +40,7 @@ extension TopicState {
     /// Requests the index for a publish that needs it, and returns whether it is still loading.
     public mutating func awaitsIndex() -> Bool {
         askForIndex()
-        beginIndexIfEmpty()
+        IndexFeed.beginIfEmpty(in: &self)
         return lacksIndex
     }
 
@@ -58,111 +58,6 @@ extension TopicState {
     }
     /// Whether messages must be read for the index or the TTLs, or subjects wait to be pruned.
     public var hasIndexWork: Bool { lacksMessages || readsMessages && subjects.hasUnswept }
-
-    /// The committed message whose chunk ``feedIndex(_:)`` needs next, or `nil` if it needs none.
-    ///
-    /// The index comes first, because requests wait for it. The TTLs share its reads from their own
-    /// position on, and have their turn when the index needs nothing or waits for a file.
-    /// A job queue that `knowsAllForms` reads only those with timers for its TTL tracking.
-    public mutating func indexNeeds(knowsAllForms: Bool = false) -> Sequence? {
-        guard readsMessages else { return nil }
-        begin(from: committed.firstSequence)
-        if knowsAllForms, subjects.jobs != nil, let next = deadlines.next {
-            deadlines.skip(to: forms.firstTimed(from: next) ?? committed.nextSequence)
-        }
-        if wantsIndex, !subjects.awaitsWrite, let next = skipDeleted(from: index?.next) {
-            return next
-        }
-        return skipDeleted(from: deadlines.next)
-    }
-
-    /// Advances to the first committed message from `next` on, and returns it if there is one.
-    private mutating func skipDeleted(from next: Sequence?) -> Sequence? {
-        guard let next, next < committed.nextSequence else { return nil }
-        let kept = min(firstKept(from: next), committed.nextSequence)
-        skipIndex(from: next, to: kept)
-        return kept < committed.nextSequence ? kept : nil
-    }
-
-    /// Creates a complete index for an empty topic, which has nothing to read.
-    mutating func beginIndexIfEmpty() {
-        guard committed.firstSequence == openChunk.next, lacksMessages else { return }
-        begin(from: openChunk.next)
-    }
-
-    /// Creates the index and the TTL tracking if needed, and advances both to `first`.
-    private mutating func begin(from first: Sequence) {
-        subjects.begin(from: first)
-        if wantsDeadlines { deadlines.begin(from: first, end: openChunk.next, at: openChunk.time) }
-        deadlines.skip(to: first)
-    }
-
-    /// Whether the index and the TTL tracking can each use a read that began at `start`.
-    private func readers(from start: Sequence) -> (index: Bool, deadlines: Bool) {
-        (start <= index?.next ?? .zero && !subjects.awaitsWrite, start <= deadlines.next ?? .zero)
-    }
-
-    /// Advances the index and the TTL tracking to `end`, if they have reached `start`.
-    ///
-    /// - Precondition: All messages in between that still exist have been added.
-    public mutating func skipIndex(from start: Sequence, to end: Sequence) {
-        let readers = readers(from: start)
-        if readers.index { subjects.index?.skip(to: min(end, openChunk.next)) }
-        if readers.deadlines { deadlines.skip(to: min(end, openChunk.next)) }
-    }
-
-    /// Adds the next chunk of a read that began at `start`, and skips any gap before it.
-    ///
-    /// - Returns: The number of messages that a leader's `expiry` has queued for deletion.
-    @discardableResult
-    public mutating func feedIndex(
-        _ chunk: Chunk,
-        from start: Sequence,
-        expiry: BacklogExpiry? = nil
-    ) -> Int {
-        skipIndex(from: start, to: chunk.header.baseSequence)
-        let readers = readers(from: start)
-        var expired = 0
-        if readers.deadlines, deadlines.feed(chunk) {
-            if let expiry { expired = expiry.relieve(&self) }
-            pruneDeadlines()
-        }
-        if readers.index, subjects.feed(chunk) { noteIndexMemory() }
-        return expired
-    }
-
-    /// Adds a chunk to the index and the TTL tracking, if it has the next message that they need.
-    public mutating func feedIndex(_ chunk: Chunk) {
-        if deadlines.feed(chunk) { pruneDeadlines() }
-        if subjects.feed(chunk) { noteIndexMemory() }
-    }
-
-    /// Adds one committed message, of which only the subject, the size and the TTL are used.
-    ///
-    /// - Precondition: All earlier messages from `start` on that still exist have been added.
-    public mutating func feedIndex(_ message: Message, from start: Sequence) {
-        guard message.sequence < openChunk.next, !isRemoved(message.sequence) else { return }
-        let readers = readers(from: start)
-        if readers.deadlines { deadlines.feed(message) }
-        if readers.index { subjects.feed(message) }
-    }
-
-    /// Ends a series of single messages, which has covered the sequences from `start` to `end`.
-    ///
-    /// - Returns: The number of messages that a leader's `expiry` has queued for deletion.
-    @discardableResult
-    public mutating func finishFeeding(
-        from start: Sequence,
-        before end: Sequence,
-        expiry: BacklogExpiry? = nil
-    ) -> Int {
-        skipIndex(from: start, to: end)
-        noteIndexMemory()
-        var expired = 0
-        if let expiry { expired = expiry.relieve(&self) }
-        deadlines.noteMemory()
-        return expired
-    }
 
     /// Queues the removal of up to `most` of the oldest messages that exceed a subject's limit.
     ///

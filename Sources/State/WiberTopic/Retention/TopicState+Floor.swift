@@ -23,16 +23,4 @@ extension TopicState {
         case .eraseCopied, .erasureStep, .importBlock: false
         }
     }
-
-    /// Whether a rollup would delete messages that are under the retention hold.
-    func reachesFloor(
-        _ rollup: PublishConditions.Rollup?,
-        _ body: MessageBody
-    ) throws(AdmissionRefusal) -> Bool {
-        switch rollup {
-        case nil: false
-        case .all: openChunk.next > floor
-        case .subject: try CachedSubject.rolledUp(by: body, in: self).newest(in: self) >= floor
-        }
-    }
 }

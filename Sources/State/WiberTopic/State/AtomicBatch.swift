@@ -57,10 +57,12 @@ public struct AtomicBatch {
                 return .duplicate(of: .zero, at: .zero)
             }
             if let refusal = TopicState.refusal(of: message.body) { return .refused(refusal) }
-            if let other = topic.check(message.conditions, message.body) { return other }
+            if let other = ConditionCheck.check(message.conditions, message.body, in: &topic) {
+                return other
+            }
             if let refusal = topic.refusalForMemory(message.body) { return .refused(refusal) }
         }
-        topic.beginIndexIfEmpty()
+        IndexFeed.beginIfEmpty(in: &topic)
         do { return try overQuota(&topic).map { .refused($0) } } catch { return .refused(error) }
     }
 
@@ -88,7 +90,7 @@ public struct AtomicBatch {
             }
             for row in rows { replaced[row.sequence] = row }
         }
-        guard !startsAgain else { return topic.excess(usage) }
-        return topic.excess(usage, replacing: Array(replaced.values))
+        guard !startsAgain else { return QuotaCheck.excess(usage, in: topic) }
+        return QuotaCheck.excess(usage, replacing: Array(replaced.values), in: &topic)
     }
 }

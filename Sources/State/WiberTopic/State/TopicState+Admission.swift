@@ -42,18 +42,18 @@ extension TopicState {
             return .duplicate(of: original.sequence, at: original.index)
         }
         if let refusal = Self.refusal(of: body) { return .refused(refusal) }
-        if let other = check(conditions, body) {
+        if let other = ConditionCheck.check(conditions, body, in: &self) {
             guard conditions.isExempt else { return other }
             rollup = nil
         }
         let isLimited = !conditions.isExempt
         if isLimited, let refusal = refusalForMemory(body) { return .refused(refusal) }
         let sequence = openChunk.next
-        beginIndexIfEmpty()
+        IndexFeed.beginIfEmpty(in: &self)
         let isIndexed = subjects.index?.next == sequence
         let isTimed = deadlines.next == sequence
         do {
-            if isLimited { try checkQuota(body, rollup, isIndexed: isIndexed) }
+            if isLimited { try QuotaCheck.check(body, rollup, isIndexed: isIndexed, in: &self) }
         } catch {
             return .refused(error)
         }
@@ -95,47 +95,6 @@ extension TopicState {
             CachedSubject(number, in: self).enforce(limit, in: &self)
         }
         noteIndexMemory()  // This may drop the index.
-    }
-
-    /// Checks the conditions of a publish, and returns the outcome if one of them fails.
-    mutating func check(_ conditions: PublishConditions, _ body: MessageBody) -> Admission? {
-        do { return try evaluate(conditions, body) } catch { return .refused(error) }
-    }
-
-    private mutating func evaluate(
-        _ conditions: PublishConditions,
-        _ body: MessageBody
-    ) throws(AdmissionRefusal) -> Admission? {
-        if let job = conditions.unfinishedJob { return .duplicate(of: job, at: Self.open) }
-        if conditions.replaced != nil, !mayReplace { return .refused(.subjectsUnknown) }
-        if conditions.needsIndex || configuration.stream.discardsNewPerSubject {
-            if awaitsIndex() || !isIndexComplete { return .refused(.subjectsUnknown) }
-        }
-        if case .some = configuration.stream.copying.republish, subjectLoader != nil {
-            _ = try newestSequence(of: body)  // The republished message names it.
-        }
-        if let expected = conditions.lastSubjectSequence {
-            let newest =
-                if let pattern = conditions.subject {
-                    try CachedSubject.matching(pattern, in: self).newest(in: self)
-                } else {
-                    try newestSequence(of: body)
-                }
-            if newest.rawValue != expected { return .conflict(actual: newest) }
-        }
-        if let refusal = conditions.refusal { return .refused(refusal) }
-        var last = openChunk.next.previous
-        if Mutant.conditionOnCommitted.isOn { last = appliedNextSequence.previous }
-        if conditions.isStale { return .conflict(actual: last) }
-        if let expected = conditions.lastSequence, last.rawValue != expected {
-            return .conflict(actual: last)
-        }
-        if let expected = conditions.lastID {
-            guard knowsLastID else { return .refused(.lastIDUnknown) }
-            if !newestID.is(expected) { return .otherID(actual: openChunk.next.previous) }
-        }
-        guard let rollup = conditions.rollup else { return nil }
-        return try reachesFloor(rollup, body) ? .refused(.kept) : nil
     }
 
     /// The refusal for a message that the ``DeadlineBudget`` has no space for.
@@ -189,9 +148,9 @@ extension TopicState {
         var header = header(group: group, entry: entry)
         header.baseLamport = tail.nextLamport(atLeast: lamport)
         openChunk.account(in: &header)
-        expireBehindPermanent(expiry)
+        HeadTrim.expireBehindPermanent(expiry, in: &self)
         let removals = takeRemovals(&header, most: openChunk.removalsMax)
-        trim(&header, next: openChunk.next, expiry: expiry)
+        HeadTrim.advance(&header, next: openChunk.next, expiry: expiry, in: &self)
         ids.finishOpen(as: entry.index)
         limitSweep.stamp(&header, hasPending: removalQueueCount > 0 || hasDeferredRemovals)
         return openChunk.finish(header, removals: removals)

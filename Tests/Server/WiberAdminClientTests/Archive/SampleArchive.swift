@@ -103,7 +103,12 @@ struct SampleArchive {
         var chunks: [Chunk] = []
         while !rest.isEmpty {
             let entry = EntryID(index: LogIndex(UInt64(chunks.count + 1)), term: Term(1))
-            let next = try state.importChunk(rest.prefix(7), group: GroupID(5), entry: entry) { _ in
+            let next = try ImportChunks.importChunk(
+                rest.prefix(7),
+                for: state,
+                group: GroupID(5),
+                entry: entry
+            ) { _ in
                 Digest128(high: 0, low: 1)
             }
             state.recovered(next.chunk)

@@ -206,7 +206,7 @@ struct RemovalTests {
         let core = try #require(harness.machines[leader].core)
         let slot = try #require(core.slotOfName[Array("news".utf8)])
         core.groups[slot].topic.askForIndex()
-        #expect(core.groups[slot].topic.indexNeeds() == Sequence(1))
+        #expect(IndexFeed.prepareRead(in: &core.groups[slot].topic) == Sequence(1))
         core.broker.indexer.finishIndexRead(
             core.groups[slot].id,
             .max,

@@ -24,8 +24,9 @@ struct EarlierImportTests {
             let entry = EntryID(index: group.lastEntry.index.next, term: group.lastEntry.term)
             core.replicas.consensus.propose(
                 slot,
-                try group.topic.importChunk(
+                try ImportChunks.importChunk(
                     [message],
+                    for: group.topic,
                     group: group.id,
                     entry: entry,
                     digester: NodeHarness.digester

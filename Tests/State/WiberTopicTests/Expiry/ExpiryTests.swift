@@ -70,8 +70,8 @@ struct ExpiryTests {
         for chunk in chunks { started.recovered(chunk) }
         for topic in [follower, started] {
             var topic = topic
-            while let next = topic.indexNeeds() {
-                topic.feedIndex(chunks[Int(next.rawValue - 1) / 2])
+            while let next = IndexFeed.prepareRead(in: &topic) {
+                IndexFeed.add(chunks[Int(next.rawValue - 1) / 2], in: &topic)
             }
             #expect(topic.areDeadlinesComplete && topic.deadlineCount == 5)
             #expect(topic.expireMessages(at: Timestamp(1_000)) == 5)
@@ -88,12 +88,14 @@ struct ExpiryTests {
         }
         var topic = TopicState(configuration: configuration)
         for chunk in chunks { topic.recovered(chunk) }
-        #expect(topic.indexNeeds() == Sequence(1))
-        for chunk in chunks[..<3] { topic.feedIndex(chunk) }
-        #expect(topic.indexNeeds() == Sequence(4))
+        #expect(IndexFeed.prepareRead(in: &topic) == Sequence(1))
+        for chunk in chunks[..<3] { IndexFeed.add(chunk, in: &topic) }
+        #expect(IndexFeed.prepareRead(in: &topic) == Sequence(4))
         topic.askForIndex()
-        #expect(topic.indexNeeds() == Sequence(1))
-        while let next = topic.indexNeeds() { topic.feedIndex(chunks[Int(next.rawValue) - 1]) }
+        #expect(IndexFeed.prepareRead(in: &topic) == Sequence(1))
+        while let next = IndexFeed.prepareRead(in: &topic) {
+            IndexFeed.add(chunks[Int(next.rawValue) - 1], in: &topic)
+        }
         #expect(topic.isIndexComplete && topic.areDeadlinesComplete && !topic.lacksMessages)
         #expect(topic.subjectCount == 2 && topic.deadlineCount == 6)
     }
@@ -118,18 +120,18 @@ struct ExpiryTests {
     @discardableResult
     private func load(_ topic: inout TopicState, _ log: [Chunk], singly: Bool = false) -> [UInt64] {
         var asked: [UInt64] = []
-        while asked.count < 1_000, let next = topic.indexNeeds() {
+        while asked.count < 1_000, let next = IndexFeed.prepareRead(in: &topic) {
             asked.append(next.rawValue)
             let chunk = log[Int(next.rawValue) - 1]
             guard singly else {
-                topic.feedIndex(chunk, from: next)
+                IndexFeed.add(chunk, from: next, in: &topic)
                 continue
             }
             chunk.forEachMessage(from: next) { message in
-                topic.feedIndex(message, from: next)
+                IndexFeed.add(message, from: next, in: &topic)
                 return true
             }
-            topic.finishFeeding(from: next, before: next.next)
+            IndexFeed.finish(from: next, before: next.next, in: &topic)
         }
         return asked
     }
@@ -162,7 +164,7 @@ struct ExpiryTests {
         // The same holds if the leader steps down before the removal is in the log.
         var other = TopicState(configuration: configuration)
         other.follow(first)
-        while other.indexNeeds() != nil { other.feedIndex(first) }
+        while IndexFeed.prepareRead(in: &other) != nil { IndexFeed.add(first, in: &other) }
         #expect(other.expireMessages(at: Timestamp(90)) == 1)
         other.discardBuilder()
         #expect(other.expireMessages(at: Timestamp(90)) == 1)
@@ -213,8 +215,8 @@ struct ExpiryTests {
         }
         for time in stride(from: 10_000 as UInt64, through: 40_000, by: 1_000) {
             for _ in 0..<20 {
-                while let next = topic.indexNeeds() {
-                    topic.feedIndex(chunks[Int(next.rawValue - 1) / 100])
+                while let next = IndexFeed.prepareRead(in: &topic) {
+                    IndexFeed.add(chunks[Int(next.rawValue - 1) / 100], in: &topic)
                 }
                 #expect(budget.used <= budget.limit)
                 guard let chunk = trim(&topic, at: index, time) else { continue }

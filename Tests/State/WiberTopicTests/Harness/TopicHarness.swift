@@ -245,17 +245,17 @@ struct TopicHarness {
     /// Feeds a replica's index some or all of the chunks that it lacks.
     mutating func feedIndex(_ node: Int, completely: Bool = false) {
         guard completely || isExact || Bool.random(using: &random) else { return }
-        while let next = replicas[node].topic.indexNeeds() {
+        while let next = IndexFeed.prepareRead(in: &replicas[node].topic) {
             let chunk = replicas[node].log.first {
                 $0.header.nextSequence > next && $0.header.count > 0
             }
             guard let chunk else { return }
             // Just after a restart, the first message may be in a deleted file.
-            replicas[node].topic.feedIndex(chunk, from: next)
+            IndexFeed.add(chunk, from: next, in: &replicas[node].topic)
             guard completely || isExact || Bool.random(using: &random) else { return }
         }
         for chunk in replicas[node].log where chunk.header.index > replicas[node].applied {
-            replicas[node].topic.feedIndex(chunk)
+            IndexFeed.add(chunk, in: &replicas[node].topic)
         }
         guard node == leader, completely || Bool.random(using: &random) else { return }
         replicas[node].topic.sweepSubjectsAgain()

@@ -48,7 +48,7 @@ final class LimitSweepTests {
         topic = TopicState(configuration: settings, subjects: budget)
         for chunk in log { topic.recovered(chunk) }
         topic.useStoredRows(files, before: Sequence(9))
-        for chunk in log { topic.feedIndex(chunk) }
+        for chunk in log { IndexFeed.add(chunk, in: &topic) }
         topic.beginLeading()
     }
 
@@ -73,8 +73,8 @@ final class LimitSweepTests {
         #expect(!hasWork)
         // Without files, the replica indexes the whole log in memory.
         topic.useStoredRows(nil, before: .zero)
-        _ = topic.indexNeeds()
-        for chunk in log { topic.feedIndex(chunk) }
+        _ = IndexFeed.prepareRead(in: &topic)
+        for chunk in log { IndexFeed.add(chunk, in: &topic) }
         for _ in 0..<6 { _ = topic.publish("x", subject: "s.c", wall: 1) }
         commit()
         elect()

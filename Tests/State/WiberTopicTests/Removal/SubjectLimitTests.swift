@@ -46,7 +46,7 @@ struct SubjectLimitTests {
         chunks += trim.map { [$0] } ?? []
         var other = TopicState(configuration: topic.configuration)
         for chunk in chunks { other.follow(chunk) }
-        while other.indexNeeds() != nil { other.feedIndex(chunks[0]) }
+        while IndexFeed.prepareRead(in: &other) != nil { IndexFeed.add(chunks[0], in: &other) }
         _ = other.publish("x", subject: "t.a", wall: 3)
         #expect(other.finished(at: 3).removals == [])
         #expect(other.tail.liveMessages == 2)
@@ -89,11 +89,11 @@ struct SubjectLimitTests {
         let chunk = topic.finished(at: 1)
         topic.applied(chunk)
         if isLasting { topic.askForIndex() } else { topic.askForIndexIfSmall() }
-        #expect(topic.indexNeeds() == Sequence(1))
-        topic.feedIndex(chunk)
+        #expect(IndexFeed.prepareRead(in: &topic) == Sequence(1))
+        IndexFeed.add(chunk, in: &topic)
         #expect(topic.isIndexComplete == isLasting)
         #expect((subjects.used > 0) == isLasting)
-        #expect(topic.indexNeeds() == nil)
+        #expect(IndexFeed.prepareRead(in: &topic) == nil)
     }
 
     @Test func `a purge of many subjects runs in batches`() {

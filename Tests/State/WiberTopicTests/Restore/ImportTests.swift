@@ -38,8 +38,9 @@ struct ImportTests {
         }
         var rest = messages[...]
         while !rest.isEmpty {
-            let next = try topic.importChunk(
+            let next = try ImportChunks.importChunk(
                 rest,
+                for: topic,
                 group: GroupID(7),
                 entry: entry(chunks),
                 digester: digester
@@ -48,8 +49,9 @@ struct ImportTests {
             take(next.chunk)
         }
         while let next,
-            let chunk = try topic.importGap(
+            let chunk = try ImportChunks.importGap(
                 to: Sequence(next),
+                for: topic,
                 group: GroupID(7),
                 entry: entry(chunks)
             )
@@ -110,8 +112,9 @@ struct ImportTests {
         #expect(topic.firstKept(from: Sequence(2)) == Sequence(far))
         #expect(topic.removedCount == far - 2)
         #expect(throws: ImportError.tooMuchGone(before: Sequence(1 << 40))) {
-            try topic.importChunk(
+            try ImportChunks.importChunk(
                 messages([1 << 40])[...],
+                for: topic,
                 group: GroupID(7),
                 entry: entry(chunks),
                 digester: digester
@@ -130,8 +133,9 @@ struct ImportTests {
         )
         #expect(noOp.header.baseTime == .zero)
         topic.appended(noOp)
-        let first = try topic.importChunk(
+        let first = try ImportChunks.importChunk(
             messages([1])[...],
+            for: topic,
             group: GroupID(7),
             entry: EntryID(index: LogIndex(2), term: Term(1)),
             digester: digester
@@ -160,8 +164,9 @@ struct ImportTests {
                 .header.baseTime == Timestamp(1 << 60)
         )
         #expect(throws: ImportError.notRestoring) {
-            try topic.importChunk(
+            try ImportChunks.importChunk(
                 messages([9])[...],
+                for: topic,
                 group: GroupID(7),
                 entry: .zero,
                 digester: digester
@@ -227,8 +232,9 @@ struct ImportTests {
         var topic = topic()
         let chunks = try restore(messages([5]), &topic)
         func take(_ messages: [ImportedMessage]) throws {
-            _ = try topic.importChunk(
+            _ = try ImportChunks.importChunk(
                 messages[...],
+                for: topic,
                 group: GroupID(7),
                 entry: entry(chunks),
                 digester: digester
@@ -253,7 +259,12 @@ struct ImportTests {
             #expect(throws: error) { try take(wrong) }
         }
         #expect(throws: ImportError.outOfOrder(Sequence(3))) {
-            try topic.importGap(to: Sequence(3), group: GroupID(7), entry: entry(chunks))
+            try ImportChunks.importGap(
+                to: Sequence(3),
+                for: topic,
+                group: GroupID(7),
+                entry: entry(chunks)
+            )
         }
     }
 }

@@ -68,8 +68,8 @@ struct FloorTests {
 
     @Test func `per-subject limits stop at the hold, and continue when it moves`() {
         var topic = topic(.init(maxPerSubject: 1), floor: 4)
-        while let next = topic.indexNeeds() {
-            topic.feedIndex(chunks()[Int(next.rawValue) - 1])
+        while let next = IndexFeed.prepareRead(in: &topic) {
+            IndexFeed.add(chunks()[Int(next.rawValue) - 1], in: &topic)
         }
         topic.sweepSubjectsAgain()
         while topic.sweepSubjects(most: 10, isLeader: true) > 0 {}
@@ -111,8 +111,8 @@ struct FloorTests {
         #expect(topic.publish("x", conditions, wall: 50) == .refused(.kept))
         conditions.rollup = .subject
         topic.askForIndex()
-        while let next = topic.indexNeeds() {
-            topic.feedIndex(chunks()[Int(next.rawValue) - 1])
+        while let next = IndexFeed.prepareRead(in: &topic) {
+            IndexFeed.add(chunks()[Int(next.rawValue) - 1], in: &topic)
         }
         #expect(topic.publish("x", subject: "t.0", conditions, wall: 50) == .refused(.kept))
         guard case .accepted = topic.publish("x", subject: "t.1", conditions, wall: 50) else {

@@ -226,8 +226,8 @@ struct SubjectCacheTests {
         for chunk in large.log.dropFirst(40) { follower.topic.follow(chunk) }
         #expect(!follower.topic.isIndexComplete)
         follower.spill()
-        while let next = follower.topic.indexNeeds() {
-            follower.topic.feedIndex(large.log[Int(next.rawValue) - 1])
+        while let next = IndexFeed.prepareRead(in: &follower.topic) {
+            IndexFeed.add(large.log[Int(next.rawValue) - 1], in: &follower.topic)
             follower.spill()
         }
         #expect(follower.topic.isIndexComplete)

@@ -3,16 +3,31 @@ import Testing
 @Suite("Tidy: lengths")
 struct LengthTests {
     static let fileLengthMax = 500
+    /// A type can keep its state private only if it is in one file.
+    static let singleTypeFileLengthMax = 1_000
     static let testFileLengthMax = 800
     static let functionLengthMax = 70
 
-    @Test func `no source file is longer than 500 lines`() throws {
-        for file in try Project.files(under: "Sources", endings: ["swift", "c", "h"]) {
+    static func hasSingleType(_ text: String) -> Bool {
+        let names = TypeScanner.blocks(in: text).map { block in block.name.prefix { $0 != "." } }
+        return Set(names).count == 1
+    }
+
+    @Test func `no source file is longer than 500 lines, or 1,000 with a single type`() throws {
+        for file in try Project.files(under: "Sources", endings: ["swift", "c", "h"])
+        where file.lineCount > Self.fileLengthMax {
+            let isSingleType = file.name.hasSuffix(".swift") && Self.hasSingleType(file.text)
             #expect(
-                file.lineCount <= Self.fileLengthMax,
+                isSingleType && file.lineCount <= Self.singleTypeFileLengthMax,
                 "\(file): \(file.lineCount) lines; split it by responsibility"
             )
         }
+    }
+
+    @Test func `a single type may have nested types and extensions`() {
+        #expect(Self.hasSingleType("struct A {\nenum B {}\n}\nextension A {}\nextension A.B {}"))
+        #expect(!Self.hasSingleType("struct A {}\nextension B {}"))
+        #expect(!Self.hasSingleType("func f() {}"))
     }
 
     @Test func `no test file is longer than 800 lines`() throws {

@@ -5,7 +5,15 @@ import Testing
 struct TypeSizeTests {
     typealias Limit = (lines: Int, storedProperties: Int)
 
-    static let defaultLimit: Limit = (1_600, 30)
+    static let defaultLimit: Limit = (1_200, 30)
+    /// The limit for the types of the simulator, which no node runs.
+    static let simulatorLinesMax = 1_600
+    /// The limits of the other types that may be longer.
+    ///
+    /// `Raft` is one algorithm. Do not raise a figure or add a type.
+    static let longTypes = [
+        "Raft": 1_600, "MetaState": 1_600, "NATSRouter": 1_400, "ConfigurationParser": 1_400,
+    ]
     /// `ShardCore` only builds the components and connects them, so it stays under 800 lines.
     static let shardCoreLinesMax = 799
     /// Plain records of settings, which may have any number of properties.
@@ -17,8 +25,10 @@ struct TypeSizeTests {
     /// Do not raise a figure or add a type. Put new state into a new type.
     static let recordedSizes: [String: Limit] = ["Machine": (165, 51)]
 
-    static func limit(for name: String) -> Limit {
+    static func limit(for name: String, isOfSimulator: Bool) -> Limit {
         var limit = defaultLimit
+        if isOfSimulator { limit.lines = simulatorLinesMax }
+        if let lines = longTypes[name] { limit.lines = lines }
         if let recorded = recordedSizes[name] {
             let grown: Limit = (recorded.lines * 11 / 10, recorded.storedProperties * 11 / 10)
             limit.lines = max(limit.lines, grown.lines)
@@ -31,8 +41,9 @@ struct TypeSizeTests {
 
     @Test func `no type has too many lines or stored properties`() throws {
         let types = TypeSize.all(in: try Project.swiftFiles(under: "Sources"))
+        let simulator = try Project.folders(in: "Sources/Simulator")
         for type in types {
-            let limit = Self.limit(for: type.name)
+            let limit = Self.limit(for: type.name, isOfSimulator: simulator.contains(type.target))
             for (size, allowed, unit) in [
                 (type.lines, limit.lines, "lines"),
                 (type.storedProperties, limit.storedProperties, "stored properties"),
@@ -46,6 +57,7 @@ struct TypeSizeTests {
             }
         }
         let listed = Self.settingsRecords.union(Self.recordedSizes.keys).union(["ShardCore"])
+            .union(Self.longTypes.keys)
         let missing = listed.subtracting(types.map(\.name))
         #expect(missing.isEmpty, "These types no longer exist. Update the lists in this suite.")
     }

@@ -160,32 +160,3 @@ struct BacklogSizes {
         }
     }
 }
-
-/// The limit on the messages that wait for a consumer's client.
-extension Dispatcher {
-    /// Whether ``limitBacklog(to:_:)`` applies to the consumer now.
-    public var hasBacklogToLimit: Bool {
-        guard let backlog, backlog.scanPosition == nil else { return false }
-        return backlog.count > 0 || redelivery.hasDue
-    }
-
-    /// Lets the backlog shrink again, because no limit applies to it now.
-    public mutating func endBacklogLimit() { backlog?.listsAll = false }
-
-    /// Drops the oldest waiting messages of a consumer with filters, if all exceed `limit` bytes.
-    ///
-    /// - Returns: The number of messages looked at and dropped, and whether more work is ready.
-    public mutating func limitBacklog(
-        to limit: UInt64,
-        _ host: any DispatchHost
-    ) -> (steps: Int, dropped: Int, hasMore: Bool) {
-        guard configuration.deadLetterTopic == nil, var backlog = backlog.take() else {
-            return (0, 0, false)
-        }
-        var sizes = self.sizes.take() ?? BacklogSizes()
-        defer { (self.sizes, self.backlog) = (sizes, backlog) }
-        backlog.listsAll = true
-        guard backlog.isComplete else { return (0, 0, false) }
-        return sizes.enforce(limit, on: &backlog, &tracker, hasOverdue: redelivery.hasDue, host)
-    }
-}

@@ -23,14 +23,14 @@ public struct Dispatcher {
     ///
     /// The copy may be behind or ahead of the client. An ordered client sees the jump as a gap,
     /// and creates a new consumer.
-    static let copyJump: UInt64 = 1 << 32
+    private static let copyJump: UInt64 = 1 << 32
 
     /// The consumer's settings and start.
     public private(set) var definition: ConsumerDefinition
     /// The time at which ``run(_:)`` is next due without any input.
-    public internal(set) var deadline = Instant.distantFuture
+    public private(set) var deadline = Instant.distantFuture
     /// The result of the last run.
-    public internal(set) var stop = DeliveryStop.notStarted
+    public private(set) var stop = DeliveryStop.notStarted
     /// The message to deliver if a scan ends without a match that still exists.
     public var spare: SpareMatch?
 
@@ -47,19 +47,19 @@ public struct Dispatcher {
     let jobs: JobLeases?
     var priority = PriorityGroup()
     /// `nil` unless the unread messages are being measured against a limit.
-    var sizes: BacklogSizes?
+    private var sizes: BacklogSizes?
     var redelivery: Redelivery
     var reservations = Reservations()
     /// Whether a message was acknowledged since the changes were last written.
-    var hasUnloggedAcks = false
-    var isStarted: Bool
-    var wasPaused = false
-    var runCount: UInt64 = 0
+    private var hasUnloggedAcks = false
+    private var isStarted: Bool
+    private var wasPaused = false
+    private var runCount: UInt64 = 0
     var inactivity: InactivityTimer
     var lastDelivery: Instant?
     var lastAck: Instant?
-    var sampler = AckSampler()
-    var checkPacer = CheckPacer()
+    private var sampler = AckSampler()
+    private var checkPacer = CheckPacer()
     private var isDefinitionLogged: Bool
 
     /// Takes charge of a consumer.
@@ -237,11 +237,383 @@ public struct Dispatcher {
     }
 
     /// Whether there are messages to deliver, and the waiting requests ask for all of them.
-    func areAllRequested(_ host: any DispatchHost) -> Bool {
+    private func areAllRequested(_ host: any DispatchHost) -> Bool {
         let available =
             pendingCount(host)
             + UInt64(redelivery.dueCount + dueRetryCount + (keys?.scheduler.retryCount ?? 0))
         return available > 0 && available <= pulls.demand
+    }
+
+    // MARK: Running
+
+    /// Runs the timers that are due, and delivers as much as the clients and the limits allow.
+    ///
+    /// The results are in ``stop`` and ``deadline``.
+    public mutating func run(_ host: any DispatchHost) {
+        let now = host.now
+        if !pulls.isEmpty || push?.isBound == true { inactivity.restart(at: now) }
+        if pulls.deadline <= now || push != nil { skipUnmatched(host) }
+        let last = tracker.progress.marks.heartbeatPosition
+        if redelivery.ackDeadline <= now { redelivery.expireLeases(&tracker, host) }
+        if pulls.deadline <= now { pulls.runTimers(host, last: last) }
+        if priority.deadline <= now { priority.unpin(isTimeout: true, &pulls, host) }
+        guard isStarted else {
+            deadline = min(redelivery.ackDeadline, pulls.deadline)
+            return
+        }
+        if push != nil { tendSubscriber(host) }
+        if keys != nil { updateKeys(host) }
+        redelivery.schedule.run(&tracker, keys, host)
+        let pauseEnd = pauseEnd(host)
+        if pauseEnd != nil, jobs != nil { releaseReservations(at: now) }
+        stop = pauseEnd == nil ? deliver(host) : .paused
+        if stop == .ackPendingFull, case let most = definition.configuration.ackPendingMax,
+            redelivery.repeatInherited(at: now, ackPendingMax: most, &tracker)
+        {
+            if keys != nil { updateKeys(host) }
+            stop = deliver(host)
+        }
+        let tokenTime = reservations.isEmpty ? .distantFuture : awaitReservations(at: now)
+        if !pulls.isEmpty,
+            stop == .caughtUp || stop == .standingBy || isRateLimited
+                || stop == .paused && (jobs != nil || !hasMessages(host))
+                || jobs != nil && stop == .ackPendingFull
+        {
+            pulls.endNoWait(host)
+        }
+        deadline = min(redelivery.ackDeadline, pulls.deadline, push?.deadline ?? priority.deadline)
+        deadline = min(deadline, redelivery.schedule.deadline)
+        if case .throttled(let until) = stop { deadline = min(deadline, until) }
+        deadline = min(deadline, tokenTime, keys?.deadline ?? .distantFuture)
+        if stop == .ackPendingFull {
+            deadline = min(deadline, redelivery.inheritedDeadline ?? .distantFuture)
+        }
+        if !reservations.isEmpty { expireReservations(at: now) }
+        let next = pauseEnd ?? inactivity.deadline(tracker.progress, push, &pulls, host)
+        if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
+    }
+
+    /// Keeps the requests waiting for the reserved messages, and returns when a token is next due.
+    private mutating func awaitReservations(at now: Instant) -> Instant {
+        let token = tokenTime(after: now)
+        var next = token ?? .distantFuture
+        guard jobs == nil else { return next }  // Each reserved job already has its request.
+        if case .throttled(let until) = stop, !reservations.awaitsCommit { next = min(next, until) }
+        if stop == .caughtUp || stop == .ackPendingFull
+            || isRateLimited && (reservations.awaitsCommit || token != nil)
+        {
+            stop = .committing
+        }
+        return next
+    }
+
+    /// Whether the last run has stopped at a limit, and the consumer has one on messages per second.
+    var isRateLimited: Bool {
+        guard case .throttled = stop else { return false }
+        return pacer?.limitsMessages == true
+    }
+
+    /// Returns the end of the pause, or `nil` if the consumer is not paused.
+    private mutating func pauseEnd(_ host: any DispatchHost) -> Instant? {
+        guard let until = definition.configuration.pauseUntil, until > host.time else {
+            if wasPaused {
+                inactivity.restart(at: host.now)
+                host.report(.paused(until: nil))
+            }
+            wasPaused = false
+            return nil
+        }
+        wasPaused = true
+        return host.now.adding(limit: until.rawValue - host.time.rawValue)
+    }
+
+    private mutating func deliver(_ host: any DispatchHost) -> DeliveryStop {
+        guard push?.isBound ?? !pulls.isEmpty || jobs != nil && reservations.granted != nil else {
+            return .noClient
+        }
+        runCount += 1
+        var pass = DeliveryPass(
+            number: runCount,
+            now: host.now,
+            time: host.time,
+            end: host.nextSequence,
+            hasMemory: host.hasMemory,
+            readsAhead: backlog?.candidates.isDense(64, within: 256) ?? true,
+            unread: unreadCount(host),
+            doubt: backlog?.counted.doubt ?? 0
+        )
+        return pass.deliver(&self, host)
+    }
+
+    // MARK: Push subscribers
+
+    // See docs/design/copies.md#copies-on-nats-server for the ack policy `flow_control`.
+
+    /// Acknowledges the deliveries up to `last`, which a flow control reply reports as stored.
+    public mutating func acknowledgeFlow(through last: Sequence, _ host: any DispatchHost) {
+        guard definition.configuration.ackPolicy == .flowControl else { return }
+        inactivity.restart(at: host.now)
+        lastAck = host.now
+        let cursor = tracker.progress.marks.cursor
+        tracker.finish(from: .zero, to: last < cursor ? last.next : cursor, as: .acknowledged)
+    }
+
+    /// Looks up the subscriber, and sends it a heartbeat if one is due.
+    private mutating func tendSubscriber(_ host: any DispatchHost) {
+        findSubscriber(host)
+        guard let due = push?.deadline, due <= host.now else { return }
+        var last = tracker.progress.marks.heartbeatPosition
+        if backlog == nil, definition.configuration.servesCopy {
+            // A standby must learn of the deleted messages at the end.
+            let next = min(host.firstKept(from: tracker.progress.cursor), host.nextSequence)
+            last.stream = max(last.stream, next.previous)
+        }
+        push?.sendHeartbeatIfDue(host, last: last)
+        requestFlowAcknowledgement(isIdle: true, host)
+    }
+
+    /// Looks up the subscriber, and makes a mirror or a source notice a change of leader.
+    ///
+    /// The log may lack the last leader's deliveries. If their consumer sequences were used again
+    /// for other messages, a source would skip those. After the jump, it resets the consumer.
+    private mutating func findSubscriber(_ host: any DispatchHost) {
+        let isInherited = push?.announcesItself == true
+        push?.checkInterest(host)
+        guard isInherited, push?.isBound == true,
+            definition.configuration.ackPolicy == .flowControl
+        else { return }
+        tracker.updateMarks(.soon) { $0.delivered.consumer &+= Self.copyJump }
+    }
+
+    /// Asks the subscriber what it has stored, when it is idle or half of `max_ack_pending` is used.
+    mutating func requestFlowAcknowledgement(isIdle: Bool, _ host: any DispatchHost) {
+        guard definition.configuration.ackPolicy == .flowControl else { return }
+        let pending = UInt64(tracker.progress.open.deliveredCount)
+        guard pending > 0, isIdle || pending >= definition.configuration.ackPendingMax / 2 else {
+            return
+        }
+        let number = tracker.progress.marks.delivered.consumer
+        push?.requestConfirmation(number, host)
+    }
+
+    // MARK: Reservations
+
+    // Some deliveries are logged before they are sent (docs/design/consumers.md#leases).
+
+    /// The time for which reservations wait for a client, such as one whose request has expired.
+    private static let reservationWait = Instant.Span.seconds(5)
+
+    var logsFirst: Bool { redelivery.policy.logsFirst || !tracker.progress.keyRecords.isEmpty }
+
+    /// Whether the pull requests of a turn should share one run, instead of being served at once.
+    ///
+    /// Ranked requests must compete by priority, and logged deliveries wait for a commit anyway.
+    /// Requests that could get the next one refused are served at once, because that may end them.
+    public mutating func collectsPulls(_ host: any DispatchHost) -> Bool {
+        // Without `mutating`, the caller would copy the whole dispatcher.
+        if definition.configuration.priority.policy == .prioritized { return true }
+        guard logsFirst, pulls.count != definition.configuration.pull.waitingMax else {
+            return false
+        }
+        return !pulls.hasNoWait || host.hasMemory && !areAllRequested(host)
+    }
+
+    /// The end for ``grantReservations(before:after:)``, or `nil` if no message waits for a commit.
+    public var uncommittedReservations: UInt64? {
+        reservations.awaitsCommit ? reservations.end : nil
+    }
+
+    /// Lets reserved messages go out, once the state of the moment at which
+    /// ``uncommittedReservations`` was `end` is committed, which has taken `duration`.
+    public mutating func grantReservations(before end: UInt64, after duration: Instant.Span) {
+        reservations.grant(before: end, after: duration)
+    }
+
+    /// How early a rate limit lets a message be reserved.
+    var lead: RateLimiter.Lead {
+        RateLimiter.Lead(span: reservations.lead, staysWithinInterval: pulls.hasNoWait)
+    }
+
+    /// Returns the time for whose token the oldest reservation waits, if it is granted.
+    func tokenTime(after now: Instant) -> Instant? {
+        guard let sequence = reservations.granted?.sequence else { return nil }
+        let time = max(pacer?.tokenTime ?? .zero, keys?.scheduler.tokenTime(of: sequence) ?? .zero)
+        return time > now ? time : nil
+    }
+
+    /// Gives up the reservations that no client wants, because a failure would delay their messages.
+    private mutating func expireReservations(at now: Instant) {
+        guard jobs == nil, stop == .noClient || stop == .standingBy || stop == .paused else {
+            return
+        }
+        // With turns, a more urgent message may arrive before the next client does.
+        let end = keys == nil ? reservations.lastUse + Self.reservationWait : now
+        if end <= now { releaseReservations(at: now) } else { deadline = min(deadline, end) }
+    }
+
+    /// Logs that the reserved messages were not sent.
+    mutating func releaseReservations(at now: Instant) {
+        let entries = reservations.removeAll()
+        if let jobs { return jobs.undo(entries, &self, at: now) }
+        for entry in entries.reversed() {
+            if let position = reservedPosition(of: entry.sequence) { unreserve(at: position, now) }
+        }
+    }
+
+    /// Lets a reserved message wait again.
+    mutating func unreserve(at position: Int, _ now: Instant) {
+        if let keys, tracker.progress.open[position].deliveries == 0 {
+            keys.giveBack(at: position, &tracker, now: now)
+        } else {
+            tracker.update(at: position, .soon) { ($0.wait, $0.dueAt) = (.delay, .zero) }
+            redelivery.queue(at: position, &tracker)
+        }
+    }
+
+    func reservedPosition(of sequence: Sequence) -> Int? {
+        guard let position = tracker.progress.open.position(of: sequence),
+            tracker.progress.open[position].stage == .reserved
+        else { return nil }
+        return position
+    }
+
+    // MARK: Acknowledgements
+
+    /// Applies a client's verdict on a delivery, whose numbers come from the ack subject.
+    ///
+    /// Only an open message that was delivered can change, so a forged or stale subject never
+    /// moves the cursor (docs/design/consumers.md#consumer-acknowledgements).
+    ///
+    /// - Returns: Whether the client may get a confirmation, once the changes are committed. It is
+    ///   `false` if this leader knows of no such delivery, so that the message will come again.
+    public mutating func acknowledge(
+        _ verdict: Acknowledgement,
+        of delivery: Delivery,
+        _ host: any DispatchHost
+    ) -> Bool {
+        let now = host.now
+        inactivity.restart(at: now)
+        if Mutant.ackMovesCursor.isOn, backlog == nil, delivery.sequence < host.nextSequence {
+            tracker.updateMarks(.soon) { $0.cursor = max($0.cursor, delivery.sequence.next) }
+        }
+        guard delivery.sequence < tracker.progress.marks.cursor,
+            delivery.time >= tracker.progress.marks.oldestTime
+        else { return false }
+        let position = tracker.progress.open.position(of: delivery.sequence)
+        if let position, tracker.progress.open[position].deliveries == 0 { return false }
+        if position == nil, tracker.progress.waiting.contains(delivery.sequence) { return false }
+        if position == nil, let retry = tracker.progress.retryTable[delivery.sequence] {
+            return apply(verdict, of: delivery, to: retry, host)
+        }
+        // A dead message is never delivered again, and only its copy makes it done.
+        if let position, tracker.progress.open[position].stage == .dead { return true }
+        switch verdict {
+        case .ack, .next:
+            lastAck = now
+            if let position { sample(delivery, at: position, host) }
+            finish(delivery.sequence, at: position, as: .acknowledged)
+        case .terminate(let reason):
+            lastAck = now
+            if position != nil { host.report(.terminated(delivery, reason: reason)) }
+            if let position, tracker.finishIfCanceling(at: position) { break }
+            if let position, redelivery.policy.hasDeadLetters {
+                tracker.markDead(at: position, .terminated(reason))
+            } else {
+                finish(delivery.sequence, at: position, as: .terminated)
+            }
+        case .nak(let delay), .fail(let delay, _):
+            // The nak of an earlier delivery must not end the lease of another worker.
+            guard let position, tracker.progress.open[position].stage != .reserved,
+                delivery.count >= tracker.progress.open[position].deliveries
+            else { break }
+            host.report(.naked(delivery))
+            redelivery.fail(at: position, after: delay, reason: verdict.reason, &tracker, host)
+        case .inProgress:
+            guard let position, tracker.progress.open[position].stage != .reserved else { break }
+            redelivery.extendLease(at: position, &tracker, host)
+        case .unknown: break
+        }
+        return true
+    }
+
+    private mutating func finish(_ sequence: Sequence, at position: Int?, as outcome: Outcome) {
+        if let position { tracker.finish(at: position, as: outcome) }
+        if definition.configuration.ackPolicy == .all {
+            tracker.finish(from: .zero, to: sequence.next, as: .acknowledged)
+        } else if position == nil {
+            tracker.finish(from: sequence, to: sequence.next, as: outcome)  // It may be exhausted.
+        }
+        guard position != nil else { return }
+        hasUnloggedAcks = true
+        // If a failure lost this acknowledgement, the next message would wait for the ack wait.
+        if logsFirst { tracker.raise(to: .now) }
+    }
+
+    mutating func sample(_ delivery: Delivery, at position: Int, _ host: any DispatchHost) {
+        guard !definition.configuration.sampleFrequency.isEmpty,
+            sampler.takes(percent: definition.configuration.samplePercent)
+        else { return }
+        let delay = redelivery.policy.elapsed(of: tracker.progress.open[position], at: host.now)
+        host.report(.sampled(delivery, delay: delay))
+    }
+
+    // MARK: Dead letters
+
+    // A dead message stays open, and is never delivered again. The dispatcher's owner copies it to
+    // the dead-letter topic once the death is committed, and then reports the copy
+    // (docs/design/consumers.md#copying-dead-messages).
+
+    /// Returns the messages that have died since the last call, or that were inherited as dead.
+    public mutating func takeNewDeaths() -> [Sequence] { tracker.takeNewDeaths() }
+
+    /// Makes a dead message done, because the dead-letter topic has committed its copy.
+    public mutating func didCopyDeadLetter(_ sequence: Sequence) {
+        guard let position = tracker.progress.open.position(of: sequence),
+            tracker.progress.open[position].stage == .dead
+        else { return }
+        tracker.countCopiedDeadLetter()
+        tracker.finish(at: position, as: Outcome(tracker.progress.open.cause(ofDeath: sequence)))
+    }
+
+    /// Gives up on the dead messages if the consumer no longer has a dead-letter topic.
+    private mutating func releaseDeadLetters() {
+        guard progress.deadCount > 0, configuration.deadLetterTopic == nil else { return }
+        for sequence in progress.open.deadSequences {
+            guard let position = tracker.progress.open.position(of: sequence) else { continue }
+            if tracker.progress.open.cause(ofDeath: sequence)?.isExhaustion == true {
+                tracker.exhaust(at: position)
+            } else {
+                tracker.finish(at: position, as: .terminated)
+            }
+        }
+    }
+
+    // MARK: The limit on waiting messages
+
+    /// Whether ``limitBacklog(to:_:)`` applies to the consumer now.
+    public var hasBacklogToLimit: Bool {
+        guard let backlog, backlog.scanPosition == nil else { return false }
+        return backlog.count > 0 || redelivery.hasDue
+    }
+
+    /// Lets the backlog shrink again, because no limit applies to it now.
+    public mutating func endBacklogLimit() { backlog?.listsAll = false }
+
+    /// Drops the oldest waiting messages of a consumer with filters, if all exceed `limit` bytes.
+    ///
+    /// - Returns: The number of messages looked at and dropped, and whether more work is ready.
+    public mutating func limitBacklog(
+        to limit: UInt64,
+        _ host: any DispatchHost
+    ) -> (steps: Int, dropped: Int, hasMore: Bool) {
+        guard configuration.deadLetterTopic == nil, var backlog = backlog.take() else {
+            return (0, 0, false)
+        }
+        var sizes = self.sizes.take() ?? BacklogSizes()
+        defer { (self.sizes, self.backlog) = (sizes, backlog) }
+        backlog.listsAll = true
+        guard backlog.isComplete else { return (0, 0, false) }
+        return sizes.enforce(limit, on: &backlog, &tracker, hasOverdue: redelivery.hasDue, host)
     }
 
     // MARK: The topic
@@ -398,5 +770,113 @@ public struct Dispatcher {
         guard let backlog, !backlog.isChoosingLatest else { return }
         let first = backlog.start ?? host.nextSequence
         tracker.updateMarks(.none) { $0.scanFrom = first }
+    }
+
+    // MARK: Records for the next leader
+
+    /// Makes the progress exact, for the last state entry before a handover.
+    public mutating func prepareHandover(at now: Instant) {
+        releaseReservations(at: now)
+        redelivery.prepareHandover()
+    }
+
+    /// Logs the deadlines again, after cluster time has stepped.
+    ///
+    /// The leader's own timers are monotonic, so the step does not move them.
+    public mutating func restateDeadlines(_ host: any DispatchHost) {
+        redelivery.restateDeadlines(&tracker, host)
+    }
+
+    /// Returns ``ProgressMarks/recentFrom`` for a record that no client waits for.
+    ///
+    /// Fast workers acknowledge a whole window between two records. If a failure loses those
+    /// acknowledgements, full leases would stop the consumer for its ack wait.
+    private var firstRecentDelivery: UInt64 {
+        let most = definition.configuration.ackPendingMax
+        guard hasUnloggedAcks, !logsFirst, most > 0,
+            2 * UInt64(tracker.progress.open.deliveredCount) > most,
+            tracker.progress.marks.delivered.consumer > tracker.loggedDelivery
+        else { return 0 }
+        return tracker.loggedDelivery + 1
+    }
+
+    // MARK: Reporting
+
+    /// Returns the number of matching messages that have not been delivered yet.
+    ///
+    /// It is too low while ``scanPosition`` is not `nil`. After deletions from a shrunk backlog, it
+    /// is too high until ``requestRecount()`` has been served.
+    public func pendingCount(_ host: any DispatchHost) -> UInt64 {
+        unreadCount(host) + tracker.progress.heldCount
+    }
+
+    /// Returns the consumer's settings and state, as of the last run.
+    public mutating func info(_ host: any DispatchHost) -> ConsumerInfo {
+        pulls.dropAbandoned(host)
+        findSubscriber(host)
+        var info = ConsumerInfo(configuration: configuration, created: definition.created)
+        info.delivered = tracker.progress.marks.delivered
+        info.ackFloor = tracker.progress.marks.ackFloor
+        let times = tracker.progress.activity.updated(with: (lastDelivery, lastAck), host)
+        (info.lastDelivery, info.lastAck) = (times.lastDelivery, times.lastAck)
+        info.ackPending = UInt64(tracker.progress.unackedCount)
+        info.retrying = UInt64(tracker.progress.retryingCount)
+        info.retriesLackMemory = redelivery.schedule.lacksMemory
+        info.redelivered = UInt64(
+            progress.open.redeliveredCount + progress.retryTable.redeliveredCount
+        )
+        if configuration.deliveriesMax != 1 { info.redelivered += tracker.progress.exhausted.count }
+        info.waiting = UInt64(pulls.count)
+        info.pending = pendingCount(host)
+        info.unscheduled = keys?.unscheduledCount(tracker.progress, unread: unreadCount(host)) ?? 0
+        info.keyless = keys?.keylessCount ?? 0
+        info.deadLetters.waiting = UInt64(tracker.progress.deadCount)
+        if configuration.deadLetterTopic == nil {
+            info.dropped = tracker.progress.deadLetterCounts.lost
+        } else {
+            info.deadLetters.counts = tracker.progress.deadLetterCounts
+        }
+        info.isPushBound = push?.isBound ?? false
+        info.pin = priority.pin
+        info.condition = ConsumerCondition(of: &self, info, host)
+        return info
+    }
+
+    /// Brings the counts of outcomes up to date with the topic's deletions, and returns them.
+    @discardableResult
+    public mutating func settleOutcomes(_ host: any DispatchHost) -> OutcomeCounts {
+        tracker.settleOutcomes(unread: backlog == nil ? unreadCount(host) : nil, host)
+        return tracker.counter.counts
+    }
+
+    func unreadCount(_ host: any DispatchHost) -> UInt64 {
+        backlog?.count ?? host.liveCount(from: tracker.progress.marks.cursor)
+    }
+
+    private mutating func hasMessages(_ host: any DispatchHost) -> Bool {
+        redelivery.nextDue(in: tracker.progress.open) != nil || backlog?.scanPosition != nil
+            || pendingCount(host) > 0 || dueRetryCount > 0
+            || !reservations.isEmpty || keys?.scheduler.retryCount ?? 0 > 0
+    }
+
+    // MARK: Invariants
+
+    // Only tests and the simulator run these (docs/design/consumers.md#consumer-bookkeeping).
+
+    /// Ends the process if the consumer is inconsistent after a run.
+    ///
+    /// A large consumer is checked only in some calls, so the average cost is constant.
+    public mutating func checkConsistency() {
+        let words = backlog?.candidates.wordCount(from: .zero) ?? 0
+        let size = progress.checkSize + words + pulls.count + (keys?.scheduler.slotCount ?? 0)
+        guard checkPacer.isDue(size: size) else { return }
+        progress.checkConsistency()
+        let unread = progress.firstNotDone(from: progress.cursor)
+        invariant(unread == nil, "message \(unread ?? .zero) is taken, but not before the cursor")
+        pulls.checkConsistency()
+        backlog?.candidates.checkConsistency()
+        backlog?.counted.checkConsistency()
+        // The scheduler learns of closed messages only in the next run.
+        keys?.scheduler.checkConsistency { tracker.hasClosed || progress.isOpen($0) }
     }
 }

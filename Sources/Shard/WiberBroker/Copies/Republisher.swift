@@ -39,7 +39,7 @@ package final class Republisher {
     func previousSequence(of body: MessageBody, _ slot: GroupSlot) -> Sequence? {
         guard groups[slot].configuration.stream.copying.republish != nil else { return nil }
         return topics.update(slot) {
-            $0.awaitsIndex() ? .zero : (try? $0.newestSequence(of: body)) ?? .zero
+            $0.prepareIndex() ? (try? $0.newestSequence(of: body)) ?? .zero : .zero
         }
     }
 

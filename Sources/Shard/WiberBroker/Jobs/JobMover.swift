@@ -105,8 +105,8 @@ package final class JobMover {
         recent.prefetch(sequences, slot)
     }
 
-    /// Returns whether a move would not have to wait, and otherwise starts to load its message.
-    package func isReady(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+    /// Starts to load a job's message if necessary, and returns whether its move need not wait.
+    package func prepareMove(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
         !isLive(sequence, slot) || mayMove(sequence, slot) && recent.message(sequence, slot) != nil
     }
 

@@ -101,7 +101,7 @@ package struct UnfinishedJobs {
     // MARK: Deciding
 
     private func isCurrent(_ slot: GroupSlot) -> Bool {
-        !topics[slot].awaitsIndex() && knowsDeaths(slot)
+        topics[slot].prepareIndex() && knowsDeaths(slot)
     }
 
     /// Whether this leader has applied all deaths that an earlier one has confirmed.

@@ -129,7 +129,7 @@ package final class JobCourier: TopicComponent {
     ) -> JobMover.Outcome {
         if groups.withTopic(slot, { $0.forms.departing.contains(sequence) && $0.isLive(sequence) })
         {
-            guard mover.isReady(sequence, slot), let job = read(sequence, slot),
+            guard mover.prepareMove(sequence, slot), let job = read(sequence, slot),
                 !job.departure.isOfTask || tasks.prepareRecall(slot),
                 epochs.prepareRecall(from: job.departure.destination, slot)
             else {
@@ -189,7 +189,7 @@ package final class JobCourier: TopicComponent {
         guard isDue(slot), consumerLog.mayAppend(slot), !consumerLog.awaitsJobRepair(slot) else {
             return
         }
-        guard knowsQueues(slot), let queue = queues[slot] else { return }
+        guard confirmQueues(slot), let queue = queues[slot] else { return }
         assignRoutes(queue, slot)
         for route in queue.routes {
             if !route.isBusy {
@@ -208,10 +208,10 @@ package final class JobCourier: TopicComponent {
 
     package func reset(_ slot: GroupSlot) { if !queues.isEmpty { queues[slot] = nil } }
 
-    /// Returns whether this leader has confirmed its metadata, and otherwise starts to do so.
+    /// Starts to confirm this leader's metadata if necessary, and returns whether it is confirmed.
     ///
     /// A node that lags behind would take a new destination for a deleted one.
-    func knowsQueues(_ slot: GroupSlot) -> Bool {
+    func confirmQueues(_ slot: GroupSlot) -> Bool {
         let queue = queues[slot] ?? Queue()
         queues[slot] = queue
         guard !queue.isCurrent, !queue.isConfirming else { return queue.isCurrent }

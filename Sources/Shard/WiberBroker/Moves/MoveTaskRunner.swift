@@ -87,7 +87,7 @@ package final class MoveTaskRunner: TopicComponent {
 
     /// Continues the active task as the topic's leader.
     func advance(_ slot: GroupSlot) {
-        guard var task = activeTask(slot), mover.mayWrite(slot), courier.knowsQueues(slot),
+        guard var task = activeTask(slot), mover.mayWrite(slot), courier.confirmQueues(slot),
             store.isCommitted(slot)
         else { return }
         if walks[slot]?.id != task.id { walks[slot] = Walk(of: task.id, at: shard.now) }

@@ -104,7 +104,7 @@ final class PublishAdmission: TopicComponent {
             && !log.groups.mustWait(group.id) && !groups.needsExhaustedReplica(slot)
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent) && !group.awaitsReopening
-            && (isUrgent || !throttle.holdsPublishes(slot)) && !reclaim.holdsMessages(slot)
+            && (isUrgent || !throttle.holdsPublishes(slot)) && !reclaim.holdIfOverrun(slot)
             && !consumerLog.awaitsJobRepair(slot)
     }
 
@@ -210,7 +210,7 @@ final class PublishAdmission: TopicComponent {
 
     /// Returns whether the subject index is still loading.
     func awaitsIndex(_ slot: GroupSlot) -> Bool {
-        guard topics[slot].awaitsIndex() else { return false }
+        guard !topics[slot].prepareIndex() else { return false }
         shard.requestSweep(by: shard.now + .milliseconds(5))
         return true
     }
@@ -231,7 +231,7 @@ final class PublishAdmission: TopicComponent {
         guard mayWait, run.usesFeatures else { return isReady }
         for publish in run.publishes {
             if !publish.body.isBatch {
-                isReady = rewriter.isReady(publish, slot) && isReady
+                isReady = rewriter.loadEarlier(for: publish, slot) && isReady
             } else if publish.body.internalID?.count != MoveClaim.length,
                 var batch = BatchEnvelope.open(publish.body)?.run
             {

@@ -35,7 +35,7 @@ final class PublishRewriter {
     /// Starts to load the earlier message that a publish needs, and returns whether it is there.
     ///
     /// A publish whose subject is not loaded counts as ready, because it waits for that subject.
-    func isReady(_ publish: PublishRun.Publish, _ slot: GroupSlot) -> Bool {
+    func loadEarlier(for publish: PublishRun.Publish, _ slot: GroupSlot) -> Bool {
         let (body, group) = (publish.body, groups[slot])
         var needed: Sequence?
         if group.configuration.stream.isCounter {

@@ -120,8 +120,10 @@ final class ReclaimPolicy: TopicComponent {
     /// Returns whether a topic's account takes so much space that its publishers may have to wait.
     func isOverrun(_ slot: GroupSlot) -> Bool { quotas.space(slot)?.isOverrun == true }
 
-    /// Returns whether new messages must wait, because they arrive faster than space is freed.
-    func holdsMessages(_ slot: GroupSlot) -> Bool {
+    /// Makes new messages wait if they arrive faster than space is freed, and returns whether it has.
+    ///
+    /// The topic is then marked as dirty later.
+    func holdIfOverrun(_ slot: GroupSlot) -> Bool {
         guard shard.tenancy.isEnabled, isOverrun(slot),
             usage.local(slot).reclaimable >= 2
                 &* (usage.liveLogBytes(slot) &+ settings.reclaimBytesMin)

@@ -263,7 +263,7 @@ package final class SubjectIndexer: TopicComponent {
     package func sweep(_ slot: GroupSlot) {
         let next =
             groups[slot].isLeader && !states[slot].isReadingRollups
-            ? topics[slot].rollupsNeed() : nil
+            ? topics[slot].prepareRollups() : nil
         if next != nil
             || groups.withTopic(slot, { $0.hasIndexWork }) && groups[slot].memberID != nil
         {
@@ -286,7 +286,7 @@ package final class SubjectIndexer: TopicComponent {
     private func finishRollupRead(_ group: GroupID, _ sequence: Sequence, _ chunks: [Chunk]) {
         guard let slot = groups.slotOfGroup[group] else { return }
         states[slot].isReadingRollups = false
-        guard groups[slot].isLeader, topics[slot].rollupsNeed() == sequence else { return }
+        guard groups[slot].isLeader, topics[slot].prepareRollups() == sequence else { return }
         finishRollups(in: chunks, slot)
     }
 

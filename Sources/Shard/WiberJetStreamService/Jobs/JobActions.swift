@@ -100,7 +100,7 @@ struct JobActions {
             if job.form == nil { task.broker.commits.finishChunk(slot) }
             return .changed
         case .gone: return .unchanged
-        case .later: return .blocked { mover.isReady(job.sequence, slot) }
+        case .later: return .blocked { mover.prepareMove(job.sequence, slot) }
         }
     }
 

@@ -3,10 +3,10 @@ import WiberSubject
 
 /// Finishes the rollups that an earlier leader acknowledged but did not log completely.
 extension TopicState {
-    /// The committed message whose chunk ``finishRollups(in:isRollup:)`` needs next, on the leader.
+    /// Returns the committed message whose chunk ``finishRollups(in:isRollup:)`` needs next.
     ///
     /// - Returns: `nil` if there is none, or until the index that this call requests is complete.
-    public mutating func rollupsNeed() -> Sequence? {
+    public mutating func prepareRollups() -> Sequence? {
         guard configuration.allowsRollup, !configuration.isRestoring, !limitsWait,
             !subjects.deferred.isFull,
             let next = unfinishedRollups.next(from: committed.firstSequence)
@@ -17,7 +17,7 @@ extension TopicState {
 
     /// Queues the deletions that a committed chunk's rollups still need, up to the retention hold.
     ///
-    /// - Precondition: ``rollupsNeed()`` names a message of this chunk, or no message lies between.
+    /// - Precondition: ``prepareRollups()`` names a message of this chunk, or no message lies between.
     public mutating func finishRollups(in chunk: Chunk, isRollup: (MessageBody) -> Bool) {
         chunk.forEachMessage { message in
             guard isRollup(message.body) else { return true }

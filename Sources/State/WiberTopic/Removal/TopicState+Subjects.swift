@@ -37,11 +37,11 @@ extension TopicState {
     /// Requests the index of a small topic, which is dropped again once the topic has grown.
     public mutating func askForIndexIfSmall() { subjects.askIfSmall(committed) }
 
-    /// Requests the index for a publish that needs it, and returns whether it is still loading.
-    public mutating func awaitsIndex() -> Bool {
+    /// Requests the index for a publish that needs it, and returns whether it is loaded.
+    public mutating func prepareIndex() -> Bool {
         askForIndex()
         IndexFeed.beginIfEmpty(in: &self)
-        return lacksIndex
+        return !lacksIndex
     }
 
     /// Whether the topic needs to read its messages, for the subject index or for TTLs.

@@ -20,7 +20,7 @@ enum ConditionCheck {
         if let job = conditions.unfinishedJob { return .duplicate(of: job, at: TopicState.open) }
         if conditions.replaced != nil, !topic.mayReplace { return .refused(.subjectsUnknown) }
         if conditions.needsIndex || topic.configuration.stream.discardsNewPerSubject {
-            if topic.awaitsIndex() || !topic.isIndexComplete { return .refused(.subjectsUnknown) }
+            if !topic.prepareIndex() || !topic.isIndexComplete { return .refused(.subjectsUnknown) }
         }
         if case .some = topic.configuration.stream.copying.republish, topic.subjectLoader != nil {
             _ = try topic.newestSequence(of: body)  // The republished message names it.

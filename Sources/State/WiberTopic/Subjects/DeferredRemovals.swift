@@ -56,7 +56,7 @@ struct DeferredRemovals {
 
     /// Continues the purges of a topic in turn, for about `most` steps.
     static func advance(in topic: inout TopicState, most: Int) {
-        guard !topic.subjects.deferred.isEmpty, !topic.limitsWait, !topic.awaitsIndex() else {
+        guard !topic.subjects.deferred.isEmpty, !topic.limitsWait, topic.prepareIndex() else {
             return
         }
         let limit = topic.configuration.retention.maxPerSubject

@@ -50,7 +50,7 @@ struct FormerLimits {
 
     /// Queues the next removals of the oldest pass.
     static func advance(in topic: inout TopicState) {
-        guard !topic.formerLimits.isEmpty, !topic.awaitsIndex() else { return }
+        guard !topic.formerLimits.isEmpty, topic.prepareIndex() else { return }
         var pass = topic.formerLimits.passes.removeFirst()
         pass.purge.advance(&pass.progress, in: &topic)
         if !pass.progress.isDecided { topic.formerLimits.passes.insert(pass, at: 0) }

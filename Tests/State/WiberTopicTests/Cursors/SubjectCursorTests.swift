@@ -15,7 +15,7 @@ private final class SplitTopic {
 
     init(rowsMax: Int = 3) {
         files = MemoryStoredRows(rowsMax: rowsMax)
-        _ = topic.awaitsIndex()
+        _ = topic.prepareIndex()
         topic.useStoredRows(files, before: .zero)
     }
 

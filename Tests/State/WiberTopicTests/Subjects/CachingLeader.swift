@@ -18,7 +18,7 @@ final class CachingLeader {
         budget = other ?? SubjectBudget(limit: 0)
         files = MemoryStoredRows(rowsMax: rowsMax)
         topic = TopicState(configuration: settings, subjects: budget)
-        _ = topic.awaitsIndex()
+        _ = topic.prepareIndex()
         topic.useStoredRows(files, before: .zero)
     }
 

@@ -187,7 +187,7 @@ struct SubjectCacheTests {
         if failsOver {
             leader.failOver()
             leader.spill()
-            let next = leader.topic.rollupsNeed()
+            let next = leader.topic.prepareRollups()
             #expect(next == Sequence(4_002))
             leader.topic.finishRollups(in: chunk) { _ in true }
         }

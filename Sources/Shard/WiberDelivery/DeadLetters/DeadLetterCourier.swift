@@ -16,26 +16,17 @@ import WiberSubject
 /// take turns, one per pause, so that a full topic gets little load and a message that is too large
 /// holds up no other.
 ///
-/// A job queue is its own dead-letter topic, so its dead jobs move instead
-/// (docs/design/jobs.md#one-log).
-final class DeadLetterCourier: Job {
+/// A job queue has a ``DeadJobMover`` instead.
+final class DeadLetterCourier: Job, DeathHandler {
     private let context: DeliveryContext
     private let groups: GroupTable
     private unowned let topic: TopicConsumers
     private unowned let consumer: ConsumerRunner
 
     private static let inFlightMax = (count: 256, bytes: 1 << 20)
-    private static let pause = Instant.Span.milliseconds(500)
-    private static let movePause = Instant.Span.milliseconds(10)
 
-    /// The messages whose death may not be committed.
-    private var uncommitted: [Sequence] = []
-    private var isAwaitingCommit = false
-    /// The messages to copy at once.
-    ///
-    /// Like the other lists, it may contain some that are gone.
-    private var ready = RingBuffer<Sequence>()
-    /// The messages whose last attempt failed, and the error of the last such attempt.
+    private let deaths: PendingDeaths
+    /// The messages whose last attempt failed, of which some may be gone, and the last error.
     private var failed = RingBuffer<Sequence>()
     private var failure = ""
     /// The message from ``failed`` that is being tried again.
@@ -53,126 +44,61 @@ final class DeadLetterCourier: Job {
         self.topic = topic
         self.consumer = consumer
         self.lostCount = lostCount
+        deaths = PendingDeaths(consumer, in: topic)
         super.init()
         owner = topic.account
     }
 
-    /// Adds the reason why dead messages are waiting, if one is known.
     func explain(_ info: inout ConsumerInfo) {
         if let problem { info.setDeadLetterProblem(problem) }
-        // A new leader cannot tell a job that has just moved from one that was deleted.
-        if isOfQueue { info.deadLetters.counts.lost = 0 }
     }
 
-    private var isOfQueue: Bool { groups[topic.slot].configuration.isJobQueue }
-
     private var problem: String? {
-        if isOfQueue {
-            guard consumer.progress.deadCount > 0 else { return nil }
-            return context.lower.broker.jobs.mover.obstacle(isDeath: true, topic.slot)
-        }
         if case .failure(let obstacle) = target { return obstacle.text }
         if let problem = declaration.problem, consumer.progress.deadCount > 0 { return problem }
-        let hasFailed = retried != nil || (0..<failed.count).contains { isDead(failed[$0]) }
+        let hasFailed = retried != nil || (0..<failed.count).contains { deaths.isDead(failed[$0]) }
         return hasFailed ? failure : nil
     }
 
-    /// Takes over new dead messages, after a run of the consumer.
-    func add(_ deaths: [Sequence]) {
+    func add(_ sequences: [Sequence]) {
         let lost = consumer.progress.deadLetterCounts.lost
-        if lost != lostCount, !isOfQueue { context.counters.deadLettersLost &+= lost &- lostCount }
+        if lost != lostCount { context.counters.deadLettersLost &+= lost &- lostCount }
         lostCount = lost
-        guard !deaths.isEmpty else { return }
-        uncommitted += deaths
-        context.scheduler.wake(self)
+        deaths.add(sequences, for: self)
     }
 
     override func run() {
         guard consumer.progress.deadCount > 0 else {
-            (uncommitted, ready, failed) = ([], RingBuffer(), RingBuffer())
-            return
+            failed = RingBuffer()
+            return deaths.removeAll()
         }
         dropDeleted()
         guard topic.mayDeliver else { return runLater() }
-        awaitCommit()
-        guard !isOfQueue else { return moveReady() }
+        deaths.awaitCommit(for: self)
         guard case .success(let slot) = target, declareSubjects(in: slot) else { return runLater() }
         if retried == nil, retryAt <= context.shard.now {
             while retried == nil, let next = failed.popFirst() {
-                if isDead(next) { retried = next }
+                if deaths.isDead(next) { retried = next }
             }
-            if let retried { ready.append(retried) }
+            if let retried { deaths.ready.append(retried) }
         }
         if retried == nil, !failed.isEmpty { context.scheduler.wake(self, by: retryAt) }
         sendReady(to: slot)
     }
 
-    // MARK: Waiting
-
-    private func awaitCommit() {
-        guard !isAwaitingCommit, !uncommitted.isEmpty else { return }
-        let deaths = uncommitted
-        uncommitted = []
-        if Mutant.deadCopiedBeforeCommit.isOn {
-            for sequence in deaths { ready.append(sequence) }
-            return
-        }
-        isAwaitingCommit = true
-        topic.whenCommitted([consumer]) { [self] isCommitted in
-            guard !isCancelled else { return }
-            isAwaitingCommit = false
-            guard isCommitted else {
-                uncommitted = deaths + uncommitted
-                return runLater()
-            }
-            for sequence in deaths { ready.append(sequence) }
-            context.scheduler.wake(self)
-        }
-    }
-
-    private func runLater() { context.scheduler.wake(self, by: context.shard.now + Self.pause) }
-
-    private func isDead(_ sequence: Sequence) -> Bool {
-        consumer.progress.deadLetter(sequence) != nil
+    private func runLater() {
+        context.scheduler.wake(self, by: context.shard.now + PendingDeaths.pause)
     }
 
     /// Keeps the lists short while the topic deletes dead messages that cannot be copied.
     private func dropDeleted() {
-        guard uncommitted.count + ready.count + failed.count > 2 * consumer.progress.deadCount + 64
-        else { return }
-        func drop(from list: inout RingBuffer<Sequence>) {
-            for _ in 0..<list.count {
-                if let next = list.popFirst(), next == retried || isDead(next) { list.append(next) }
+        guard deaths.isMostlyDeleted(otherCount: failed.count) else { return }
+        deaths.dropDeleted(keeping: retried)
+        for _ in 0..<failed.count {
+            guard let next = failed.popFirst(), next == retried || deaths.isDead(next) else {
+                continue
             }
-        }
-        uncommitted = uncommitted.filter(isDead)
-        drop(from: &ready)
-        drop(from: &failed)
-    }
-
-    // MARK: Moving jobs
-
-    private func moveReady() {
-        let broker = context.lower.broker
-        // The moves must be in the log before the state entry that finishes their jobs.
-        defer { broker.commits.finishChunk(topic.slot) }
-        while let sequence = ready.first {
-            guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
-            context.scheduler.charge(steps: 64)
-            if let letter = consumer.progress.deadLetter(sequence) {
-                guard problem == nil else { return runLater() }
-                let outcome = broker.jobs.mover.move(sequence, to: .dead(letter), topic.slot)
-                guard outcome != .later else {
-                    let next = (0..<min(ready.count, Self.inFlightMax.count)).map { ready[$0] }
-                    broker.jobs.mover.prefetch(next, topic.slot)
-                    return context.scheduler.wake(self, by: context.shard.now + Self.movePause)
-                }
-                if outcome == .moved {
-                    context.counters.deadLetters += 1
-                    consumer.didCopyDeadLetter(sequence)
-                }
-            }
-            ready.popFirst()
+            failed.append(next)
         }
     }
 
@@ -234,12 +160,12 @@ final class DeadLetterCourier: Job {
 
     private func sendReady(to target: GroupSlot) {
         var cursor: MessageCursor?
-        while let sequence = ready.first, inFlight.count < Self.inFlightMax.count,
+        while let sequence = deaths.ready.first, inFlight.count < Self.inFlightMax.count,
             inFlight.bytes < Self.inFlightMax.bytes
         {
             guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
             guard let letter = consumer.progress.deadLetter(sequence) else {
-                ready.popFirst()
+                deaths.ready.popFirst()
                 if sequence == retried { retried = nil }
                 context.scheduler.wake(self)
                 continue
@@ -249,7 +175,7 @@ final class DeadLetterCourier: Job {
                     let chunk = context.cache.chunk(
                         containing: sequence,
                         topic.slot,
-                        readsAhead: ready.count > 8,
+                        readsAhead: deaths.ready.count > 8,
                         for: self
                     )
                 else { return }
@@ -262,7 +188,7 @@ final class DeadLetterCourier: Job {
             else {
                 return runLater()
             }
-            ready.popFirst()
+            deaths.ready.popFirst()
         }
     }
 
@@ -320,12 +246,12 @@ final class DeadLetterCourier: Job {
             context.counters.deadLetterFailures += 1
             let detail = code == .unknown ? "The leader changed. No action is needed." : text
             failure = "The copy of message \(sequence) failed, and will be retried: \(detail)"
-            if wasRetried || failed.isEmpty { retryAt = context.shard.now + Self.pause }
+            if wasRetried || failed.isEmpty { retryAt = context.shard.now + PendingDeaths.pause }
             return failed.append(sequence)
         }
         context.counters.deadLetters += 1
         consumer.didCopyDeadLetter(sequence)
         guard wasRetried else { return }
-        while let next = failed.popFirst() { ready.append(next) }
+        while let next = failed.popFirst() { deaths.ready.append(next) }
     }
 }

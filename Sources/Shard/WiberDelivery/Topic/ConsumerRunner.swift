@@ -29,7 +29,7 @@ package final class ConsumerRunner: Job {
     /// The number of listings that are looking up subjects.
     private var lookupCount = 0
     /// Exists from the time at which the consumer first has a dead-letter topic.
-    private var courier: DeadLetterCourier?
+    private var deathHandler: (any DeathHandler)?
     var verifier: AckVerifier?
     /// Exists from the first answer to a job.
     var answers: JobAnswers?
@@ -70,7 +70,7 @@ package final class ConsumerRunner: Job {
         super.init()
         owner = topic.account
         host.job = self
-        startCourier(lostCount: stored.progress.deadLetterCounts.lost)
+        startDeathHandler(lostCount: stored.progress.deadLetterCounts.lost)
         measure(configuration)
         if Mutant.leafAcksNotAnnounced.isOn { return }
         if stored.definition.servesLeaves { host.announceAcks() }
@@ -99,7 +99,7 @@ package final class ConsumerRunner: Job {
         if isPendingEstimated { info.pending += unsearchedCount }
         chargePulls()
         context.shard.work.charge(bytes: 8 * progress.ackPendingCount)
-        if info.configuration.deadLetterTopic != nil { courier?.explain(&info) }
+        if info.configuration.deadLetterTopic != nil { deathHandler?.explain(&info) }
         return info
     }
 
@@ -268,7 +268,7 @@ package final class ConsumerRunner: Job {
         meter.observe(dispatcher.reading, at: context.shard.now)
         chargePulls()
         topic.reaper?.collect(from: self)
-        courier?.add(dispatcher.takeNewDeaths())
+        deathHandler?.add(dispatcher.takeNewDeaths())
         switch dispatcher.stop {
         case .inactive: return topic.remove(self)
         case .yielded: scheduler.yield(self)
@@ -359,7 +359,7 @@ package final class ConsumerRunner: Job {
         if configuration.filters != dispatcher.configuration.filters { meter.noteNewFilters() }
         dispatcher.update(configuration, host)
         topic.reaper?.collect(from: self)
-        startCourier(lostCount: progress.deadLetterCounts.lost)
+        startDeathHandler(lostCount: progress.deadLetterCounts.lost)
         host.update(configuration)
         measure(configuration)
         context.scheduler.wake(self)
@@ -426,7 +426,7 @@ package final class ConsumerRunner: Job {
         if isDeleted { dispatcher.close(host) }
         context.scheduler.cancel(self)
         host.close()
-        if let courier { context.scheduler.cancel(courier) }
+        if let deathHandler { context.scheduler.cancel(deathHandler) }
         if let verifier { context.scheduler.cancel(verifier) }
         if let answers { context.scheduler.cancel(answers) }
         topic.memory.update(self, from: charged, to: TopicMemory.Use())
@@ -441,9 +441,13 @@ package final class ConsumerRunner: Job {
         context.scheduler.wake(self)
     }
 
-    private func startCourier(lostCount: UInt64) {
-        guard courier == nil, definition.configuration.deadLetterTopic != nil else { return }
-        courier = DeadLetterCourier(self, in: topic, lostCount: lostCount)
+    private func startDeathHandler(lostCount: UInt64) {
+        guard deathHandler == nil, definition.configuration.deadLetterTopic != nil else { return }
+        if host.isJobQueue {
+            deathHandler = DeadJobMover(self, in: topic)
+        } else {
+            deathHandler = DeadLetterCourier(self, in: topic, lostCount: lostCount)
+        }
     }
 
     // MARK: Memory

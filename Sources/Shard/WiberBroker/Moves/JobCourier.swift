@@ -24,21 +24,38 @@ package final class JobCourier: TopicComponent {
 
     /// The state of one leader of one queue.
     private final class Queue {
-        /// The routes, in the order of their first jobs.
+        /// Whether this node knows every queue that an earlier leader has known.
+        enum Metadata { case unconfirmed, confirming, current }
+
+        /// The routes, in the order of their first jobs; one for each destination.
         var routes: [MoveRoute] = []
         /// The earlier departing jobs are in the routes.
-        var firstUnread = Sequence.zero
+        private(set) var firstUnread = Sequence.zero
         /// The departing jobs of move tasks that are not known to be copied; some may be gone.
         var taskJobs: [Sequence: MoveRoute] = [:]
-        /// Whether this node knows every queue that an earlier leader has known.
-        var isCurrent = false
-        var isConfirming = false
+        /// No job has a route until this is `current`, which it then stays.
+        var metadata = Metadata.unconfirmed
 
         func route(to name: ByteString) -> MoveRoute? { routes.first { $0.destination == name } }
 
+        /// Adds the next departing job to the route to its destination.
+        func add(_ sequence: Sequence, _ departure: JobDeparture) {
+            invariant(metadata == .current, "job \(sequence) gets a route from stale metadata")
+            invariant(sequence >= firstUnread, "job \(sequence) gets a second route")
+            let known = self.route(to: departure.destination)
+            let route = known ?? MoveRoute(to: departure.destination)
+            if known == nil { routes.append(route) }
+            route.append(sequence)
+            if departure.isOfTask { taskJobs[sequence] = route }
+            firstUnread = sequence.next
+        }
+
         func didCopy(_ sequence: Sequence, _ route: MoveRoute) {
+            invariant(sequence < firstUnread, "job \(sequence) is copied before it is read")
             route.copied.append(sequence)
-            if taskJobs.removeValue(forKey: sequence) != nil { route.lastTaskCopy = sequence }
+            guard let own = taskJobs.removeValue(forKey: sequence) else { return }
+            invariant(own === route, "job \(sequence) is copied to another queue than its own")
+            route.lastTaskCopy = sequence
         }
     }
 
@@ -106,7 +123,8 @@ package final class JobCourier: TopicComponent {
         guard groups.withTopic(slot, { $0.forms.departing.contains(sequence) }) else {
             return .allowed
         }
-        guard let queue = queues[slot], queue.isCurrent, let job = read(sequence, slot) else {
+        guard let queue = queues[slot], queue.metadata == .current, let job = read(sequence, slot)
+        else {
             return .later
         }
         let name = job.departure.destination
@@ -214,12 +232,13 @@ package final class JobCourier: TopicComponent {
     func confirmQueues(_ slot: GroupSlot) -> Bool {
         let queue = queues[slot] ?? Queue()
         queues[slot] = queue
-        guard !queue.isCurrent, !queue.isConfirming else { return queue.isCurrent }
-        queue.isConfirming = true
+        guard queue.metadata == .unconfirmed else { return queue.metadata == .current }
+        queue.metadata = .confirming
         lower.cluster.lookups.lookUp { [unowned self] result in
-            queue.isConfirming = false
+            invariant(queue.metadata == .confirming, "the metadata is confirmed twice")
+            queue.metadata = .unconfirmed
             guard queues[slot] === queue, case .current = result else { return }
-            queue.isCurrent = true
+            queue.metadata = .current
             groups.markDirty(slot)
         }
         return false
@@ -258,11 +277,7 @@ package final class JobCourier: TopicComponent {
                 }
                 return recent.prefetch(next, slot)
             }
-            let name = job.departure.destination
-            if queue.route(to: name) == nil { queue.routes.append(MoveRoute(to: name)) }
-            queue.route(to: name)?.waiting.append(sequence)
-            if job.departure.isOfTask { queue.taskJobs[sequence] = queue.route(to: name) }
-            queue.firstUnread = sequence.next
+            queue.add(sequence, job.departure)
             count += 1
         }
     }
@@ -281,7 +296,7 @@ package final class JobCourier: TopicComponent {
                     return
                 }
             }
-            route.waiting.popFirst()
+            route.skipFirst()
         }
     }
 
@@ -412,6 +427,7 @@ package final class JobCourier: TopicComponent {
             let isPassing = code == .unknown || code == .overloaded
             route.didFail(isPassing ? nil : text, isUnknown: code == .unknown, at: shard.now)
         case .answered(let reply) where reply.outcome == .outdated:
+            route.beginConfirming()
             lower.replicas.readIndex.request(slot) { [unowned self] result in
                 guard queues[slot] === queue else { return }
                 switch result {

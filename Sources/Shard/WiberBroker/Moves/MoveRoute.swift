@@ -7,12 +7,32 @@ import WiberMeta
 /// One batch is on its way at a time. None of this is logged: a new leader finds the jobs in its own
 /// log, and gets the position from the destination.
 final class MoveRoute {
+    /// The knowledge of this leader about the batches that were sent so far, by any leader.
+    private enum Earlier {
+        /// One of them may still be stored, so the next batch needs a new attempt.
+        case unsettled
+        /// The destination has stored jobs of the last one, and refuses all others.
+        case stored
+        /// The destination has refused the last one, and refuses all others.
+        case refused
+    }
+
+    private enum State: Equatable {
+        case idle(Earlier)
+        /// A batch is on its way.
+        case sending(after: Earlier)
+        /// The destination has named another position, and this node confirms that it still leads.
+        case confirming
+    }
+
     private static let pause = Instant.Span.milliseconds(500)
     private static let shortPause = Instant.Span.milliseconds(100)
 
     let destination: ByteString
-    /// The jobs that are not known to be copied, in order; some may be gone.
-    var waiting = RingBuffer<Sequence>()
+    /// The jobs that are not known to be copied, in ascending order; some may be gone.
+    ///
+    /// They all follow the jobs in ``copied``.
+    private(set) var waiting = RingBuffer<Sequence>()
     /// The last job that has left ``waiting`` without a copy, and must stay gone before a later one is sent.
     var lastRecalled: Sequence?
     /// The jobs that the destination has, which wait for their deletion.
@@ -22,11 +42,7 @@ final class MoveRoute {
 
     /// The destination's last position that this leader knows.
     private(set) var position = CopyPosition()
-    /// Whether a batch, or the confirmation of a position, is under way.
-    private(set) var isBusy = false
-    /// Whether no earlier batch can still be stored.
-    private var isSettled = false
-    private var wasRefused = false
+    private var state = State.idle(.unsettled)
     /// The reason why the last batch was not stored.
     private(set) var problem: String?
     private(set) var retryAt = Instant.zero
@@ -34,20 +50,43 @@ final class MoveRoute {
     init(to destination: ByteString) { self.destination = destination }
 
     /// Whether the destination refuses jobs, and certainly has none beyond ``position``.
-    var isAtRest: Bool { isSettled && wasRefused && !isBusy }
+    var isAtRest: Bool { state == .idle(.refused) }
+
+    /// Whether a batch, or the confirmation of a position, is under way.
+    var isBusy: Bool {
+        switch state {
+        case .idle: false
+        case .sending, .confirming: true
+        }
+    }
+
+    /// Adds a departing job, which follows all that the route has had.
+    func append(_ sequence: Sequence) {
+        let last = waiting.last ?? copied.last
+        invariant(last.map { $0 < sequence } ?? true, "job \(sequence) joins its route too late")
+        waiting.append(sequence)
+    }
+
+    /// Removes the first waiting job, which needs no batch.
+    func skipFirst() {
+        invariant(!isBusy, "a job leaves its route in the state \(state)")
+        waiting.popFirst()
+    }
 
     /// Notes that a batch is being sent, and returns its condition.
     func beginBatch() -> MoveClaim {
-        isBusy = true
-        return MoveClaim(expected: position, attempt: position.attempt &+ (isSettled ? 0 : 1))
+        guard case .idle(let earlier) = state else { fatalError("a batch in the state \(state)") }
+        state = .sending(after: earlier)
+        let attempt = position.attempt &+ (earlier == .unsettled ? 1 : 0)
+        return MoveClaim(expected: position, attempt: attempt)
     }
 
     /// Notes that the destination has accepted the claim, and returns the jobs that it has stored.
     func didMatch(_ reply: MoveReply, at now: Instant) -> [Sequence] {
+        guard case .sending = state else { fatalError("a reply in the state \(state)") }
+        let wasRefused = reply.outcome != .stored
         position = reply.position
-        isBusy = false
-        isSettled = true
-        wasRefused = reply.outcome != .stored
+        state = .idle(wasRefused ? .refused : .stored)
         problem = text(of: reply.outcome)
         retryAt = wasRefused ? now + Self.pause : now
         var stored: [Sequence] = []
@@ -58,20 +97,29 @@ final class MoveRoute {
         return stored
     }
 
+    /// Notes that the claim has named another position than the destination has.
+    func beginConfirming() {
+        guard case .sending = state else { fatalError("a reply in the state \(state)") }
+        state = .confirming
+    }
+
     /// Takes a position from the destination, after this node has confirmed that it still leads.
     ///
     /// A deposed leader would take the jobs of its successor for those of another log, and send its
     /// own again.
     func didLearn(_ new: CopyPosition) {
+        invariant(state == .confirming, "a confirmed position in the state \(state)")
         position = new
-        isBusy = false
-        isSettled = false
+        state = .idle(.unsettled)
     }
 
     /// Notes a batch without a reply, which may still be stored if its outcome `isUnknown`.
     func didFail(_ text: String?, isUnknown: Bool, at now: Instant) {
-        isBusy = false
-        if isUnknown { isSettled = false }
+        switch state {
+        case .idle: fatalError("a failure without a batch")
+        case .sending(let earlier): state = .idle(isUnknown ? .unsettled : earlier)
+        case .confirming: state = .idle(.unsettled)
+        }
         problem = text.map { "Queue \(destination) takes no jobs now. \($0)" }
         retryAt = now + (text == nil ? Self.shortPause : Self.pause)
     }
@@ -114,6 +162,7 @@ final class CopiedJobs {
     var isHeld: Bool { stages.first?.holds.isEmpty == false }
 
     func append(_ sequence: Sequence) {
+        invariant(last.map { $0 < sequence } ?? true, "job \(sequence) is copied out of order")
         jobs.append(sequence)
         last = sequence
     }
@@ -128,6 +177,7 @@ final class CopiedJobs {
 
     /// Takes the holds in the confirmed metadata, or `nil` if it could not be confirmed.
     func didAsk(holds: [BackupHolds.Hold]?) {
+        invariant(isAsking, "the holds arrive without a request")
         isAsking = false
         guard let holds, let end = lastAsked?.next else {
             lastAsked = nil

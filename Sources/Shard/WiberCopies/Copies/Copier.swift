@@ -164,6 +164,7 @@ final class Copier: Job, OriginCopier {
         let status = target.status
         request.committed = committed(from: created)
         request.mayWait = status.lastContact > .zero && status.lag == 0 && status.problem == nil
+        guard case .pausing = phase else { fatalError("a request beside another one") }
         enter(.requesting(request, created: created))
         client.send(request, to: groups[originSlot].leader) { self.receive($0) }
     }

@@ -133,6 +133,7 @@ final class CopyTarget {
             offset = bytes.count - reader.remaining
             while (try? OriginReply.message(&reader)) != nil { rest += 1 }
         }
+        invariant(offset >= start, "the offset in a reply goes back from \(start) to \(offset)")
         context.scheduler.charge(bytes: offset - start + 16 * Int(rest))
         (status.lag, status.sequence) = (reply.remaining &+ rest, position.next.previous)
         return outcome

@@ -52,6 +52,8 @@ final class RetryPacer {
     /// Stops counting a copy, which works again or has ended.
     func remove(_ id: UInt64) {
         guard !places.isEmpty, let key = places.removeValue(forKey: id) else { return }
+        invariant(waiting[key]?[id] != nil, "a failing copy cannot be resumed")
+        invariant(counts[key.account] != nil, "a failing copy is not counted")
         waiting[key]?[id] = nil
         if waiting[key]?.isEmpty == true { waiting[key] = nil }
         counts[key.account] = counts[key.account].flatMap { $0 > 1 ? $0 - 1 : nil }

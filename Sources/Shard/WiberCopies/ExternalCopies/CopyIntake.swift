@@ -129,6 +129,7 @@ final class CopyIntake {
     }
 
     private func confirm() {
+        invariant(state == .checking, "an origin is confirmed in the state \(state)")
         // The empty batch logs the identity.
         (state, isOpenDue) = (.accepting, true)
         lineage.didConfirm(check.identity)
@@ -140,6 +141,8 @@ final class CopyIntake {
     func take() -> OriginReply? {
         if batches.isEmpty, isOpenDue { closeBatch() }
         guard let batch = batches.popFirst() else { return nil }
+        invariant(state == .accepting || state == .overflowed, "a batch in the state \(state)")
+        invariant(batch.count <= count, "a batch has \(batch.count) of \(count) messages")
         count -= batch.count
         return batch.reply
     }
@@ -153,6 +156,7 @@ final class CopyIntake {
     }
 
     private func closeBatch() {
+        invariant(next <= examined, "position \(next) passes messages that may still arrive")
         open.reply.next = next
         batches.append(open)
         (open, isOpenDue) = ((OriginReply(request: 0), 0), false)

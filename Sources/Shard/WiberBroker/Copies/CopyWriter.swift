@@ -228,7 +228,7 @@ package final class CopyWriter {
 
     /// Adds the change of a source's counter to this topic's, and skips any other message.
     private func aggregate(_ body: MessageBody, at time: Timestamp, _ slot: GroupSlot) -> Outcome {
-        guard !admission.awaitsIndex(slot), admission.subjects.load(body.subject, .newest, slot)
+        guard admission.prepareIndex(slot), admission.subjects.load(body.subject, .newest, slot)
         else { return .later }
         do {
             return try admission.rewriter.aggregate(body, slot).apply(to: body) {

@@ -136,7 +136,7 @@ final class JobRepair: TopicComponent {
     private func find(_ search: inout Search, before end: Sequence, _ slot: GroupSlot) -> Bool {
         while var scan = search.scans.last {
             groups.askForIndex(slot)
-            guard !admission.awaitsIndex(slot), scan.pendingRead?.hasEnded != false else {
+            guard admission.prepareIndex(slot), scan.pendingRead?.hasEnded != false else {
                 return false
             }
             var found = search.found

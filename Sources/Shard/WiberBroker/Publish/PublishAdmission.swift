@@ -166,7 +166,7 @@ final class PublishAdmission: TopicComponent {
     ) -> Admission? {
         var (context, key) = (context(slot, now: time), PublishRun.Key())
         let rollsUp = conditions.rollup == .subject
-        guard !(context.rules.needsIndex || rollsUp) || !awaitsIndex(slot),
+        guard !(context.rules.needsIndex || rollsUp) || prepareIndex(slot),
             conditions.isExempt || !subjects.awaitsWrite(slot),
             subjects.load(body.subject, context.rules.subjectNeed, rollsUp: rollsUp, slot)
         else { return .refused(.subjectsUnknown) }
@@ -208,11 +208,11 @@ final class PublishAdmission: TopicComponent {
         clocks.updatedClock(context.slot)
     }
 
-    /// Returns whether the subject index is still loading.
-    func awaitsIndex(_ slot: GroupSlot) -> Bool {
-        guard !topics[slot].prepareIndex() else { return false }
+    /// Requests the subject index, and returns whether it is loaded; if not, a sweep follows soon.
+    func prepareIndex(_ slot: GroupSlot) -> Bool {
+        if topics[slot].prepareIndex() { return true }
         shard.requestSweep(by: shard.now + .milliseconds(5))
-        return true
+        return false
     }
 
     private func hasSpaceForIDs(_ slot: GroupSlot) -> Bool {
@@ -224,7 +224,7 @@ final class PublishAdmission: TopicComponent {
     /// Loads what a run depends on, and returns `false` if it should wait for that.
     func prepare(_ run: inout PublishRun, _ context: Context, mayWait: Bool) -> Bool {
         let slot = context.slot
-        let hasIndex = !(context.rules.needsIndex || run.needsIndex) || !awaitsIndex(slot)
+        let hasIndex = !(context.rules.needsIndex || run.needsIndex) || prepareIndex(slot)
         guard hasIndex || !mayWait else { return false }
         var isReady = subjects.load(run, context.rules, for: .run, slot) || !mayWait
         guard findKeys(&run, context, mayWait: mayWait) else { return false }

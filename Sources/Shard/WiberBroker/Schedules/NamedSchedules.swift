@@ -252,7 +252,7 @@ package final class NamedSchedules: TopicComponent {
     private func findNames(_ session: Session, _ slot: GroupSlot) -> Bool {
         if session.scan.isDone { return true }
         groups.askForIndex(slot)
-        guard !admission.awaitsIndex(slot), session.scan.pendingRead?.hasEnded != false,
+        guard admission.prepareIndex(slot), session.scan.pendingRead?.hasEnded != false,
             groups.withTopic(slot, { $0.appliedNextSequence }) >= session.start,
             !consumerLog.awaitsJobRepair(slot)
         else { return false }

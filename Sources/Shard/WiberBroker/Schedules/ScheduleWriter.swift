@@ -80,7 +80,7 @@ struct ScheduleWriter {
         retention.logRemovals(slot)
         let list = ScheduledRun.listName(of: name.utf8)
         guard mayWrite(slot), groups.withTopic(slot, { $0.removalQueueCount }) == 0,
-            !admission.awaitsIndex(slot),
+            admission.prepareIndex(slot),
             list.withUnsafeBytes({ admission.subjects.load($0, .newest, slot) })
         else { return nil }
         return (try? admission.rewriter.newest(of: list, slot)).map { $0 > .zero }

@@ -289,7 +289,7 @@ package final class TimerWriter: TopicComponent {
     ) -> Bool {
         var template = OwnedBody(own)
         if let source = schedule.source {
-            guard !admission.awaitsIndex(slot),
+            guard admission.prepareIndex(slot),
                 source.withUnsafeBytes({ admission.subjects.load($0, .newest, slot) })
             else { return false }
             // Without memory for the index, the schedule runs with its own body.

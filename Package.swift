@@ -477,8 +477,8 @@ targets += folder(
         library(
             "WiberManagementAPI",
             [
-                "WiberAuth", "WiberBase", "WiberConfig", "WiberJSON", "WiberJetStream",
-                "WiberSettings",
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberConsumer", "WiberJSON",
+                "WiberJetStream", "WiberSettings",
             ]
         ),
         library(
@@ -617,7 +617,10 @@ targets += folder(
         ),
         tests(
             "WiberManagementAPITests",
-            ["TestPages", "WiberAuth", "WiberBase", "WiberJSON", "WiberManagementAPI"]
+            [
+                "TestPages", "WiberAuth", "WiberBase", "WiberJSON", "WiberJetStream",
+                "WiberManagementAPI",
+            ]
         ),
         tests("WiberTerminalTests", ["WiberTerminal"]),
         tests("WiberSeriesTests", ["WiberBase", "WiberSeries"]),

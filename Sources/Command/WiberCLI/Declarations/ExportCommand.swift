@@ -5,7 +5,9 @@ import WiberBase
 import WiberConfig
 import WiberConsumer
 import WiberJSON
+import WiberJetStream
 import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// The command `wiber export`.
@@ -88,7 +90,10 @@ struct ExportCommand: AsyncParsableCommand {
                     consumer.name,
                     retrying: .whileBusy
                 )
-                guard try keys.value.overrideCount ?? 0 > 0 else { continue }
+                guard let report = try? KeyReport.table.decode(keys.bytes) else {
+                    throw ClientError.unexpected(keys.text)
+                }
+                guard report.overrideCount > 0 else { continue }
                 let name = Terminal.safe("\(entry.topic.qualifiedName)/\(consumer.name)")
                 Terminal.printError(
                     "The file lacks the pauses and limits of single keys of \(name). Save them"

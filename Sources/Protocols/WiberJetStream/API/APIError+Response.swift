@@ -11,7 +11,7 @@ extension APIError {
         ]
     )
 
-    private static let kind = FieldKind<APIError> { json in
+    private static let kind = FieldKind<APIError>(fields.type) { json in
         guard !json.takeNull() else { return nil }
         let error = try fields.read(from: &json)
         return APIError(error.status, error.code, error.text)

@@ -70,7 +70,7 @@ extension UnackedMessage {
 extension FieldKind where Value == UInt64 {
     /// A number with exactly three decimals, times 1,000.
     fileprivate static var thousandths: Self {
-        Self { json in
+        Self(.number) { json in
             let parts = try json.rawValue().split(separator: UInt8(ascii: "."))
             guard parts.count == 2, parts[1].count == 3,
                 let number = UInt64(String(decoding: Array(parts.joined()), as: UTF8.self))

@@ -6,6 +6,7 @@ extension KeyReport {
     /// The fields of the response to `CONSUMER.KEYS`.
     public static let table = FieldTable(
         KeyReport(),
+        named: "KeyList",
         [
             Field("keys", \.count, .unsigned, .always),
             Field("held_by_in_flight", \.heldByInFlight, .unsigned, .always),
@@ -23,13 +24,14 @@ extension KeyReport {
 
     private static let backlogTable = FieldTable(
         KeyBacklog(),
+        named: "KeyListBacklog",
         [
             Field("key", \.key, .text, .always),
             Field("waiting", \.waiting, .unsigned, .always),
             Field("in_flight", \.inFlight, .unsigned, .always),
             Field("oldest_seq", \.oldestSequence, .unsigned, .always),
             Field("oldest_age_s", \.oldestAgeSeconds, .unsigned, .always),
-            Field("limit", \.limit, limits, .always),
+            Field("limit", \.limit, limits.named("KeyListLimit"), .always),
             Field("own_rate", \.ownRate, .text),
             Field("own_in_flight", \.ownInFlight, .text),
             Field("own_weight", \.ownWeight, .unsigned),

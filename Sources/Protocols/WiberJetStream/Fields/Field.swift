@@ -37,6 +37,8 @@ public struct Field<Root: Sendable>: Sendable {
     /// Whether the field works, and whether it may change.
     public let support: Support
 
+    let type: FieldType
+    let presence: Presence
     let read: @Sendable (inout Root, inout JSONReader) throws -> Void
     let write: @Sendable (Root, _ blank: Root, inout JSONWriter) -> Void
     private(set) var applyDefault: (@Sendable (inout Root, _ blank: Root) -> Void)?
@@ -58,6 +60,8 @@ extension Field {
         update: Update<Value> = .free
     ) {
         self.name = name
+        self.presence = presence
+        type = kind.type
         read = { root, json in
             if let value = try kind.read(&json) { root[keyPath: path] = value }
         }
@@ -104,7 +108,7 @@ extension Field {
         _ presence: Presence = .omittedWhenEmpty
     ) -> Field {
         let accepted = [standard, "null", "false", "0", "\"\"", "[]", "{}"].map { Array($0.utf8) }
-        return Field(name: name, support: .unsupported) { _, json in
+        return Field(name: name, support: .unsupported, type: .any, presence: presence) { _, json in
             let value = try json.rawValue()
             let compact =
                 value.first == UInt8(ascii: "\"") ? Array(value) : value.filter { $0 > 32 }

@@ -3,6 +3,7 @@ public import WiberJSON
 
 /// The JSON form of one type of value.
 public struct FieldKind<Value: Equatable & Sendable>: Sendable {
+    private(set) var type: FieldType
     /// Reads a value, or returns `nil` for `null`; throws a `JSONError` or an ``APIError``.
     let read: @Sendable (inout JSONReader) throws -> Value?
     let write: @Sendable (Value, inout JSONWriter) -> Void
@@ -10,9 +11,11 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
 
     /// Creates a kind; `read` returns `nil` for `null`, and may throw an ``APIError``.
     public init(
+        _ type: FieldType,
         read: @escaping @Sendable (inout JSONReader) throws -> Value?,
         write: @escaping @Sendable (Value, inout JSONWriter) -> Void
     ) {
+        self.type = type
         self.read = read
         self.write = write
     }
@@ -24,6 +27,13 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
         return kind
     }
 
+    /// Gives the type a name in the OpenAPI document.
+    func named(_ name: String) -> Self {
+        var kind = self
+        kind.type = .named(name, type)
+        return kind
+    }
+
     /// One of several words.
     ///
     /// If two words have the same value, the first is written.
@@ -32,7 +42,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
     }
 
     static func choice(among words: [(text: String, value: Value)]) -> Self {
-        Self { json in
+        Self(.choice(words.map(\.text))) { json in
             guard let text = try json.text() else { return nil }
             guard let word = words.first(where: { $0.text == text }) else {
                 let known = words.map { "\"\($0.text)\"" }.joined(separator: ", ")
@@ -46,7 +56,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
 
     /// An object with the fields of a table.
     public static func object(_ table: FieldTable<Value>) -> Self {
-        Self { json in
+        Self(table.type) { json in
             json.takeNull() ? nil : try table.read(from: &json)
         } write: { value, json in
             json.object { table.write(value, into: &$0) }
@@ -57,7 +67,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
     /// An array, none of whose elements may be `null`.
     public static func list<Element>(_ element: FieldKind<Element>) -> Self
     where Value == [Element] {
-        Self { json in
+        Self(.list(element.type)) { json in
             guard !json.takeNull() else { return nil }
             guard try json.openArray() else { return [] }
             var elements: [Element] = []
@@ -75,7 +85,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
     /// A value whose absence differs from its empty form.
     public static func optional<Wrapped>(_ wrapped: FieldKind<Wrapped>) -> Self
     where Value == Wrapped? {
-        Self { json in
+        Self(.nullable(wrapped.type)) { json in
             .some(try wrapped.read(&json))
         } write: { value, json in
             if let value { wrapped.write(value, &json) } else { json.null() }
@@ -86,12 +96,12 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
 
 extension FieldKind where Value == Bool {
     /// `true` or `false`.
-    public static var flag: Self { Self(read: { try $0.flag() }, write: { $1.flag($0) }) }
+    public static var flag: Self { Self(.flag, read: { try $0.flag() }, write: { $1.flag($0) }) }
 }
 
 extension FieldKind where Value == String {
     /// A string.
-    public static var text: Self { Self(read: { try $0.text() }, write: { $1.string($0) }) }
+    public static var text: Self { Self(.text, read: { try $0.text() }, write: { $1.string($0) }) }
 }
 
 extension FieldKind where Value == ByteString {
@@ -99,7 +109,7 @@ extension FieldKind where Value == ByteString {
     ///
     /// Invalid UTF-8 is refused, because repairing it would make different names equal.
     public static var text: Self {
-        Self { json in
+        Self(.text) { json in
             try json.byteString().map { try checked($0, json) }
         } write: { text, json in
             json.string(text)
@@ -115,19 +125,19 @@ extension FieldKind where Value == ByteString {
 extension FieldKind where Value == Int64 {
     /// A number or a duration in nanoseconds, for rules that depend on its sign.
     public static var signed: Self {
-        Self(read: { try $0.integer() }, write: { $1.number(signed: $0) })
+        Self(.integer, read: { try $0.integer() }, write: { $1.number(signed: $0) })
     }
 }
 
 extension FieldKind where Value == UInt64 {
     /// A number that is not negative.
     public static var unsigned: Self {
-        Self(read: { try $0.unsigned() }, write: { $1.number($0) })
+        Self(.unsigned, read: { try $0.unsigned() }, write: { $1.number($0) })
     }
 
     /// A limit that is 0 if there is none, which JSON gives as -1 or any number below 1.
     public static var limit: Self {
-        Self { json in
+        Self(.integer) { json in
             try json.integer().map { UInt64(clamping: $0) }
         } write: { limit, json in
             json.number(signed: limit == 0 ? -1 : Int64(clamping: limit))
@@ -136,7 +146,7 @@ extension FieldKind where Value == UInt64 {
 
     /// Nanoseconds, from 0 to `Int64.max`.
     public static var duration: Self {
-        Self { json in
+        Self(.unsigned) { json in
             guard let duration = try json.integer() else { return nil }
             guard duration >= 0 else { throw json.error("a duration that is not negative") }
             return UInt64(duration)
@@ -149,7 +159,7 @@ extension FieldKind where Value == UInt64 {
 extension FieldKind where Value == Timestamp {
     /// An RFC 3339 time, in which 0 stands for Go's zero time and for all times up to 1970.
     public static var time: Self {
-        Self { json in
+        Self(.text) { json in
             guard let text = try json.text() else { return nil }
             guard let time = Timestamp(clampingRFC3339: text) else {
                 throw json.error("an RFC 3339 time")
@@ -164,7 +174,7 @@ extension FieldKind where Value == Timestamp {
 extension FieldKind where Value == [ByteString: ByteString] {
     /// An object of strings, which is written in the order of its keys.
     public static var textMap: Self {
-        Self { json in
+        Self(.map(.text)) { json in
             guard !json.takeNull() else { return nil }
             var map: [ByteString: ByteString] = [:]
             guard try json.openObject() else { return map }

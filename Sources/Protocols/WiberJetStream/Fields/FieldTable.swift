@@ -9,11 +9,21 @@ public struct FieldTable<Root: Sendable>: Sendable {
     public let blank: Root
     /// The fields, in the order in which they are written and checked.
     public let rows: [Field<Root>]
+    private let name: String?
 
-    /// Creates a table.
-    public init(_ blank: Root, _ rows: [Field<Root>]) {
+    /// Creates a table, with the name of its schema if the management API publishes one.
+    public init(_ blank: Root, named name: String? = nil, _ rows: [Field<Root>]) {
         self.blank = blank
+        self.name = name
         self.rows = rows
+    }
+
+    /// The JSON type of the object that ``write(_:into:)`` writes.
+    public var type: FieldType {
+        let members = rows.map {
+            FieldType.Member(name: $0.name, type: $0.type, isRequired: $0.presence == .always)
+        }
+        return name.map { .named($0, .object(members)) } ?? .object(members)
     }
 
     /// Returns the places to which the node sends because of an object's fields.

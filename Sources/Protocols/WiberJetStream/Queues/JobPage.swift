@@ -31,6 +31,7 @@ public struct JobPage: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         JobPage(),
+        named: "JobListDocument",
         [
             Field("jobs", \.jobs, .list(.object(JobStatus.table)), .always),
             Field("next", \.next, .unsigned),

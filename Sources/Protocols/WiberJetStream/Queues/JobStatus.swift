@@ -26,6 +26,7 @@ public enum JobState: String, CaseIterable, Sendable {
     public var isFinal: Bool { [.dead, .done, .canceled, .unknown].contains(self) }
 
     static let kind = FieldKind<Self>.choice(among: allCases.map { ($0.rawValue, $0) })
+        .named("JobDocumentState")
 }
 
 /// The response to a ``JobRequest``, which describes the job after the request.
@@ -74,6 +75,7 @@ public struct JobStatus: Equatable, Sendable {
     public var warning = ""
 
     private static let json = FieldKind<[UInt8]>(
+        .any,
         read: { Array(try $0.rawValue()) },
         write: { $1.rawValue($0) }
     )
@@ -81,6 +83,7 @@ public struct JobStatus: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         JobStatus(),
+        named: "JobDocument",
         [
             Field("id", \.id, .text, .always),
             Field("key", \.key, .text),

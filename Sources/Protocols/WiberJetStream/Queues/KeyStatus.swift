@@ -44,6 +44,7 @@ public struct KeyStatus: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         KeyStatus(),
+        named: "QueueKeyDocument",
         [
             Field("key", \.key, .text, .always),
             Field("paused", \.isPaused, .flag, .always),

@@ -66,17 +66,17 @@ public struct MoveTask: Equatable, Sendable {
     /// The reason why the task has failed, is blocked or has left jobs behind; empty for none.
     public var problem = ""
 
+    private static let stateKind = FieldKind<State>.choice(
+        among: State.allCases.map { ($0.rawValue, $0) }
+    )
+
     /// The fields in JSON.
     public static let table = FieldTable(
         MoveTask(),
+        named: "MoveTaskDocument",
         [
             Field("id", \.id, .text, .always),
-            Field(
-                "state",
-                \.state,
-                .choice(among: State.allCases.map { ($0.rawValue, $0) }),
-                .always
-            ),
+            Field("state", \.state, stateKind.named("MoveTaskDocumentState"), .always),
             Field("destination", \.destination, .text),
             Field("rate", \.rate, .unsigned),
             Field("started", \.started, .time, .always),
@@ -111,6 +111,7 @@ public struct MoveTasks: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         MoveTasks(),
+        named: "MoveTaskList",
         [
             Field("queue", \.queue, .text, .always),
             Field("tasks", \.tasks, .list(.object(MoveTask.table)), .always),

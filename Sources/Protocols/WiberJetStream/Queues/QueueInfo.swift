@@ -16,6 +16,7 @@ public struct JobCounts: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         JobCounts(),
+        named: "JobCountsDocument",
         [
             Field("delayed", \.delayed, .unsigned, .always),
             Field("waiting", \.waiting, .unsigned, .always),
@@ -120,6 +121,7 @@ public struct QueuePurge: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         QueuePurge(),
+        named: "JobPurgeResult",
         [
             Field("removed", \.removed, .unsigned, .always),
             Field("canceling", \.canceling, .unsigned, .always),

@@ -18,6 +18,7 @@ public struct ScheduleRequest: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         ScheduleRequest(),
+        named: "ScheduleConfig",
         [
             Field("cron", \.cron, .text, .always),
             Field("zone", \.zone, .text),
@@ -62,6 +63,7 @@ public struct ScheduleInfo: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         ScheduleInfo(),
+        named: "ScheduleDocument",
         [
             Field("name", \.name, .text, .always),
             Field("config", \.settings, .object(ScheduleRequest.table), .always),
@@ -106,6 +108,7 @@ public struct SchedulePage: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         SchedulePage(),
+        named: "ScheduleListDocument",
         [
             Field("schedules", \.schedules, .list(.object(ScheduleInfo.table)), .always),
             Field("next", \.next, .text),

@@ -14,6 +14,7 @@ public struct ScheduleRecord: Equatable, Sendable {
 
     private static var offset: FieldKind<Int> {
         FieldKind(
+            .integer,
             read: { try $0.integer().map { Int(clamping: $0) } },
             write: { $1.number(signed: Int64($0)) }
         )

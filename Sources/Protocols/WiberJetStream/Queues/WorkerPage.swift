@@ -24,6 +24,7 @@ public struct WorkerStatus: Equatable, Sendable {
 
         static let table = FieldTable(
             Job(),
+            named: "WorkerJobDocument",
             [Field("id", \.id, .text, .always), Field("key", \.key, .text)]
         )
 
@@ -50,10 +51,11 @@ public struct WorkerStatus: Equatable, Sendable {
 
     static let table = FieldTable(
         WorkerStatus(),
+        named: "WorkerDocument",
         [
             Field("name", \.name, .text),
             Field("address", \.address, .text),
-            Field("state", \.state, stateKind, .always),
+            Field("state", \.state, stateKind.named("WorkerDocumentState"), .always),
             Field("last_seen", \.lastSeen, .time, .always),
             Field("running", \.running, .unsigned, .always),
             Field("jobs", \.jobs, .list(.object(Job.table)), .always),
@@ -78,6 +80,7 @@ public struct WorkerPage: Equatable, Sendable {
     /// The fields in JSON.
     public static let table = FieldTable(
         WorkerPage(),
+        named: "WorkerListDocument",
         [
             Field("workers", \.workers, .list(.object(WorkerStatus.table)), .always),
             Field("total", \.total, .unsigned, .always),

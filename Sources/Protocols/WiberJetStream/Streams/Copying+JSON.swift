@@ -30,7 +30,7 @@ enum CopyingFields {
     )
 
     /// Another API as `{"api":"$JS.hub.API"}`, which clients also write for a domain.
-    private static let remote = FieldKind<External> { json in
+    private static let remote = FieldKind<External>(external.type) { json in
         guard let value = try FieldKind.object(external).read(&json), !value.api.isEmpty else {
             return nil
         }

@@ -217,13 +217,15 @@ package struct ManagementClient {
 }
 
 /// The reply of a route.
-package struct Received<Reply: Document>: Sendable {
+package struct Received<Reply>: Sendable {
     /// The body as the server sent it, with any fields that this release does not know.
     package let bytes: [UInt8]
 
     /// The body as a text.
     package var text: String { String(decoding: bytes, as: UTF8.self) }
+}
 
+extension Received where Reply: Document {
     /// The decoded reply.
     package var value: Reply {
         get throws(ClientError) {

@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberJSON
 import WiberJetStream
 import WiberManagementAPI
 import WiberNIO
@@ -20,10 +21,14 @@ struct QueueLinks: Sendable {
         permissions = Caller.current.user?.permissions ?? Permissions()
     }
 
-    func add(to document: inout QueueDocument, of queue: ByteString) {
-        document.deadQueue = targets[queue]?.text
-        document.sourceQueues = sources[queue]?
+    /// Adds a queue's links to its response to `QUEUE.INFO`.
+    func document(of queue: ByteString, info: JSONObject) -> QueueDocument {
+        let visible = sources[queue]?
             .filter { permissions.mayPublish(to: Endpoint.queueInfo.subject($0)) }
-            .sorted().map(\.text)
+        return QueueDocument(
+            info,
+            deadQueue: targets[queue]?.text,
+            sourceQueues: visible?.sorted().map(\.text)
+        )
     }
 }

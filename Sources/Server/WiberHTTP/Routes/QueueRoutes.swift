@@ -49,10 +49,10 @@ struct QueueRoutes: Sendable {
                 return Done()
             }
         }
-        router.on(API.queues.purge) { call in
+        add(API.queues.purge, to: router) { call in
             let key = try await call.body().key
             Caller.current.created.withLock { $0 = key }
-            return try await send(.purge(key: key, in: call.name))
+            return try .purge(key: key, in: call.name)
         }
         router.on(API.queues.pause) { call in
             let end = try await ConsumerRoutes.pauseEnd(call.body())
@@ -62,24 +62,19 @@ struct QueueRoutes: Sendable {
             _ = try await call.body()
             return try await reply(to: .pause(call.name, until: nil))
         }
-        router.on(API.queues.workers) { call in
-            guard let offset = UInt64(call.query("offset") ?? "0") else {
-                throw APIFailure(.badNumber, "Invalid `offset`: expected a whole number.")
-            }
-            return try await send(.workers(of: call.name, offset: offset))
-        }
         addJobs(to: router)
         addSelections(to: router)
-        addMoves(to: router)
-        addKeys(to: router)
-        addSchedules(to: router)
+        for row in API.groups.flatMap(\.rows) {
+            guard let endpoint = row.endpoint else { continue }
+            router.respond(toRow: row) { try await pass($0, of: row, to: endpoint) }
+        }
     }
 
     private func addJobs(to router: APIRouter) {
-        router.on(API.queues.jobs) { call in
-            try await send(.jobs(Self.query(call), key: call.query("key"), in: call.name))
+        add(API.queues.jobs, to: router) { call in
+            try .jobs(Self.query(call), key: call.query("key"), in: call.name)
         }
-        router.respond(to: API.queues.job) { call in
+        add(API.queues.job, to: router) { call in
             guard let wait = DurationText.parse((call.query("wait") ?? "0s").utf8)?.nanoseconds,
                 wait <= JobRequest.waitMax
             else {
@@ -88,7 +83,7 @@ struct QueueRoutes: Sendable {
                     "Invalid `wait`: use a duration such as 30s, up to 2m."
                 )
             }
-            return try await status(Self.job(.jobInfo, call, wait: wait))
+            return try Self.job(.jobInfo, call, wait: wait)
         }
         router.respond(to: API.queues.message) { call in
             let (id, key, created) = (call["id"], call.query("key"), try Self.created(call))
@@ -111,22 +106,22 @@ struct QueueRoutes: Sendable {
                 return message
             }
         }
-        router.on(API.queues.reschedule) { call in
+        add(API.queues.reschedule, to: router) { call in
             let delay = try Delay(checking: await call.body().delay)
             let key = call.query("key")
             Caller.current.created.withLock { $0 = key }
-            return try await send(Self.job(.jobReschedule, call, delay: delay))
+            return try Self.job(.jobReschedule, call, delay: delay)
         }
         let changes = [
             (API.queues.cancel, Endpoint.jobCancel), (API.queues.retry, .jobRetry),
             (API.queues.erase, .jobErase),
         ]
         for (route, endpoint) in changes {
-            router.respond(to: route) { call in
+            add(route, to: router) { call in
                 _ = try await call.body()
                 let key = call.query("key")
                 Caller.current.created.withLock { $0 = key }
-                return try await status(Self.job(endpoint, call))
+                return try Self.job(endpoint, call)
             }
         }
     }
@@ -138,16 +133,6 @@ struct QueueRoutes: Sendable {
         for (route, endpoint) in changes {
             router.on(route) { call in
                 let filter = try await call.body()
-                // An ignored key would change the jobs of all keys.
-                guard call.request.uri.query?.isEmpty != false else {
-                    let text =
-                        "Put the state and the key in the body. Example: \(JobFilter.example)"
-                    throw APIFailure(.badArguments, text)
-                }
-                guard filter.state != nil || filter.key != nil else {
-                    let text = "Give a state, a key or both. Example: \(JobFilter.example)"
-                    throw APIFailure(.badArguments, text)
-                }
                 Caller.current.created.withLock { $0 = filter.key }
                 let state = filter.state.flatMap { JobState(rawValue: $0.rawValue) }
                 let total = try await JobSelection(in: call.name, state: state, key: filter.key)
@@ -161,82 +146,24 @@ struct QueueRoutes: Sendable {
         }
     }
 
-    private func addMoves(to router: APIRouter) {
-        router.on(API.queues.moves) { try await send(.moves(of: $0.name)) }
-        router.on(API.queues.startMove) { call in
-            let new = try await call.body()
-            // An ignored destination would send the jobs to their sources.
-            guard call.request.uri.query?.isEmpty != false else {
-                let text = "Put the task's settings in the body. Example: \(NewMoveTask.example)"
-                throw APIFailure(.badArguments, text)
-            }
-            return try await send(
-                .move(from: call.name, to: new.destination, rate: new.rate, id: new.id)
-            )
-        }
-        router.on(API.queues.cancelMove) { call in
-            _ = try await call.body()
-            return try await send(.cancelMove(call["id"], in: call.name))
-        }
-    }
-
-    private func addKeys(to router: APIRouter) {
-        router.respond(to: API.queues.keys) { .json(try await bytes(of: .keys(of: $0.name))) }
-        router.on(API.queues.keyInfo) { try await send(.key(.keyInfo, $0["key"], in: $0.name)) }
-        let changes = [
-            (API.queues.pauseKey, Endpoint.keyPause), (API.queues.resumeKey, .keyResume),
-        ]
-        for (route, endpoint) in changes {
-            router.on(route) { call in
-                _ = try await call.body()
-                return try await send(.key(endpoint, call["key"], in: call.name))
-            }
-        }
-        router.on(API.queues.limitKey) { call in
-            let new = try await call.body()
-            return try await send(
-                .key(
-                    .keyLimit,
-                    call["key"],
-                    in: call.name,
-                    rate: new.rate,
-                    inFlight: new.inFlight,
-                    weight: new.weight
-                )
-            )
-        }
-    }
-
-    private func addSchedules(to router: APIRouter) {
-        router.on(API.schedules.list) { call in
-            try await send(.schedules(after: call.query("after") ?? "", in: call.name))
-        }
-        router.on(API.schedules.set) { call in
-            let body = try await call.body()
-            var settings = ScheduleRequest()
-            settings.cron = body.cron
-            settings.subject = body.subject
-            settings.zone = body.zone ?? ""
-            settings.payload = body.payload ?? ""
-            settings.missed = body.missed ?? ""
-            settings.overlap = body.overlap ?? ""
-            return try await send(
-                .schedule(.scheduleCreate, call["schedule"], in: call.name, settings: settings)
-            )
-        }
-        let changes = [
-            (API.schedules.pause, Endpoint.schedulePause),
-            (API.schedules.resume, .scheduleResume),
-        ]
-        for (route, endpoint) in changes {
-            router.on(route) { call in
-                _ = try await call.body()
-                return try await send(.schedule(endpoint, call["schedule"], in: call.name))
-            }
-        }
-        router.on(API.schedules.delete) { call in
-            try await send(.schedule(.scheduleDelete, call["schedule"], in: call.name))
-        }
+    /// Answers a route that only passes a request on.
+    private func pass(
+        _ call: APICall<NoBody>,
+        of row: RouteRow,
+        to endpoint: Endpoint
+    ) async throws -> Response {
+        var body: [UInt8] = []
+        if let type = row.request { body = try await call.body(as: type).json }
+        let request = try EndpointRequest(
+            to: endpoint,
+            row,
+            body: JSONObject(body) ?? JSONObject(),
+            argument: { call[$0] },
+            query: call.query
+        )
+        var reply = try await api.call(request.subject, request.payload, failure: request.failure)
+        if !row.keepsType { reply["type"] = nil }
+        return .json(reply.bytes)
     }
 
     private func list(_ range: Range<Int>) async throws -> Response {
@@ -278,7 +205,7 @@ struct QueueRoutes: Sendable {
                 entry.bytes = report?.number("bytes")
                 entry.diskBytes = report?.object("disk")?.number("total_bytes")
             }
-            entry.paused = entry.state?.paused
+            entry.paused = entry.state?.fields.flag("paused")
         } catch {
             entry.error = "\(error)"
         }
@@ -286,26 +213,27 @@ struct QueueRoutes: Sendable {
     }
 
     private func document(of name: String, _ links: QueueLinks) async throws -> QueueDocument {
-        var document: QueueDocument = try await send(.info(of: name))
-        links.add(to: &document, of: ByteString(name))
-        return document
+        links.document(of: ByteString(name), info: try await fields(of: .info(of: name)))
     }
 
-    private func send<Wire, Reply: Document>(_ call: QueueCall<Wire>) async throws -> Reply {
-        try Reply(json: await bytes(of: call))
-    }
-
-    /// Responds with a job's status, whose result keeps the bytes that its worker has sent.
-    private func status(_ call: QueueCall<JobStatus>) async throws -> Response {
-        .json(JobStatus.table.encode(try await reply(to: call)))
+    /// Adds a route whose reply is the response to the request that `makeCall` returns.
+    private func add<Body, Reply>(
+        _ route: Route<Body, Reply>,
+        to router: APIRouter,
+        _ makeCall: @escaping @Sendable (APICall<Body>) async throws -> QueueCall<Reply>
+    ) {
+        router.respond(to: route) { .json(try await fields(of: makeCall($0)).bytes) }
     }
 
     private func reply<Reply>(to call: QueueCall<Reply>) async throws -> Reply {
-        try call.decode(await bytes(of: call))
+        try call.decode(await fields(of: call).bytes)
     }
 
-    private func bytes<Wire>(of call: QueueCall<Wire>) async throws -> [UInt8] {
-        try await api.call(call.subject, call.payload, failure: call.failure).bytes
+    /// Returns a response without its `type`; a job's result keeps the bytes that its worker sent.
+    private func fields<Reply>(of call: QueueCall<Reply>) async throws -> JSONObject {
+        var fields = try await api.call(call.subject, call.payload, failure: call.failure)
+        fields["type"] = nil
+        return fields
     }
 
     private static func job<Body>(

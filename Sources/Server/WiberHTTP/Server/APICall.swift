@@ -70,12 +70,22 @@ package struct APICall<Body>: Sendable {
         }
         return Array(body.readableBytesView)
     }
+
+    /// Reads the body, and checks it as a document of this type.
+    func body<Value: RequestDocument>(
+        as _: Value.Type,
+        upTo limit: Int = bodyMax
+    ) async throws(APIFailure) -> Value {
+        let body = try Value(checking: try await bytes(upTo: limit))
+        try body.validate(hasQuery: request.uri.query?.isEmpty == false)
+        return body
+    }
 }
 
 extension APICall where Body: RequestDocument {
     /// Reads and checks the body.
     package func body(upTo limit: Int = bodyMax) async throws(APIFailure) -> Body {
-        try Body(checking: try await bytes(upTo: limit))
+        try await body(as: Body.self, upTo: limit)
     }
 }
 

@@ -28,7 +28,14 @@ package struct APIRouter {
         to route: Route<Body, Reply>,
         _ answer: @escaping @Sendable (APICall<Body>) async throws -> Response
     ) {
-        let row = route.row
+        respond(toRow: route.row, answer)
+    }
+
+    /// Adds a handler that serves many rows, and so cannot know their types.
+    func respond<Body>(
+        toRow row: RouteRow,
+        _ answer: @escaping @Sendable (APICall<Body>) async throws -> Response
+    ) {
         let method = HTTPRequest.Method(row.method.rawValue) ?? .get
         router.on(RouterPath(row.path), method: method) { request, context -> Response in
             do {

@@ -1,3 +1,6 @@
+package import WiberConsumer
+import WiberJetStream
+
 /// The routes for consumers.
 package struct ConsumerAPI: Sendable {
     package let listAll = Route<NoBody, ConsumerList>(
@@ -24,11 +27,13 @@ package struct ConsumerAPI: Sendable {
         access: .readAccount,
         options: .monitoring
     )
-    package let keys = Route<NoBody, KeyList>(
+    package let keys = Route<NoBody, KeyReport>(
         .get,
         "/api/topics/{name}/consumers/{consumer}/keys",
         "Lists the keys that have the most waiting messages.",
-        access: .readAccount
+        access: .readAccount,
+        reply: KeyReport.table,
+        keepsType: true
     )
     package let create = Route<ConsumerCreation, Done>(
         .post,

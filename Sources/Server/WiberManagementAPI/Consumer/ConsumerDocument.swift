@@ -100,31 +100,3 @@ package struct UnackedList: Document {
     /// The `from` of the next page.
     let next: UInt64?
 }
-
-/// The keys of a consumer that have the most waiting messages.
-package struct KeyList: Document {
-    enum Limit: String, NamedCases {
-        case none, rate, paused
-        case keyInFlight = "key_in_flight"
-        case keyRate = "key_rate"
-        case maxAckPending = "max_ack_pending"
-    }
-
-    struct Backlog: Document {
-        let key: String
-        let waiting, inFlight, oldestSeq, oldestAgeS: UInt64
-        let limit: Limit
-        let ownRate, ownInFlight: String?
-        let ownWeight: UInt64?
-    }
-
-    let type: String?
-    let keys, heldByInFlight, heldByRate, unread: UInt64
-    let largest: [Backlog]
-    let oldest: Backlog?
-    let isFull, includesDeleted: Bool
-    let heldByPause: UInt64?
-    package let overrideCount: UInt64?
-    /// The keys that are paused or have limits of their own.
-    let overrides: [Backlog]?
-}

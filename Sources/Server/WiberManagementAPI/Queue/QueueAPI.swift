@@ -1,3 +1,6 @@
+package import WiberConsumer
+package import WiberJetStream
+
 /// The routes for job queues, and for their jobs and keys.
 package struct QueueAPI: Sendable {
     private static let key = RouteParameter("key", .text, "The job's key, if the queue has keys.")
@@ -51,11 +54,12 @@ package struct QueueAPI: Sendable {
         "Deletes a queue with all its jobs and schedules.",
         access: .manage
     )
-    package let purge = Route<JobPurgeRequest, JobPurgeResult>(
+    package let purge = Route<JobPurgeRequest, QueuePurge>(
         .post,
         "/api/queues/{name}/purge",
         "Removes the jobs of one key, or of all keys.",
         access: .manage,
+        reply: QueuePurge.table,
         options: .lengthy
     )
     package let pause = Route<PauseRequest, Done>(
@@ -84,23 +88,29 @@ package struct QueueAPI: Sendable {
         access: .manage,
         options: .lengthy
     )
-    package let moves = Route<NoBody, MoveTaskList>(
+    package let moves = Route<NoBody, MoveTasks>(
         .get,
         "/api/queues/{name}/moves",
         "Lists the last move tasks of a dead-letter queue.",
-        access: .readAccount
+        access: .readAccount,
+        endpoint: .moveList,
+        reply: MoveTasks.table
     )
-    package let startMove = Route<NewMoveTask, MoveTaskDocument>(
+    package let startMove = Route<NewMoveTask, MoveTask>(
         .post,
         "/api/queues/{name}/moves",
         "Starts to move the jobs of a dead-letter queue to their sources, or to one queue.",
-        access: .manage
+        access: .manage,
+        endpoint: .moveStart,
+        reply: MoveTask.table
     )
-    package let cancelMove = Route<EmptyRequest, MoveTaskDocument>(
+    package let cancelMove = Route<EmptyRequest, MoveTask>(
         .post,
         "/api/queues/{name}/moves/{id}/cancel",
         "Cancels a move task, unless it has ended.",
-        access: .manage
+        access: .manage,
+        endpoint: .moveCancel,
+        reply: MoveTask.table
     )
     package let add = Route<NewJob, JobReceipt>(
         .post,
@@ -108,11 +118,12 @@ package struct QueueAPI: Sendable {
         "Adds a job.",
         access: .write
     )
-    package let jobs = Route<NoBody, JobListDocument>(
+    package let jobs = Route<NoBody, JobPage>(
         .get,
         "/api/queues/{name}/jobs",
         "Lists the jobs in one state.",
         access: .readAccount,
+        reply: JobPage.table,
         query: [
             RouteParameter(
                 "state",
@@ -124,11 +135,12 @@ package struct QueueAPI: Sendable {
             RouteParameter("limit", .unsigned, "From 1 to 256 jobs."),
         ]
     )
-    package let job = Route<NoBody, JobDocument>(
+    package let job = Route<NoBody, JobStatus>(
         .get,
         "/api/queues/{name}/jobs/{id}",
         "Returns a job's state, with its progress or its result.",
         access: .readAccount,
+        reply: JobStatus.table,
         query: [
             QueueAPI.key, QueueAPI.created,
             RouteParameter("wait", .text, "The longest wait for the job's end, up to 2m."),
@@ -141,69 +153,86 @@ package struct QueueAPI: Sendable {
         access: .readAccount,
         query: [QueueAPI.key, QueueAPI.created]
     )
-    package let cancel = Route<EmptyRequest, JobDocument>(
+    package let cancel = Route<EmptyRequest, JobStatus>(
         .post,
         "/api/queues/{name}/jobs/{id}/cancel",
         "Cancels a job.",
         access: .write,
+        reply: JobStatus.table,
         query: [QueueAPI.key, QueueAPI.created]
     )
-    package let retry = Route<EmptyRequest, JobDocument>(
+    package let retry = Route<EmptyRequest, JobStatus>(
         .post,
         "/api/queues/{name}/jobs/{id}/retry",
         "Makes a job due now, or sends a dead one back.",
         access: .write,
+        reply: JobStatus.table,
         query: [QueueAPI.key, QueueAPI.created]
     )
-    package let reschedule = Route<DelayChange, JobDocument>(
+    package let reschedule = Route<DelayChange, JobStatus>(
         .post,
         "/api/queues/{name}/jobs/{id}/reschedule",
         "Gives a job another due time.",
         access: .write,
+        reply: JobStatus.table,
         query: [QueueAPI.key, QueueAPI.created]
     )
-    package let erase = Route<EmptyRequest, JobDocument>(
+    package let erase = Route<EmptyRequest, JobStatus>(
         .post,
         "/api/queues/{name}/jobs/{id}/erase",
         "Removes a job, and erases its payload and errors from every disk.",
         access: .manage,
+        reply: JobStatus.table,
         query: [QueueAPI.key]
     )
-    package let workers = Route<NoBody, WorkerListDocument>(
+    package let workers = Route<NoBody, WorkerPage>(
         .get,
         "/api/queues/{name}/workers",
         "Lists up to 100 of a queue's workers with their jobs.",
         access: .readAccount,
+        endpoint: .queueWorkers,
+        reply: WorkerPage.table,
         query: [RouteParameter("offset", .unsigned, "The number of workers to skip.")]
     )
-    package let keys = Route<NoBody, KeyList>(
+    package let keys = Route<NoBody, KeyReport>(
         .get,
         "/api/queues/{name}/keys",
         "Lists the keys that have the most waiting jobs.",
-        access: .readAccount
+        access: .readAccount,
+        endpoint: .consumerKeys,
+        reply: KeyReport.table,
+        keepsType: true
     )
-    package let keyInfo = Route<NoBody, QueueKeyDocument>(
+    package let keyInfo = Route<NoBody, KeyStatus>(
         .get,
         "/api/queues/{name}/keys/{key}",
         "Returns a key's limits and counts.",
-        access: .readAccount
+        access: .readAccount,
+        endpoint: .keyInfo,
+        reply: KeyStatus.table
     )
-    package let pauseKey = Route<EmptyRequest, QueueKeyDocument>(
+    package let pauseKey = Route<EmptyRequest, KeyStatus>(
         .post,
         "/api/queues/{name}/keys/{key}/pause",
         "Starts no further jobs of a key.",
-        access: .manage
+        access: .manage,
+        endpoint: .keyPause,
+        reply: KeyStatus.table
     )
-    package let resumeKey = Route<EmptyRequest, QueueKeyDocument>(
+    package let resumeKey = Route<EmptyRequest, KeyStatus>(
         .post,
         "/api/queues/{name}/keys/{key}/resume",
         "Resumes a paused key.",
-        access: .manage
+        access: .manage,
+        endpoint: .keyResume,
+        reply: KeyStatus.table
     )
-    package let limitKey = Route<QueueKeyLimits, QueueKeyDocument>(
+    package let limitKey = Route<QueueKeyLimits, KeyStatus>(
         .post,
         "/api/queues/{name}/keys/{key}/limit",
         "Gives a key limits or a weight of its own.",
-        access: .manage
+        access: .manage,
+        endpoint: .keyLimit,
+        reply: KeyStatus.table
     )
 }

@@ -1,54 +1,33 @@
-/// The number of jobs in each state.
-struct JobCountsDocument: Document {
-    let delayed, waiting, running, retrying, dead: UInt64
-}
+import WiberBase
+package import WiberJSON
+import WiberJetStream
 
-/// The state of a job queue, as the JetStream API writes it, and its links to other queues.
-package struct QueueDocument: Document {
-    let name: String
-    let keyToken: UInt64
-    let jobs: JobCountsDocument
-    let oldest: String?
-    /// The attempts of the oldest job, from the tenth on.
-    let failingAttempts: UInt64?
-    let schedules, workers: UInt64
-    package let paused: Bool
-    let pausedUntil, noWorkerSince, silentSince, blockedSince: String?
-    /// The number of dead jobs that are on their way to other queues.
-    let moving: UInt64?
-    /// The reason why those jobs cannot move.
-    let moveProblem: String?
-    /// The queue that gets the dead jobs.
-    package var deadQueue: String?
-    /// `nil` unless this is a dead-letter queue; then those of its sources that the user may see.
-    package var sourceQueues: [String]?
-}
+/// The response to `QUEUE.INFO`, with the queue's links to other queues.
+package struct QueueDocument: Document, CustomSchema {
+    package static var schema: Schema {
+        let links = [
+            Schema.Field("dead_queue", .text), Schema.Field("source_queues", .list(.text)),
+        ]
+        return .named("QueueDocument", Schema(type: QueueInfo.table.type).adding(links))
+    }
 
-/// The name of a worker's job.
-struct WorkerJobDocument: Document {
-    let id: String
-    let key: String?
-}
+    package private(set) var fields: JSONObject
 
-/// One worker of a queue.
-struct WorkerDocument: Document {
-    enum State: String, NamedCases { case connected, disconnected, unknown }
+    /// Adds the links to a response.
+    ///
+    /// - Parameters:
+    ///   - info: The fields of `QueueInfo.table`.
+    ///   - deadQueue: The queue that gets the dead jobs.
+    ///   - sourceQueues: `nil` unless this is a dead-letter queue; then those of its sources that
+    ///     the user may see.
+    package init(_ info: JSONObject, deadQueue: String?, sourceQueues: [String]?) {
+        fields = info
+        fields.set("dead_queue", deadQueue)
+        fields.set("source_queues", sourceQueues)
+    }
 
-    let name, address: String?
-    let state: State
-    let lastSeen: String
-    let running: UInt64
-    /// The oldest of its running jobs.
-    let jobs: [WorkerJobDocument]
-}
-
-/// One page of workers, in the order of their names.
-package struct WorkerListDocument: Document {
-    let workers: [WorkerDocument]
-    let total: UInt64
-    /// The running jobs whose workers the leader does not know.
-    let unassigned: UInt64
-    let incomplete: Bool?
+    package init(from decoder: any Decoder) throws { fields = try JSONObject(from: decoder) }
+    package func encode(to encoder: any Encoder) throws { try fields.encode(to: encoder) }
 }
 
 /// One queue in a list, which has either its state or the reason why that is missing.
@@ -75,28 +54,6 @@ package struct QueueList: Document {
         self.queues = queues
         self.total = total
     }
-}
-
-/// The state of a job, without its payload.
-package struct JobDocument: Document {
-    enum State: String, NamedCases {
-        case delayed, waiting, running, retrying, canceling, dead, done, canceled, unknown
-    }
-
-    let id: String
-    let state: State
-    let key, subject, stored, next, lastError: String?
-    let attempts: UInt64?
-    let releases: UInt64?
-    let created, finished: String?
-    let progress, result: JSONValue?
-    let errorDropped, resultDropped, removed, queuePaused: Bool?
-    /// The queue to which a dead job is moving.
-    let movingTo: String?
-    /// In a dead-letter queue, the queue in which the job has died, and its last error there.
-    let source, sourceError: String?
-    /// After an erasure, the copies that may remain.
-    let warning: String?
 }
 
 /// A job to add, with either `data` or `data_base64`.
@@ -138,6 +95,17 @@ package struct JobFilter: RequestDocument {
 
     package let state: State?
     package let key: String?
+
+    package func validate(hasQuery: Bool) throws(APIFailure) {
+        // An ignored key would change the jobs of all keys.
+        guard !hasQuery else {
+            let text = "Put the state and the key in the body. Example: \(Self.example)"
+            throw APIFailure(.badArguments, text)
+        }
+        guard state != nil || key != nil else {
+            throw APIFailure(.badArguments, "Give a state, a key or both. Example: \(Self.example)")
+        }
+    }
 }
 
 /// The result of canceling or retrying many jobs.
@@ -155,13 +123,6 @@ package struct JobChangeCounts: Document {
     }
 }
 
-/// One page of jobs, oldest first.
-package struct JobListDocument: Document {
-    let jobs: [JobDocument]
-    /// The `from` of the next page.
-    let next: UInt64?
-}
-
 /// The jobs that a purge removes.
 package struct JobPurgeRequest: RequestDocument {
     package static let example = #"{"key":"acme"}"#
@@ -170,50 +131,30 @@ package struct JobPurgeRequest: RequestDocument {
     package let key: String?
 }
 
-/// The result of a purge of jobs.
-package struct JobPurgeResult: Document {
-    let removed, canceling: UInt64
-    /// The schedules that still publish to the key.
-    let schedules: [String]
-}
-
-/// The limits and the jobs of one key of a queue.
-package struct QueueKeyDocument: Document {
-    let key, rate, inFlight: String
-    let weight: UInt64
-    let paused, ownLimits: Bool
-    let jobs: JobCountsDocument?
-}
-
 /// New limits for one key, each of which may be `unlimited` or `default`.
 package struct QueueKeyLimits: RequestDocument {
     package static let example = #"{"rate":"10/s","in_flight":"5","weight":"3"}"#
 
-    package let rate, inFlight: String?
+    let rate, inFlight: String?
     /// The key's turns in each round, from 1 to 100, or `default`.
-    package let weight: String?
+    let weight: String?
 }
 
-/// The settings of a schedule.
-package struct ScheduleConfig: RequestDocument {
+/// The settings of a schedule, which are the fields of `ScheduleRequest.table`.
+package struct ScheduleConfig: RequestDocument, CustomSchema {
     package static let example = #"{"cron":"0 3 * * *","subject":"mail.acme.report"}"#
 
-    package let cron, subject: String
-    package let zone, payload, missed, overlap: String?
-}
+    package static var schema: Schema { Schema(type: ScheduleRequest.table.type) }
 
-/// A schedule's settings and runs.
-package struct ScheduleDocument: Document {
-    let name: String
-    let config: ScheduleConfig
-    let paused: Bool
-    let lastRun, nextRun, lastMissed, lastSkipped: String?
-    let missedRuns, skippedRuns: UInt64
-}
+    private let fields: JSONObject
 
-/// One page of schedules, in the order of their names.
-package struct ScheduleListDocument: Document {
-    let schedules: [ScheduleDocument]
-    /// The `after` of the next page.
-    let next: String?
+    package init(from decoder: any Decoder) throws { fields = try JSONObject(from: decoder) }
+    package func encode(to encoder: any Encoder) throws { try fields.encode(to: encoder) }
+
+    package func validate(hasQuery: Bool) throws(APIFailure) {
+        let required = (Self.schema.fields ?? []).filter(\.isRequired)
+        guard required.allSatisfy({ fields[$0.name] != nil }),
+            (try? ScheduleRequest.table.decode(fields.bytes)) != nil
+        else { throw APIFailure(.badArguments, "Invalid request body. Example: \(Self.example)") }
+    }
 }

@@ -1,34 +1,46 @@
+package import WiberJetStream
+
 /// The routes for the schedules of job queues.
 package struct ScheduleAPI: Sendable {
-    package let list = Route<NoBody, ScheduleListDocument>(
+    package let list = Route<NoBody, SchedulePage>(
         .get,
         "/api/queues/{name}/schedules",
         "Lists a queue's schedules.",
         access: .readAccount,
+        endpoint: .scheduleList,
+        reply: SchedulePage.table,
         query: [RouteParameter("after", .text, "The `next` of the last page.")]
     )
-    package let set = Route<ScheduleConfig, ScheduleDocument>(
+    package let set = Route<ScheduleConfig, ScheduleInfo>(
         .post,
         "/api/queues/{name}/schedules/{schedule}",
         "Creates or replaces a schedule.",
-        access: .manage
+        access: .manage,
+        endpoint: .scheduleCreate,
+        reply: ScheduleInfo.table
     )
-    package let pause = Route<EmptyRequest, ScheduleDocument>(
+    package let pause = Route<EmptyRequest, ScheduleInfo>(
         .post,
         "/api/queues/{name}/schedules/{schedule}/pause",
         "Pauses a schedule.",
-        access: .manage
+        access: .manage,
+        endpoint: .schedulePause,
+        reply: ScheduleInfo.table
     )
-    package let resume = Route<EmptyRequest, ScheduleDocument>(
+    package let resume = Route<EmptyRequest, ScheduleInfo>(
         .post,
         "/api/queues/{name}/schedules/{schedule}/resume",
         "Resumes a paused schedule.",
-        access: .manage
+        access: .manage,
+        endpoint: .scheduleResume,
+        reply: ScheduleInfo.table
     )
-    package let delete = Route<NoBody, ScheduleDocument>(
+    package let delete = Route<NoBody, ScheduleInfo>(
         .delete,
         "/api/queues/{name}/schedules/{schedule}",
         "Deletes a schedule.",
-        access: .manage
+        access: .manage,
+        endpoint: .scheduleDelete,
+        reply: ScheduleInfo.table
     )
 }

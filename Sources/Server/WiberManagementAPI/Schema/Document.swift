@@ -49,11 +49,16 @@ package protocol RequestDocument: Document {
     static var allowsNull: Bool { get }
     /// Whether unknown and null fields are also errors in nested objects; by default they are not.
     static var checksNestedFields: Bool { get }
+
+    /// Refuses values that the types of the fields allow, or a query beside the body.
+    func validate(hasQuery: Bool) throws(APIFailure)
 }
 
 extension RequestDocument {
     package static var allowsNull: Bool { false }
     package static var checksNestedFields: Bool { false }
+
+    package func validate(hasQuery: Bool) throws(APIFailure) {}
 }
 
 /// The body `{}`.

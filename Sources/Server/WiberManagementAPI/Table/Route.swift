@@ -1,9 +1,10 @@
 package import WiberAuth
+package import WiberJetStream
 
 /// One operation of the management API, with the types of its request body and its reply.
 ///
 /// Only this target can create a route, so no handler and no request exists without a row of ``API``.
-package struct Route<Body: Decodable & Sendable, Reply: Decodable & Sendable>: AnyRoute {
+package struct Route<Body: Decodable & Sendable, Reply: Sendable>: AnyRoute {
     package let row: RouteRow
 
     init(
@@ -14,7 +15,7 @@ package struct Route<Body: Decodable & Sendable, Reply: Decodable & Sendable>: A
         query: [RouteParameter] = [],
         options: RouteRow.Options = [],
         example: String? = nil
-    ) {
+    ) where Reply: Decodable {
         row = RouteRow(
             method: method,
             path: path,
@@ -22,9 +23,44 @@ package struct Route<Body: Decodable & Sendable, Reply: Decodable & Sendable>: A
             access: access,
             query: options.contains(.paged) ? query + RouteParameter.paging : query,
             options: options,
+            endpoint: nil,
+            request: Body.self as? any RequestDocument.Type,
             example: example ?? (Body.self as? any RequestDocument.Type)?.example,
             body: { Schema(Body.self) },
             reply: { Schema(Reply.self) }
+        )
+    }
+
+    /// Creates a route whose reply is a response of the JetStream API, with the fields of `table`.
+    ///
+    /// A route with an `endpoint` needs no handler. The reply has the response's `type` only if
+    /// `keepsType` is set.
+    init(
+        _ method: RouteRow.Method,
+        _ path: String,
+        _ summary: String,
+        access: RouteAccess,
+        endpoint: Endpoint? = nil,
+        reply table: FieldTable<Reply>,
+        keepsType: Bool = false,
+        query: [RouteParameter] = [],
+        options: RouteRow.Options = []
+    ) {
+        precondition(!options.contains(.paged), "\(path) has the pages of the JetStream API")
+        let request = Body.self as? any RequestDocument.Type
+        row = RouteRow(
+            method: method,
+            path: path,
+            summary: summary,
+            access: access,
+            query: query,
+            options: options,
+            endpoint: endpoint,
+            request: request,
+            example: request?.example,
+            body: { Schema(Body.self) },
+            reply: { Schema(type: table.type).adding(keepsType ? [.responseType] : []) },
+            keepsType: keepsType
         )
     }
 }
@@ -79,9 +115,15 @@ package struct RouteRow: Sendable {
     /// The parameters of the query, apart from `account`, which follows from the scope.
     package let query: [RouteParameter]
     package let options: Options
+    /// The request about a queue that the route passes on; `nil` if the route has a handler.
+    package let endpoint: Endpoint?
+    /// The type that checks the body; `nil` if there is no body, or the handler checks it.
+    package let request: (any RequestDocument.Type)?
     let example: String?
     let body: @Sendable () -> Schema
     let reply: @Sendable () -> Schema
+    /// Whether a reply from the JetStream API keeps its field `type`.
+    package var keepsType = false
 
     /// The method and the path, such as `GET /api/topics/{name}`.
     package var name: String { "\(method.rawValue) \(path)" }
@@ -152,7 +194,7 @@ package struct RouteParameter: Sendable {
     ]
 
     package let name: String
-    let schema: Schema
+    package let schema: Schema
     let summary: String
     let isRequired: Bool
 

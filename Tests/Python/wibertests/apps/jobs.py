@@ -69,6 +69,7 @@ def check_routes():
     acme.refused(f"GET {JOBS}/%FF?key=acme", 400, "bad_request")
 
     acme.ok(f"POST {job}/retry?key=acme")
+    until(lambda: cluster.api("GET", "/api/queues/mail").get("due_retries") == 1, "the route to count the retry")
     [second] = ops.ok(f"{WORKERS}/pull?wait=40s").json["messages"]
     expect((second["job_id"], second["deliveries"]), ("a/1", 2))
     expect(acme.ok(f"POST {job}/cancel?key=acme").json["state"], "canceling")

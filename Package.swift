@@ -494,7 +494,7 @@ targets += folder(
             [
                 "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer", "WiberJSON",
                 "WiberJetStream", "WiberManagementAPI", "WiberNodeClient", "WiberSQS",
-                "WiberSubject",
+                "WiberSettings", "WiberSubject",
             ]
         ),
         library(

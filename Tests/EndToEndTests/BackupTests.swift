@@ -71,7 +71,7 @@ extension EndToEnd {
                 #expect(command.output.hasPrefix(line), "\(command.output)\(command.errors)")
             }
             for words in [
-                "topic edit jobs --max-age 1h", "backup jobs --to \(folder)2",
+                "topic edit jobs --max-age 1h --yes", "backup jobs --to \(folder)2",
                 "restore \(folder)2 --topic jobs --no-subjects --as aged",
             ] {
                 #expect(try wiber(words, at: cluster.nodes).isSuccess)

@@ -22,7 +22,7 @@ extension EndToEnd {
             for number in 1...20 {
                 #expect(try client.request("PUB orders \(number)") == "OK \(number)")
             }
-            let updated = try wiber("topic update orders --max-messages 5", at: cluster.nodes[2])
+            let updated = try wiber("topic update orders --max-messages 5 -y", at: cluster.nodes[2])
             #expect(updated.isSuccess, "\(updated.errors)")
             try eventually("the limit takes effect") {
                 try cluster.nodes.allSatisfy { try $0.topic("orders").messages == 5 }
@@ -62,7 +62,7 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             for words in [
-                "topic create my-Topic_1", "topic update my-Topic_1 --max-messages 5",
+                "topic create my-Topic_1", "topic update my-Topic_1 --max-messages 5 -y",
                 "topic purge my-Topic_1 --yes", "topic delete my-Topic_1 --yes",
             ] {
                 let done = try wiber(words, at: node)
@@ -154,7 +154,10 @@ extension EndToEnd {
             for node in cluster.nodes { try node.kill() }
             try cluster.startAll()
             try expect([4, 5], "the hold keeps the expired message")
-            let lifted = try wiber("topic update sessions --keep-from none", at: cluster.nodes[2])
+            let lifted = try wiber(
+                "topic update sessions --keep-from none -y",
+                at: cluster.nodes[2]
+            )
             #expect(lifted.isSuccess, "\(lifted.errors)")
             try expect([4], "the expired message is deleted")
         }

@@ -7,6 +7,8 @@ public struct TopicChanges: Equatable, Sendable {
     public var sources: [TopicConfiguration.Origin]?
     /// The valid texts of those settings of a job queue that get new values.
     public var queue: [JobQueue.Setting: String] = [:]
+    /// Whether the changes are refused if they can delete data, because no user has confirmed that.
+    public var keepsData = false
     private var values: [String: TopicValue] = [:]
 
     /// Creates an empty set of changes.
@@ -50,30 +52,18 @@ public struct TopicChanges: Equatable, Sendable {
     }
 
     /// Returns a phrase for the deletion that a user must confirm, if the changes lead to one.
-    ///
-    /// A limit on a plain topic needs no confirmation, because it names the messages to delete. The
-    /// oldest messages of a bucket are current values, or chunks of current objects. An empty topic
-    /// is no exception, because a node's count of messages can be stale.
     public func deletionToConfirm(in topic: TopicConfiguration) -> String? {
-        guard let bucket = TopicKind.bucket(of: topic.name) else {
-            guard topic.stream.retentionPolicy == .limits,
-                applied(to: topic).stream.retentionPolicy == .interest
-            else { return nil }
-            return "permanently delete all messages of topic \(topic.name) that no consumer needs"
-        }
-        for (setting, value) in entries where setting.shrinks(from: topic[setting], to: value) {
-            let expires = ["default_ttl", "delete_after_idle"].contains(setting.path)
-            guard expires || setting.group == .retention else { continue }
-            return "let \(setting.path) permanently delete data of bucket \(bucket.name), now or"
-                + " later (a quota refuses writes instead)"
-        }
-        return nil
+        topic.deletion(byChangeTo: applied(to: topic))
     }
 
     /// Returns the reason why an existing topic does not accept the changes, if it does not.
     public func refusal(for topic: TopicConfiguration) -> String? {
         if !queue.isEmpty, !topic.isJobQueue {
             return "Topic \(topic.name) is not a job queue."
+        }
+        if keepsData, let action = deletionToConfirm(in: topic) {
+            return "Another edit has changed the topic meanwhile, so this one would \(action)."
+                + " Check the settings, and edit them again."
         }
         return entries.lazy.compactMap { setting, value in
             // A restore may turn a work queue into a topic that keeps its messages.

@@ -38,15 +38,41 @@ struct TopicSettingTests {
 
     private func json(_ body: JSONObject) -> Data { Data(TopicEdit(body).json) }
 
-    @Test(arguments: ["retention.max_bytes", "default_ttl", "delete_after_idle", "quota.bytes"])
-    func `only a lower limit that deletes from a bucket needs a confirmation`(path: String) {
+    @Test(arguments: [
+        ("retention.max_age", true, true), ("retention.max_bytes", true, true),
+        ("delete_after_idle", true, true), ("default_ttl", false, true),
+        ("quota.bytes", false, false), ("retention.local_max_age", false, false),
+    ])
+    func `only a lower limit that deletes needs a confirmation`(
+        path: String,
+        inTopic: Bool,
+        inBucket: Bool
+    ) {
         let bucket = TopicConfiguration(name: "OBJ_files", replicas: 1)
         var changes = TopicChanges()
         changes[path] = .number(1_000_000_000)
-        let asks = changes.deletionToConfirm(in: bucket) != nil
-        #expect(asks == (path != "quota.bytes"))
+        #expect((changes.deletionToConfirm(in: Self.blank) != nil) == inTopic)
+        #expect((changes.deletionToConfirm(in: bucket) != nil) == inBucket)
         #expect(changes.deletionToConfirm(in: changes.applied(to: bucket)) == nil)
-        #expect(changes.deletionToConfirm(in: Self.blank) == nil)
+    }
+
+    @Test func `the end of a hold needs a confirmation only if a limit then deletes`() {
+        var (topic, changes) = (Self.blank, TopicChanges())
+        topic.keepFrom = 1
+        changes["keep_from"] = .unset
+        #expect(changes.deletionToConfirm(in: topic) == nil)
+        topic.retention.maxMessages = 5
+        #expect(changes.deletionToConfirm(in: topic) != nil)
+    }
+
+    @Test func `an unconfirmed limit is refused once another edit has made it a lower one`() {
+        var (topic, changes) = (Self.blank, TopicChanges())
+        changes["retention.max_messages"] = .number(10)
+        changes.keepsData = true
+        topic.retention.maxMessages = 5
+        #expect(changes.refusal(for: topic) == nil)
+        topic.retention.maxMessages = 900
+        #expect(changes.refusal(for: topic) != nil)
     }
 
     private func changed(_ path: String) throws -> (TopicSetting, TopicConfiguration) {

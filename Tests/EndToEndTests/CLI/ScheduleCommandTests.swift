@@ -33,7 +33,7 @@ extension EndToEnd {
             try cluster.succeed("wiber topic add cron --schedules")
             for command in [
                 "wiber pub cron.a x -H Nats-Schedule:@daily -H Nats-Schedule-Target:cron.b",
-                "wiber topic edit cron --max-age 1h",
+                "wiber topic edit cron --max-age 1h --yes",
             ] {
                 #expect(try cluster.succeed(command).contains("`wiber schedule add`"))
             }

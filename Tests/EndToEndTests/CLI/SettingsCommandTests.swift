@@ -198,9 +198,15 @@ extension EndToEnd {
                 """
             )
             try eventually("the message is pending again") { try pending("late") == 1 }
+            for option in ["--yes", "--dry-run"] {
+                try cluster.expectFailure(
+                    "wiber consumer reset orders late --from 4 \(option)",
+                    saying: "cannot go back before the start"
+                )
+            }
             try cluster.expectFailure(
-                "wiber consumer reset orders late -y --from 4",
-                saying: "cannot go back before the start"
+                "wiber queue add mail; wiber consumer reset mail workers --deliver all --dry-run",
+                saying: "cannot be deleted or reset"
             )
         }
 
@@ -229,7 +235,7 @@ extension EndToEnd {
                 )
                 #expect(reply.text.contains("NEEDS_CONFIRMATION"), "\(reply.text)")
             }
-            try cluster.succeed("wiber topic edit all --max-age 1h")
+            try cluster.succeed("wiber topic edit all --description All")
             try cluster.succeed("wiber topic source rm all news --yes")
         }
 

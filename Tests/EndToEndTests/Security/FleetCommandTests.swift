@@ -72,6 +72,10 @@ extension EndToEnd {
         @Test func `a removal of many users needs consent, and says what it left out`() throws {
             try enroll(300)
             #expect(try user("rm 'sensor-30*' --dry-run") == "sensor-30\nsensor-300\n")
+            try cluster.expectFailure(
+                "wiber user rm sensor-30 viewer --dry-run --token ops",
+                saying: "is in the configuration file"
+            )
             for selection in ["'sensor-*'", "--from fleet"] {
                 try cluster.expectFailure(
                     "wiber user rm \(selection) --token ops",

@@ -231,6 +231,11 @@ struct HTTPRouteCase {
             name: "mail",
             body: #"{"cron":"@every 24h","subject":"mail.pin"}"#
         ),
+        Self(
+            "PATCH /api/queues/{name}/schedules/{schedule}",
+            name: "mail",
+            body: #"{"cron":"@every 48h"}"#
+        ),
         Self("POST /api/queues/{name}/schedules/{schedule}/pause", name: "mail"),
         Self("POST /api/queues/{name}/schedules/{schedule}/resume", name: "mail"),
         Self("DELETE /api/queues/{name}/schedules/{schedule}", name: "mail"),

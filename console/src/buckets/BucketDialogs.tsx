@@ -87,6 +87,7 @@ function BucketDialog({ bucket, onClose }: { bucket?: BucketReport; onClose: () 
     const body = Object.fromEntries(changed.map((setting) => [setting.key, encode(setting, values[setting.key])]));
     if (bucket) {
       if (changed.length === 0) return "No setting was changed.";
+      form.checkCurrent();
       await change("PATCH", endpoint([collection(kind), name]), body);
       return `Saved the settings of ${name}.`;
     }

@@ -42,7 +42,7 @@ function ConsumerForm({ consumer, topic, onClose, rows }: Props & { rows: Consum
   ];
   const canChange = ({ key, row }: Setting) =>
     row?.effect && (key !== "deliver_subject" || consumer?.config.deliver_subject);
-  const { values, shown, changed, fields } = useSettingsForm(
+  const { values, shown, changed, checkCurrent, fields } = useSettingsForm(
     consumer ? all.filter(canChange) : all,
     consumer ? currentValues(rows, consumer.config) : { topic: topic ?? "" },
   );
@@ -51,6 +51,7 @@ function ConsumerForm({ consumer, topic, onClose, rows }: Props & { rows: Consum
     const body = requestBody(changed, values, consumer?.config);
     if (consumer) {
       if (changed.length === 0) return "No setting was changed.";
+      checkCurrent();
       await change("PATCH", endpoint(["topics", consumer.stream_name, "consumers", consumer.name]), body);
       return `Saved the settings of ${consumer.name}.`;
     }

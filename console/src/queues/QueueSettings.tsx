@@ -93,9 +93,10 @@ function EditForm({ queue, rows, onClose }: Props & { rows: QueueSettingRow[] })
     choices: row.flag ? offOn : undefined,
   }));
   const current = editable.map(({ name, value, flag }) => [name, flag ? String(value === "true") : value]);
-  const { values, changed, fields } = useSettingsForm(settings, Object.fromEntries(current));
+  const { values, changed, checkCurrent, fields } = useSettingsForm(settings, Object.fromEntries(current));
   async function save() {
     const body = Object.fromEntries(changed.map(({ key }) => [key, values[key]]));
+    checkCurrent();
     await change("PATCH", endpoint(["queues", queue]), body);
     return `Saved the settings of ${queue}.`;
   }

@@ -102,13 +102,13 @@ const settings: FormSetting[] = [
 ];
 
 function ScheduleDialog({ queue, schedule, onClose }: Props & { onClose: () => void }) {
-  const { values, changed, fields } = useSettingsForm(settings.slice(schedule ? 1 : 0), { ...schedule?.config });
+  const shown = settings.slice(schedule ? 1 : 0);
+  const { values, changed, checkCurrent, fields } = useSettingsForm(shown, { ...schedule?.config });
   const name = schedule?.name ?? values.name;
   async function save() {
-    // The form trims its values, so an unchanged payload must come from the schedule.
-    const changes = changed.filter(({ key }) => key !== "name").map(({ key }) => [key, values[key]]);
-    const body = { ...schedule?.config, ...Object.fromEntries(changes) };
-    await change("POST", endpoint(["queues", queue, "schedules", name]), body);
+    const body = Object.fromEntries(changed.filter(({ key }) => key !== "name").map(({ key }) => [key, values[key]]));
+    checkCurrent();
+    await change(schedule ? "PATCH" : "POST", endpoint(["queues", queue, "schedules", name]), body);
     return `Saved the schedule ${name}.`;
   }
   return (

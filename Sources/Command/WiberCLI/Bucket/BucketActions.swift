@@ -25,10 +25,10 @@ struct BucketActions {
             throw ValidationError("Pass at least one setting to change.")
         }
         try await with(name) { bucket in
-            if let action = try await bucket.deletion(by: changes) {
+            let status = try await bucket.update(with: changes) { action in
                 try confirmation.require(to: action, output: client.output)
             }
-            client.report("Updated \(bucket).", try await bucket.update(changes.apply).report)
+            client.report("Updated \(bucket).", status.report)
         }
     }
 

@@ -39,16 +39,18 @@ extension ConsumerCommand {
             let edit = ConsumerEdit(try options.changes())
             let topic = names.topic
             try await client.withConsumers { server in
-                if options.has("filter"), !confirmation.isGiven,
-                    try await server.mayDeleteMessages(topic: topic, consumer: names.consumer, edit)
-                {
+                try await server.edit(
+                    topic: topic,
+                    consumer: names.consumer,
+                    edit,
+                    isConfirmed: confirmation.isGiven
+                ) {
                     try confirmation.require(
                         to: "narrow the filters of \(names), and let interest retention delete the"
                             + " messages that only the old filters need",
                         output: client.output
                     )
                 }
-                try await server.edit(topic: topic, consumer: names.consumer, edit)
                 client.report("Changed \(names).")
             }
             if options.has("dead_letters") { await client.warnOfDeadLetterProblem(of: names) }

@@ -197,13 +197,19 @@ struct ApplyCommand: AsyncParsableCommand {
         for (index, call) in Self.requests(of: changes) {
             let change = changes[index]
             do {
-                try await change.server.perform(call)
+                // Another edit can have turned the change into one that deletes.
+                let isConfirmed = shrink || change.step.action == .create
+                try await change.server.perform(call, isConfirmed: isConfirmed)
             } catch let error as ClientError {
                 changes[index].result = .failed
                 let doneCount = changes.count { $0.result == .done }
                 let begunCount = sentCounts.count - doneCount
+                let reason =
+                    error.failure.code == .needsConfirmation
+                    ? "It has changed meanwhile, so this would \(error.failure.unconfirmedAction)."
+                    : "\(error)"
                 let text =
-                    "Cannot \(change.step.action) \(change.title): \(error)\n"
+                    "Cannot \(change.step.action) \(change.title): \(reason)\n"
                     + "\(doneCount) of \(total) made"
                     + (begunCount > 0 ? ", and \(begunCount) in part." : ".")
                     + " Correct the cause, and run the command again."

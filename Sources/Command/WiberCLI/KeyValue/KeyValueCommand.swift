@@ -55,8 +55,8 @@ struct KeyValueCommand: ParsableCommand {
             commandName: "edit",
             abstract: "Change a bucket's settings.",
             discussion: """
-                Settings that you do not pass keep their values. A lower history, TTL or bucket \
-                size can delete entries, so it needs a confirmation.
+                Settings that you do not pass keep their values. A lower history or TTL can \
+                delete entries, so it needs a confirmation.
 
                 Examples:
                   wiber kv edit config --history 10

@@ -57,8 +57,8 @@ struct ObjectCommand: ParsableCommand {
             commandName: "edit",
             abstract: "Change a bucket's settings.",
             discussion: """
-                Settings that you do not pass keep their values. A lower TTL or bucket size can \
-                delete objects, so it needs a confirmation.
+                Settings that you do not pass keep their values. A lower TTL can delete objects, \
+                so it needs a confirmation.
 
                 Examples:
                   wiber object edit builds --max-bucket-size 100GiB

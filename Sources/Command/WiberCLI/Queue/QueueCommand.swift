@@ -106,7 +106,9 @@ struct QueueCommand: ParsableCommand {
             commandName: "edit",
             abstract: "Change the settings of a job queue.",
             discussion: """
-                A setting that is not passed keeps its value. The key cannot be changed.
+                A setting that is not passed keeps its value. The key cannot be changed. A shorter \
+                --dead-max-age or --expire-after also applies to the stored jobs, so it needs a \
+                confirmation.
 
                 Examples:
                   wiber queue edit mail --attempts 5 --retry 1s..1m
@@ -117,6 +119,7 @@ struct QueueCommand: ParsableCommand {
         )
         @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
         @OptionGroup var options: QueueOptions
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
@@ -125,7 +128,14 @@ struct QueueCommand: ParsableCommand {
         }
 
         func run() async throws {
-            try await client.withQueueSetup { try await $0.edit(queue, options.settings) }
+            try await client.withQueueSetup { setup in
+                if !confirmation.isGiven,
+                    let action = try await setup.deletion(by: options.settings, of: queue)
+                {
+                    try confirmation.require(to: action, output: client.output)
+                }
+                try await setup.edit(queue, options.settings)
+            }
             client.report("Changed queue \(queue).")
             guard options.settings["dead_queue"] != nil || options.settings["attempts"] == "none"
             else { return }

@@ -86,6 +86,7 @@ extension DataCommand {
 
         private func preview(_ path: String) throws {
             let salvage = try DataDirectories.use(path, output) { try NodeSalvage($0) }
+            try requireData(salvage, in: path)
             let advice =
                 "Nothing was changed. To make this node a new one-node cluster, add --yes. Read"
                 + " \(RecoveryAdvice.page) first."
@@ -103,12 +104,11 @@ extension DataCommand {
                     let risk = SalvageReport(salvage: salvage).userAdvice.joined()
                     throw output.failure(.badArguments, "Nothing was changed. \(risk)")
                 }
-                if salvage.clusterID != nil || !salvage.topics.isEmpty {
-                    // A node's directory is named after the node.
-                    let name = URL(filePath: data.path).standardizedFileURL.lastPathComponent
-                    try recovery.prepare(salvage, nodeName: salvage.nodeName ?? name)
-                    return salvage
-                }
+                try requireData(salvage, in: data.path)
+                // A node's directory is named after the node.
+                let name = URL(filePath: data.path).standardizedFileURL.lastPathComponent
+                try recovery.prepare(salvage, nodeName: salvage.nodeName ?? name)
+                return salvage
             } catch let reported as ExitCode {
                 throw reported
             } catch {
@@ -120,9 +120,13 @@ extension DataCommand {
                     : ""
                 throw output.failure(.file, "Nothing was changed: \(error).\(advice)")
             }
+        }
+
+        private func requireData(_ salvage: NodeSalvage, in path: String) throws {
+            guard salvage.clusterID == nil, salvage.topics.isEmpty else { return }
             throw output.failure(
                 .badState,
-                "\(data.path) has no data of any cluster. Recover another node, or restore a"
+                "\(path) has no data of any cluster. Recover another node, or restore a"
                     + " backup into a new cluster."
             )
         }

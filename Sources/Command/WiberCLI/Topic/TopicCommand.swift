@@ -84,11 +84,11 @@ struct TopicCommand: ParsableCommand {
                 Settings that you omit stay as they are. The value `none` removes a setting. A \
                 lower retention limit deletes the messages beyond it immediately. A quota never \
                 deletes messages: it rejects new ones. After a change of --tag or --spread, the \
-                topic moves to matching nodes and stays available. A change to interest retention \
-                needs a confirmation. So does a limit that deletes from a bucket.
+                topic moves to matching nodes and stays available. A change that can delete \
+                messages, such as a lower limit or interest retention, needs a confirmation.
 
                 Examples:
-                  wiber topic edit orders --max-age 30d
+                  wiber topic edit orders --max-age 30d --yes
                   wiber topic edit orders --max-msgs none --description "All orders"
                   wiber topic edit orders --keep-from 120000
                   wiber topic edit orders --local-max-age 7d

@@ -35,7 +35,8 @@ extension UserCommand {
             completion: .file()
         )
         var from: String?
-        @Flag(help: "Print the selected stored users, and remove none.") var dryRun = false
+        @Flag(help: "Check the removal and print its users, but remove none.")
+        var dryRun = false
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
@@ -50,27 +51,32 @@ extension UserCommand {
                 let listed: [String] = try from.map { try UserFile(reading: $0).names() } ?? []
                 var selection = UserSelection(names + listed)
                 let api = try ManagementClient(servers: client.serverWithAccount)
-                if selection.hasPatterns || dryRun {
+                if selection.hasPatterns {
                     try selection.resolve(in: await UserCommand.listing(on: api))
                 }
-                guard !dryRun else { return preview(selection) }
-                let action = "remove \(UserSelection.describe(selection.names))"
-                if !selection.hasPatterns, from == nil {
-                    try confirmation.ask(to: action, output: client.output)
-                } else if !selection.names.isEmpty {
-                    try confirmation.require(to: action, output: client.output)
-                }
-                let result = try await selection.remove { batch in
+                if !dryRun { try confirm(selection) }
+                let result = try await selection.remove(isDryRun: dryRun) { batch in
                     try await api.call(API.access.removeUsers, body: batch).value
                 }
+                guard !dryRun else { return preview(result) }
                 try result.report(Self.summary(of: result), output: client.output)
             }
         }
 
-        private func preview(_ selection: UserSelection) {
-            guard client.output == .text else { return Terminal.printJSON(selection.storedNames) }
-            for name in selection.storedNames { Terminal.say(Terminal.safe(name)) }
-            for text in selection.warnings {
+        private func confirm(_ selection: UserSelection) throws {
+            let action = "remove \(UserSelection.describe(selection.names))"
+            if !selection.hasPatterns, from == nil {
+                try confirmation.ask(to: action, output: client.output)
+            } else if !selection.names.isEmpty {
+                try confirmation.require(to: action, output: client.output)
+            }
+        }
+
+        private func preview(_ result: UserChangeResult) {
+            let names = result.users.filter { $0.removed == true }.map(\.name)
+            guard client.output == .text else { return Terminal.printJSON(names) }
+            for name in names { Terminal.say(Terminal.safe(name)) }
+            for text in result.warnings {
                 Terminal.printError("Warning: " + Terminal.safe(text))
             }
         }

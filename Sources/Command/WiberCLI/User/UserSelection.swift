@@ -14,9 +14,7 @@ struct UserSelection {
 
     /// The given names and the matches of the patterns, sorted and each once.
     private(set) var names: [String]
-    /// The names that the account stores, after ``resolve(in:)``.
-    private(set) var storedNames: [String] = []
-    private(set) var warnings: [String] = []
+    private var warnings: [String] = []
     private let patterns: [String]
 
     init(_ arguments: [String]) {
@@ -48,13 +46,13 @@ struct UserSelection {
             )
         }
         names = selected.sorted()
-        storedNames = names.filter { stored.contains($0) }
     }
 
     /// Sends the names in batches, and joins the results.
     ///
     /// Without names it sends an empty batch, so that a repeated command still asks every node.
     func remove(
+        isDryRun: Bool,
         _ send: (UserRemoval) async throws -> UserChangeResult
     ) async throws -> UserChangeResult {
         var total = UserChangeResult(account: "", users: [])
@@ -62,13 +60,15 @@ struct UserSelection {
         for start in stride(from: 0, to: max(1, names.count), by: UserBatch.usersMax) {
             do {
                 let batch = Array(names[start...].prefix(UserBatch.usersMax))
-                let result = try await send(UserRemoval(names: batch))
+                let result = try await send(
+                    UserRemoval(names: batch, dryRun: isDryRun ? true : nil)
+                )
                 total.account = result.account
                 total.users += result.users
                 // A node that confirms a batch has applied all earlier ones.
                 total.unconfirmed = result.unconfirmed
                 total.warnings = Set(total.warnings + result.warnings).sorted()
-            } catch let error as ClientError where names.count > 1 {
+            } catch let error as ClientError where names.count > 1 && !isDryRun {
                 let progress =
                     "Users removed before that: \(total.users.count { $0.removed == true })."
                     + " Not confirmed as removed: \(Self.describe(Array(names[start...])))."

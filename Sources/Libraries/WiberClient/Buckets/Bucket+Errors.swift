@@ -44,7 +44,8 @@ extension Bucket {
             case .alreadyExists:
                 "The \(self) already exists with other settings. Open it, and update its bucket."
             case .sealed: "The \(self) is sealed, so it cannot be changed."
-            case .conflict: "Another client changed the same entry of the \(self). Try again."
+            case .conflict where !error.isEditConflict:
+                "Another client changed the same entry of the \(self). Try again."
             case .tooLarge: "The value is too large for the \(self). Raise its maxValueSize."
             case .full: "The \(self) is full. Raise its maxBytes, or remove data."
             case .unavailable: "The \(self) is unavailable: \(reason)\(end)"

@@ -66,24 +66,29 @@ public struct Bucket: Sendable, CustomStringConvertible {
         Status(kind, name, try await explained { try await topic.info() })
     }
 
-    /// Returns the configuration from which an edit would start.
-    package func currentConfiguration() async throws -> Configuration {
-        Status(kind, name, try await explained { try await topic.currentInfo() }).configuration
-    }
-
-    /// Changes some settings, and keeps the others.
+    /// Changes some settings, and keeps the others, as ``Topic/update(_:)`` does.
     ///
-    /// Lowering `history`, `maxAge` or `maxBytes` deletes the entries that exceed the new limit.
+    /// Lowering `history` or `maxAge` deletes the entries that exceed the new limit. So does a lower
+    /// `maxBytes` on another server than Wiber.
     ///
     /// - Throws: ``WiberError/Code/invalidArgument`` for a new name or a setting out of range.
     @discardableResult
     public func update(_ change: (inout Configuration) throws -> Void) async throws -> Status {
+        try await update(change, check: { _, _ in })
+    }
+
+    /// The same, but `check` can refuse the change from the topic's old settings to its new ones.
+    package func update(
+        _ change: (inout Configuration) throws -> Void,
+        check: (_ old: Topic.Configuration, _ new: Topic.Configuration) throws -> Void
+    ) async throws -> Status {
         let info = try await explained {
             try await topic.update { settings in
-                let old = Configuration(name: name, kind, settings)
+                let (before, old) = (settings, Configuration(name: name, kind, settings))
                 var new = old
                 try change(&new)
                 try new.apply(to: &settings, of: kind, replacing: old)
+                try check(before, settings)
             }
         }
         return Status(kind, name, info)

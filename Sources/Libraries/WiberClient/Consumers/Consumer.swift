@@ -192,20 +192,32 @@ public struct Consumer: Sendable {
 
     /// Reads the settings, lets `change` edit them, and returns a handle with the stored result.
     ///
-    /// - Throws: ``WiberError/Code/refused`` if a setting cannot change.
+    /// If another edit comes between, Wiber refuses the update, and `change` runs again on the new
+    /// settings. On another server, the later of two updates wins.
+    ///
+    /// - Throws: ``WiberError/Code/refused`` if a setting cannot change, or
+    ///   ``WiberError/Code/conflict`` if other edits keep coming between.
     @discardableResult
     public func update(_ change: (inout Configuration) throws -> Void) async throws -> Consumer {
-        let stored = try await info().configuration
-        var configuration = stored
-        try change(&configuration)
-        if topic.jetStream.client.server.isWiber {
+        try await topic.jetStream.editing {
+            let isWiber = topic.jetStream.client.server.isWiber
+            let query: JSON = isWiber ? ["wiber_explain": true, "wiber_current": true] : .null
+            let old = try await topic.jetStream.call("CONSUMER.INFO.\(path)", query, .read)
+            let stored = Info(old).configuration
+            var new = stored
+            try change(&new)
             // Wiber keeps a `wiber.` key that an update leaves out.
             for key in stored.metadata.keys
-            where key.hasPrefix("wiber.") && configuration.metadata[key] == nil {
-                configuration.metadata[key] = "none"
+            where isWiber && key.hasPrefix("wiber.") && new.metadata[key] == nil {
+                new.metadata[key] = "none"
             }
+            let info = try await topic.store(
+                new,
+                action: "update",
+                condition: old["wiber_settings"]
+            )
+            return Consumer(topic, info.configuration)
         }
-        return Consumer(topic, try await topic.store(configuration, action: "update").configuration)
     }
 
     /// Stops deliveries until a time.

@@ -122,6 +122,24 @@ extension JetStream {
         }
     }
 
+    /// Runs an edit, which reads and writes settings, again until no other edit has come between.
+    ///
+    /// - Throws: ``WiberError/Code/conflict`` after ``timeout``, or if the edit may have been made.
+    package func editing<Result>(_ edit: () async throws -> Result) async throws -> Result {
+        let deadline = ContinuousClock.now + timeout
+        var backoff = Backoff()
+        while true {
+            do {
+                return try await edit()
+            } catch var error as WiberError where error.isEditConflict {
+                error.code = .conflict
+                // Starting again would make the change twice.
+                guard !error.mayBeStored, .now < deadline else { throw error }
+                try await backoff.pause(until: deadline)
+            }
+        }
+    }
+
     func canRetry(after error: WiberError) -> Bool {
         error.isTemporary && !makesOneAttempt && !client.connection.isClosed
     }
@@ -147,6 +165,9 @@ extension WiberError {
     static let offlineCodes = [10_118, 10_119]
     /// With this code, nats-server says that it is still storing a message with the same ID.
     static let duplicateInProgressCode = 10_158
+
+    /// Whether an update was refused because its settings have changed since they were read.
+    package var isEditConflict: Bool { serverStatus == 409 && serverCode == Self.badRequestCode }
 
     /// Reads a response that lacks the expected result.
     package init(response bytes: [UInt8], to request: String) {

@@ -26,7 +26,7 @@ public struct Topic: Sendable {
     ///
     /// A leader that lags in the metadata answers ``info()`` with old limits, and storing those
     /// again could delete messages.
-    func currentInfo() async throws -> Info {
+    private func currentInfo() async throws -> Info {
         guard jetStream.client.server.isWiber else { return try await info() }
         do {
             let query: JSON = ["wiber_current": true]
@@ -39,20 +39,22 @@ public struct Topic: Sendable {
 
     /// Reads the settings, lets `change` edit them, and stores the result.
     ///
-    /// Settings that this library does not know are kept. Of two concurrent updates, the later wins.
+    /// Settings that this library does not know are kept. If another edit comes between, Wiber
+    /// refuses the update, and `change` runs again on the new settings. On another server, the later
+    /// of two updates wins.
     ///
-    /// - Throws: ``WiberError/Code/refused`` if a setting cannot change.
+    /// - Throws: ``WiberError/Code/refused`` if a setting cannot change, or
+    ///   ``WiberError/Code/conflict`` if other edits keep coming between.
     @discardableResult
     public func update(_ change: (inout Configuration) throws -> Void) async throws -> Info {
-        var configuration = try await currentInfo().configuration
-        try change(&configuration)
-        return Info(
-            try await jetStream.call(
-                "STREAM.UPDATE.\(name)",
-                configuration.fields,
-                .repeatableWrite
-            )
-        )
+        try await jetStream.editing {
+            let old = try await currentInfo()
+            var configuration = old.configuration
+            try change(&configuration)
+            var query = configuration.fields
+            query["wiber_if_settings"] = old.fields["wiber_settings"]
+            return Info(try await jetStream.call("STREAM.UPDATE.\(name)", query, .repeatableWrite))
+        }
     }
 
     /// Deletes the topic with its messages and consumers.
@@ -182,7 +184,8 @@ public struct Topic: Sendable {
 
     func store(
         _ configuration: Consumer.Configuration,
-        action: String
+        action: String,
+        condition: JSON = .null
     ) async throws -> Consumer.Info {
         try Subjects.validate(name: configuration.name, of: "consumer")
         let filters = configuration.filters
@@ -199,6 +202,7 @@ public struct Topic: Sendable {
             ["CONSUMER.CREATE", name, configuration.name] + (filters.count == 1 ? filters : [])
         let query: JSON = [
             "stream_name": JSON(name), "config": configuration.fields, "action": JSON(action),
+            "wiber_if_settings": condition,
         ]
         let response = try await jetStream.call(
             endpoint.joined(separator: "."),

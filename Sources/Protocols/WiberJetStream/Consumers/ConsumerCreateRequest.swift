@@ -125,9 +125,10 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         if !envelope.isPedantic { fields.applyFlowControl() }
         configuration = try ConsumerRules.check(fields, topic: topic, existing: old)
         if !envelope.condition.isEmpty, let old, configuration != old,
+            envelope.condition != EditCondition(allOf: old).digest,
             envelope.condition != EditCondition(old).digest
         {
-            throw .settingsChanged
+            throw topic.isJobQueue ? .settingsChanged : .editConflict
         }
         action = envelope.action
         guard envelope.start <= ConsumerRules.sequenceMax else { throw .badRequest }

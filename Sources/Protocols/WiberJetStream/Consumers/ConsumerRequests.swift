@@ -1,4 +1,5 @@
 public import WiberBase
+public import WiberConsumer
 public import WiberJSON
 
 /// The payload of `CONSUMER.INFO`, `CONSUMER.NAMES` and `CONSUMER.LIST`.
@@ -11,14 +12,28 @@ public struct ConsumerQuery: Equatable, Sendable {
     public var limit: Int?
     /// The subject whose messages a listed consumer gets, from Wiber's `wiber_subject`; empty for any.
     public var subject: ByteString
+    /// Whether the client asked for the ``EditCondition``, with Wiber's `wiber_current`.
+    public var isForEdit: Bool
+    /// The sequence of a reset whose refusal the client wants to know; 0 for none.
+    ///
+    /// This is no option of `CONSUMER.RESET`, because a node that ignored it would reset.
+    public var resetSequence: UInt64
+    /// Whether the check of that reset leaves out the permissions, because another user makes it.
+    public var isResetByOther: Bool
 
-    private typealias Fields = (offset: Int64, explains: Bool, limit: Int64, subject: ByteString)
+    private typealias Fields = (
+        offset: Int64, explains: Bool, limit: Int64, subject: ByteString, isForEdit: Bool,
+        reset: UInt64, isByOther: Bool
+    )
 
     private static let table = FieldTable<Fields>(
-        (0, false, 0, ""),
+        (0, false, 0, "", false, 0, false),
         [
             Field("offset", \.offset, .signed), Field("wiber_explain", \.explains, .flag),
             Field("wiber_limit", \.limit, .signed), Field("wiber_subject", \.subject, .text),
+            Field("wiber_current", \.isForEdit, .flag),
+            Field("wiber_reset_seq", \.reset, .unsigned),
+            Field("wiber_reset_by_other", \.isByOther, .flag),
         ]
     )
 
@@ -29,6 +44,9 @@ public struct ConsumerQuery: Equatable, Sendable {
         explains = fields.explains
         limit = fields.limit > 0 ? Int(clamping: fields.limit) : nil
         subject = fields.subject
+        isForEdit = fields.isForEdit
+        resetSequence = fields.reset
+        isResetByOther = fields.isByOther
     }
 }
 
@@ -70,6 +88,29 @@ public enum ConsumerRequests {
     /// Whether `CONSUMER.RESET` also applies to the deliver policies that nats-server excludes.
     public static func resetsAnyPolicy(_ payload: [UInt8]) throws(APIError) -> Bool {
         try anyPolicy.decodeOptional(bounded(payload))
+    }
+
+    /// Refuses a reset to a sequence before the start with which the consumer was created.
+    ///
+    /// The sequence 0 stands for the message after the ack floor, which is always allowed.
+    public static func checkReset(
+        of consumer: ConsumerDefinition,
+        to sequence: UInt64,
+        anyPolicy: Bool
+    ) throws(APIError) {
+        guard sequence > 0 else { return }
+        let isBeforeStart = sequence < consumer.firstStart.rawValue
+        switch consumer.configuration.deliverPolicy {
+        case .all: break
+        case .byStartSequence:
+            guard sequence >= consumer.configuration.startSequence else {
+                throw .invalidReset("below start seq")
+            }
+        case .byStartTime: if isBeforeStart { throw .invalidReset("below start time") }
+        case .last, .new, .lastPerSubject:
+            guard anyPolicy else { throw .invalidReset("not allowed") }
+            if isBeforeStart { throw .invalidReset("below start seq") }
+        }
     }
 
     /// Refuses a payload that is too long to be parsed on the leader's thread.

@@ -119,7 +119,7 @@ extension StreamConfiguration {
         }
         let old = Self(topic)
         var stream = try withDefaults(replicas: topic.replicas)
-        let condition = stream.metadata.removeValue(forKey: EditCondition.metadataKey)
+        let queueCondition = stream.metadata.removeValue(forKey: EditCondition.metadataKey)
         if firstSequence == 0 { stream.firstSequence = old.firstSequence }
         try stream.validate(old: old)
         if isSealed { stream.seal() }
@@ -133,8 +133,12 @@ extension StreamConfiguration {
             throw .invalidStream("stream configuration update can not change wiber.dedup")
         }
         // An update that has already taken effect can be repeated.
-        if let condition, new != topic, condition != EditCondition(topic).digest {
+        guard new != topic else { return new }
+        if let queueCondition, queueCondition != EditCondition(topic).digest {
             throw .settingsChanged
+        }
+        guard condition.isEmpty || condition == EditCondition(allOf: topic).digest else {
+            throw .editConflict
         }
         return new
     }

@@ -50,6 +50,8 @@ public struct StreamConfiguration: Equatable, Sendable {
     var metadata: [ByteString: ByteString] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false
+    /// The ``EditCondition`` of an update; empty for none.
+    var condition: ByteString = ""
 
     /// The cluster that `placement` names; empty for none.
     ///
@@ -177,6 +179,7 @@ public struct StreamConfiguration: Equatable, Sendable {
         Field("allow_batched", \.[flag: "allow_batched"], .flag),
         Field("metadata", \.metadata, .textMap.sending { QueueMetadata.destinations(in: $0) }),
         Field("pedantic", \.isPedantic, .flag),
+        Field(EditCondition.field, \.condition, .text),
     ]
 
     private static let placementTable = FieldTable(

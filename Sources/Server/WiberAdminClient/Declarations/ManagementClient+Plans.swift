@@ -21,12 +21,12 @@ extension ManagementClient {
         }
     }
 
-    /// Sends a step to its route, and confirms any deletion, which the caller must have allowed.
-    package func perform(_ step: PlanStep) async throws {
+    /// Sends a step to its route, which refuses an edit that can delete data unless `isConfirmed`.
+    package func perform(_ step: PlanStep, isConfirmed: Bool) async throws {
         let topic = step.topic
         let consumer = step.consumer ?? ""
         let body = step.body ?? JSONObject()
-        let query: [String: String?] = ["confirm": "true"]
+        let query: [String: String?] = ["confirm": isConfirmed ? "true" : nil]
         switch step.action {
         case .createTopic: try await call(API.topics.create, body: TopicCreation(body))
         case .updateTopic:

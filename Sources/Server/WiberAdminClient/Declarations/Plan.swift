@@ -257,15 +257,9 @@ package struct Plan {
             step.refusal = "Topics and queues cannot be converted. List it under `\(list)`."
             return
         }
-        func shrinks(_ span: KeyPath<JobQueue, UInt64>) -> Bool {
-            let (before, after) = (old[keyPath: span], new[keyPath: span])
-            return after > 0 && (before == 0 || after < before)
-        }
-        let shrinking = [
-            "dead_max_age": shrinks(\.deadMaxAge), "expire_after": shrinks(\.expireAfter),
-        ]
         for (before, after) in zip(old.texts, new.texts) where before.text != after.text {
-            step.note(before.name, before.text, after.text, shrinks: shrinking[before.name] == true)
+            let shrinks = JobQueue.Setting(rawValue: before.name).map { old.shrinks($0, to: new) }
+            step.note(before.name, before.text, after.text, shrinks: shrinks == true)
         }
         if let refusal = old.refusal(ofChangeTo: new) {
             step.refusal = refusal
@@ -276,7 +270,9 @@ package struct Plan {
         guard first != old else { return }
         let body = Self.object { json in
             json.object("queue") { json in
-                for setting in JobQueue.Setting.editable {
+                // A setting that matches is left out, so that the request cannot undo an edit.
+                for setting in JobQueue.Setting.editable
+                where first.text(of: setting) != old.text(of: setting) {
                     json.field(setting.rawValue, first.text(of: setting))
                 }
             }

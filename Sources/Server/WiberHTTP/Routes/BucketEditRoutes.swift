@@ -30,10 +30,9 @@ struct BucketEditRoutes: Sendable {
                 }
                 let settings = try body.settings()
                 return try await change(kind, call.name) { bucket in
-                    if !call.isConfirmed, let action = try await bucket.deletion(by: settings) {
-                        throw APIFailure.needsConfirmation(to: action)
+                    try await bucket.update(with: settings) { action in
+                        if !call.isConfirmed { throw APIFailure.needsConfirmation(to: action) }
                     }
-                    try await bucket.update(settings.apply)
                 }
             }
             router.respond(to: delete) { call in

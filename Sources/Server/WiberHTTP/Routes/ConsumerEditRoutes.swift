@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberJSON
 import WiberManagementAPI
@@ -12,15 +13,16 @@ struct ConsumerEditRoutes: Sendable {
             let (topic, consumer) = try call.consumerNames()
             let edit = try await Self.edit(call.bytes())
             return try await calls.answer { client in
-                let server = ConsumerClient(client)
-                if !call.isConfirmed,
-                    try await server.mayDeleteMessages(topic: topic, consumer: consumer, edit)
-                {
+                try await ConsumerClient(client).edit(
+                    topic: topic,
+                    consumer: consumer,
+                    edit,
+                    isConfirmed: call.isConfirmed
+                ) {
                     throw APIFailure.needsConfirmation(
                         to: "let interest retention delete the messages that no filter selects"
                     )
                 }
-                try await server.edit(topic: topic, consumer: consumer, edit)
                 return Done()
             }
         }
@@ -28,9 +30,12 @@ struct ConsumerEditRoutes: Sendable {
             let (topic, consumer) = try call.consumerNames()
             let sequence = call.query("sequence").map { UInt64($0) ?? 0 }
             let target = try Self.target(sequence, call.query("time"), call.query("position"))
+            // A reader can make no change, so it checks a reset that another user will make.
+            let isReader = Caller.current.user?.role == .reader
             return try await calls.answer { client in
                 try await ConsumerClient(client)
-                    .planReset(topic: topic, consumer: consumer, to: target).document
+                    .planReset(topic: topic, consumer: consumer, to: target, isByOther: isReader)
+                    .document
             }
         }
         router.respond(to: API.consumers.reset) { call in

@@ -111,6 +111,7 @@ package struct NodeRoutes: Sendable {
         UnackedRoutes(api: api).add(to: router)
         let clients = ClientCalls(host: host)
         ConsumerEditRoutes(calls: clients).add(to: router)
+        ScheduleEditRoutes(calls: clients).add(to: router)
         QueueRoutes(host: host, api: api, clients: clients).add(to: router)
         QueueEditRoutes(host: host, calls: clients).add(to: router)
         BucketEditRoutes(calls: clients).add(to: router)

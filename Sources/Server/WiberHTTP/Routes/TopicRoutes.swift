@@ -32,7 +32,7 @@ struct TopicRoutes: Sendable {
             return try await submit(.createTopic(topic))
         }
         router.respond(to: API.topics.update) { call in
-            let changes = try Self.parse(await call.bytes(), with: TopicRequest.changes)
+            let changes = try Self.changes(in: await call.bytes(), isConfirmed: call.isConfirmed)
             if !call.isConfirmed { try await host.refuseDeletion(by: changes, in: call.name) }
             if let refusal = try await refusal(ofDelayIn: changes, of: call.name) { return refusal }
             return try await submit(.updateTopic(name: call.name, changes))
@@ -86,6 +86,12 @@ struct TopicRoutes: Sendable {
 
     private func submit(_ command: AdminCommand) async throws -> Response {
         try await host.administerForCaller(command).response()
+    }
+
+    private static func changes(in body: [UInt8], isConfirmed: Bool) throws -> TopicChanges {
+        var changes = try parse(body, with: TopicRequest.changes)
+        changes.keepsData = !isConfirmed
+        return changes
     }
 
     static func parse<Value>(

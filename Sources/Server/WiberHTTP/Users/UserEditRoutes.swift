@@ -67,11 +67,14 @@ struct UserEditRoutes: Sendable {
             return try await limit.respond { .json(try await remove([call.name]).json) }
         }
         router.respond(to: API.access.removeUsers) { call in
-            let names = try await call.body(upTo: Self.removalBytesMax).names
+            let request = try await call.body(upTo: Self.removalBytesMax)
+            let (names, isDryRun) = (request.names, request.dryRun == true)
             // The audit log must also show the target of a request that is refused.
             if let first = names.first, StoredUser.problem(withName: ByteString(first)) == nil {
                 let others = names.count > 1 ? " and \(names.count - 1) more" : ""
-                Caller.current.created.withLock { $0 = first + others }
+                Caller.current.created.withLock {
+                    $0 = first + others + (isDryRun ? " (dry run)" : "")
+                }
             }
             guard names.count <= UserBatch.usersMax else {
                 throw APIFailure(
@@ -80,7 +83,9 @@ struct UserEditRoutes: Sendable {
                 )
             }
             let limit = Caller.current.overseesCluster ? removals : tenantRemovals
-            return try await limit.respond { .json(try await remove(names).json) }
+            return try await limit.respond {
+                .json(try await remove(names, isDryRun: isDryRun).json)
+            }
         }
     }
 
@@ -127,7 +132,8 @@ struct UserEditRoutes: Sendable {
         )
     }
 
-    private func remove(_ names: [String]) async throws -> UserChangeResult {
+    private func remove(_ names: [String], isDryRun: Bool = false) async throws -> UserChangeResult
+    {
         let editor = try await currentEditor(presets: [])
         // A user must not escape by editing itself. Only a restricted caller depends on its rules.
         let isRestricted = Caller.current.user?.permissions.isUnrestricted == false
@@ -147,18 +153,30 @@ struct UserEditRoutes: Sendable {
             }
             await Task.yield()
         }
-        var result = try await submit(
-            changes,
-            entries,
-            action: "remove user",
-            targets: entries.filter { $0.removed == true }.map(\.name)
-        )
+        let targets = entries.filter { $0.removed == true }.map(\.name)
+        var result =
+            isDryRun
+            ? try await check(changes, entries)
+            : try await submit(changes, entries, action: "remove user", targets: targets)
         if !inFile.isEmpty {
             result.warnings.append(
                 "The configuration file has a user with the same name or NKey, which can still"
                     + " log in: \(Wording.list(inFile))."
             )
         }
+        return result
+    }
+
+    /// Throws the refusal that the changes would meet, and makes none of them.
+    private func check(
+        _ changes: [UserChange],
+        _ entries: [UserChangeResult.Entry]
+    ) async throws -> UserChangeResult {
+        let account = Caller.current.account
+        let refusal = try await host.inspect { AppliedUsers.refusal(of: changes, in: account, $0) }
+        if let refusal { throw APIFailure(refusal.code, refusal.text) }
+        var result = UserChangeResult(account: account.description, users: entries)
+        result.changed = false
         return result
     }
 

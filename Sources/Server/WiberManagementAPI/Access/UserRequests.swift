@@ -66,8 +66,12 @@ package struct UserRemoval: RequestDocument {
 
     /// At most ``UserBatch/usersMax`` names; an empty list only asks the nodes to confirm.
     package var names: [String]
+    /// Whether the node only checks the removal, and removes no user.
+    package var dryRun: Bool?
 
-    package init(names: [String]) { self.names = names }
+    package init(names: [String], dryRun: Bool? = nil) {
+        (self.names, self.dryRun) = (names, dryRun)
+    }
 }
 
 /// A change to a stored user, which keeps everything that the request does not mention.

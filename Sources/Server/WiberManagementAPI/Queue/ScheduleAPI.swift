@@ -19,6 +19,12 @@ package struct ScheduleAPI: Sendable {
         endpoint: .scheduleCreate,
         reply: ScheduleInfo.table
     )
+    package let edit = Route<ScheduleEdit, Done>(
+        .patch,
+        "/api/queues/{name}/schedules/{schedule}",
+        "Changes some settings of a schedule, and keeps all others.",
+        access: .manage
+    )
     package let pause = Route<EmptyRequest, ScheduleInfo>(
         .post,
         "/api/queues/{name}/schedules/{schedule}/pause",

@@ -1,4 +1,6 @@
+import WiberBase
 package import WiberClient
+import WiberSettings
 
 /// The settings for a new bucket, or the changes to an existing one.
 ///
@@ -27,26 +29,34 @@ package struct BucketSettings: Equatable, Sendable {
         if let replicas { bucket.replicas = Int(clamping: replicas) }
         if let isCompressed { bucket.isCompressed = isCompressed }
     }
-
-    /// Whether applying the settings deletes data that the bucket would otherwise keep.
-    package func deletesData(of old: Bucket.Configuration) -> Bool {
-        var new = old
-        apply(to: &new)
-        return new.history < old.history || Self.isLower(new.maxAge, than: old.maxAge)
-            || Self.isLower(new.maxBytes, than: old.maxBytes)
-    }
-
-    private static func isLower<Limit: Comparable>(_ new: Limit?, than old: Limit?) -> Bool {
-        guard let new else { return false }
-        return old.map { new < $0 } ?? true
-    }
 }
 
 extension Bucket {
-    /// Returns a phrase for the deletion that a user must confirm, if the settings lead to one.
-    package func deletion(by settings: BucketSettings) async throws -> String? {
-        guard settings.deletesData(of: try await currentConfiguration()) else { return nil }
-        return "delete the entries of \(self) that exceed the new limits"
+    /// Changes some settings, and calls `confirm` with a phrase before a change that deletes data.
+    @discardableResult
+    package func update(
+        with settings: BucketSettings,
+        confirm: (_ action: String) throws -> Void
+    ) async throws -> Status {
+        try await update(settings.apply) { old, new in
+            guard let action = limits(in: old).deletion(byChangeTo: limits(in: new)) else { return }
+            try confirm(action)
+        }
+    }
+
+    /// Returns a topic that has only those limits of a stream which delete messages.
+    private func limits(in stream: Topic.Configuration) -> TopicConfiguration {
+        // Unlike nats-server, which may serve another domain, Wiber makes the size a quota.
+        let jetStream = topic.jetStream
+        let isQuota =
+            stream.discard == .new && jetStream.client.server.isWiber && jetStream.domain == nil
+        var limits = TopicConfiguration(name: topic.name, replicas: 1)
+        limits.retention.maxAge = stream.maxAge.map {
+            UInt64(clamping: $0.attoseconds / 1_000_000_000)
+        }
+        limits.retention.maxBytes = isQuota ? nil : stream.maxBytes.map { UInt64(clamping: $0) }
+        limits.retention.maxPerSubject = stream.maxMessagesPerSubject.map { UInt64(clamping: $0) }
+        return limits
     }
 
     /// Creates the bucket, by default with as many replicas as a new topic gets.

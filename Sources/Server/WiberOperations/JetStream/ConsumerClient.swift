@@ -24,6 +24,15 @@ package struct ConsumerClient: Sendable {
     /// Sends a request, and returns its successful response.
     @discardableResult
     package func send(_ request: ConsumerRequest) async throws -> JSONObject {
+        try await send(request, isEdit: false)
+    }
+
+    /// Sends the update that `prepare` makes from the current settings, and again after a conflict.
+    package func sendEdit(_ prepare: () async throws -> ConsumerRequest) async throws {
+        _ = try await jetStream.editing { try await send(prepare(), isEdit: true) }
+    }
+
+    private func send(_ request: ConsumerRequest, isEdit: Bool) async throws -> JSONObject {
         do {
             let reply = try await jetStream.request(request.subject, Payload(request.payload))
             guard let object = JSONObject(reply.bytes) else {
@@ -31,6 +40,7 @@ package struct ConsumerClient: Sendable {
             }
             return object
         } catch var error as WiberError {
+            if isEdit, error.isEditConflict { throw error }
             if let refusal = APIError(error) { throw Self.failure(of: request, refusal) }
             if !request.isChange { error.mayBeStored = false }
             throw error

@@ -45,10 +45,13 @@ package struct ConsumerEdit: Sendable {
     }
 
     /// Returns the request that applies the changes to a consumer with the settings `old`.
+    ///
+    /// `condition` is the digest that the server has reported with those settings.
     package func update(
         topic: String,
         consumer: String,
         from old: JSONObject,
+        condition: String? = nil,
         isWiber: Bool
     ) throws(ClientError) -> ConsumerRequest {
         let new = changes.applied(to: old)
@@ -70,7 +73,7 @@ package struct ConsumerEdit: Sendable {
                 "The choice of pull or push cannot be changed. \(Self.remedy)"
             )
         }
-        return request("update", topic, consumer, new, isWiber: isWiber)
+        return request("update", topic, consumer, new, condition: condition, isWiber: isWiber)
     }
 
     private func request(
@@ -78,11 +81,13 @@ package struct ConsumerEdit: Sendable {
         _ topic: String,
         _ consumer: String,
         _ config: JSONObject,
+        condition: String? = nil,
         isWiber: Bool
     ) -> ConsumerRequest {
         var request = JSONObject()
         request.set("stream_name", topic)
         request.set("action", action)
+        if let condition { request.set(EditCondition.field, condition) }
         let removes = isWiber && changes.removesOwnKey
         request.set("config", removes ? ConsumerSetting.removingOmittedKeys(of: config) : config)
         // nats-server refuses fields that it does not know.
@@ -108,21 +113,43 @@ extension ConsumerClient {
         try await send(edit.creation(topic: topic, consumer: consumer, isWiber: explains))
     }
 
-    /// Changes some settings of a consumer, and keeps all others.
-    package func edit(topic: String, consumer: String, _ edit: ConsumerEdit) async throws {
-        let old = try await config(topic: topic, consumer: consumer)
-        try await send(edit.update(topic: topic, consumer: consumer, from: old, isWiber: explains))
+    /// Changes some settings of a consumer, and keeps all others, also those of a simultaneous edit.
+    ///
+    /// Unless `isConfirmed`, it calls `confirm` before a change that can delete messages.
+    package func edit(
+        topic: String,
+        consumer: String,
+        _ edit: ConsumerEdit,
+        isConfirmed: Bool,
+        confirm: () throws -> Void
+    ) async throws {
+        let query = explains ? Array(#"{"wiber_explain":true,"wiber_current":true}"#.utf8) : []
+        let read = ConsumerRequest(.consumerInfo, topic: topic, consumer: consumer, payload: query)
+        try await sendEdit {
+            let info = try await send(read)
+            let old = info.object("config") ?? JSONObject()
+            let update = try edit.update(
+                topic: topic,
+                consumer: consumer,
+                from: old,
+                condition: info.text(EditCondition.reportedField),
+                isWiber: explains
+            )
+            if !isConfirmed, await mayDeleteMessages(of: topic, by: edit, from: old) {
+                try confirm()
+            }
+            return update
+        }
     }
 
     /// Returns whether an edit narrows the filters on an interest topic that has messages.
     ///
     /// A topic that the user may not inspect counts as such a topic.
-    package func mayDeleteMessages(
-        topic: String,
-        consumer: String,
-        _ edit: ConsumerEdit
-    ) async throws -> Bool {
-        let old = try await config(topic: topic, consumer: consumer)
+    private func mayDeleteMessages(
+        of topic: String,
+        by edit: ConsumerEdit,
+        from old: JSONObject
+    ) async -> Bool {
         let new = edit.changes.applied(to: old)
         guard ConsumerSetting.named["filter"]?.shrinks(from: old, to: new) == true else {
             return false
@@ -130,10 +157,5 @@ extension ConsumerClient {
         guard let stream = try? await send(.stream(topic, isCurrent: explains)) else { return true }
         return stream.object("config")?.text("retention") == "interest"
             && stream.object("state")?.number("messages") != 0
-    }
-
-    private func config(topic: String, consumer: String) async throws -> JSONObject {
-        let info = try await send(.info(topic: topic, consumer: consumer, explains: explains))
-        return info.object("config") ?? JSONObject()
     }
 }

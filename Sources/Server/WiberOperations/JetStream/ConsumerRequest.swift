@@ -162,7 +162,7 @@ package struct ConsumerRequest: Sendable {
     package var isChange: Bool {
         ![
             .consumerInfo, .consumerList, .consumerUnacked, .consumerKeys, .streamInfo, .messageGet,
-            .queueInfo,
+            .queueInfo, .scheduleList,
         ]
         .contains(
             endpoint

@@ -90,12 +90,14 @@ package struct ConsumerReset: Equatable, Sendable {
 
 extension ConsumerClient {
     /// Finds the sequence of a target, and the effect of a reset to it, without changing anything.
+    ///
+    /// Wiber refuses this as it would refuse the reset. `isByOther` leaves out the permissions.
     package func planReset(
         topic: String,
         consumer: String,
-        to target: ConsumerReset.Target
+        to target: ConsumerReset.Target,
+        isByOther: Bool = false
     ) async throws -> ConsumerReset {
-        let info = try await send(.info(topic: topic, consumer: consumer, explains: explains))
         let stream = try await send(ConsumerRequest(.streamInfo, topic: topic, consumer: nil))
         let state = stream.object("state")
         let end = min(state?.number("last_seq") ?? 0, .max - 1) + 1
@@ -113,6 +115,14 @@ extension ConsumerClient {
                 "Invalid sequence: use 1 to \(end), which the next message of topic \(topic) gets."
             )
         }
+        var query = JSONObject()
+        query.set("wiber_explain", true)
+        query.set("wiber_reset_seq", sequence ?? end)
+        query.set("wiber_reset_by_other", isByOther)
+        let payload = explains ? query.bytes : []
+        let info = try await send(
+            ConsumerRequest(.consumerInfo, topic: topic, consumer: consumer, payload: payload)
+        )
         return ConsumerReset(to: sequence ?? end, consumer: info, stream: stream)
     }
 

@@ -149,7 +149,9 @@ extension Topic {
         do {
             try await reportingAbsence { _ = try await update(edit) }
         } catch let error as WiberError where !error.mayBeStored && !error.isTemporary {
-            guard let reason = error.serverDescription, error.code != .permissionDenied else {
+            guard let reason = error.serverDescription, error.code != .permissionDenied,
+                error.code != .conflict
+            else {
                 throw error
             }
             throw ClientError.failed(.badArguments, "Cannot \(action): \(reason).")

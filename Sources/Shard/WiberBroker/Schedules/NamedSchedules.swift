@@ -22,8 +22,8 @@ package final class NamedSchedules: TopicComponent {
         case list(after: String)
         /// Corrects the runs that a wrong clock has planned.
         case replan
-        /// `mayPublish` tells whether the user may publish to the schedule's present subject.
-        case change(name: String, Change, mayPublish: (String) -> Bool)
+        /// `check` can refuse the change of the present settings, which a new schedule lacks.
+        case change(name: String, Change, check: (ScheduleRequest?) -> APIError?)
     }
 
     /// Receives the schedules of a list, or the one schedule of a change.
@@ -229,13 +229,13 @@ package final class NamedSchedules: TopicComponent {
                 guard list(after: after, call, session, slot) else { return false }
             case .replan:
                 guard replan(call, session, slot) else { return false }
-            case .change(let name, let change, let mayPublish):
+            case .change(let name, let change, let check):
                 var old: ScheduleWriter.Stored?
                 if let sequence = session.sequences[ByteString(name)] {
                     old = writer.load(sequence, slot)
-                    guard let subject = old?.info.settings.subject else { return false }
-                    guard mayPublish(subject) else { throw .foreignSchedule(name) }
+                    guard old != nil else { return false }
                 }
+                if let refusal = check(old?.info.settings) { throw refusal }
                 guard let info = try perform(change, name, old, session, slot) else { return false }
                 if case .delete = change { call.removed = old?.sequence }
                 call.page.schedules = [info]
@@ -402,7 +402,8 @@ package final class NamedSchedules: TopicComponent {
 }
 
 extension APIError {
-    fileprivate static func foreignSchedule(_ name: String) -> APIError {
+    /// The refusal of a change by a user who may not publish to the schedule's present subject.
+    package static func foreignSchedule(_ name: String) -> APIError {
         APIError(
             403,
             10_003,

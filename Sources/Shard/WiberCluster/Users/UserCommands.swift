@@ -1,4 +1,4 @@
-package import WiberAuth
+import WiberAuth
 package import WiberBase
 package import WiberMeta
 import WiberShardContext
@@ -68,9 +68,9 @@ package final class UserCommands {
         }
     }
 
-    /// The reason why this node would refuse to add a user now.
-    package func refusal(ofAdding user: StoredUser) -> CommandRefusal? {
-        let command = UserCommand([.add(user)], in: user.account, basis: meta.cursor.index)
+    /// The reason why the meta leader would refuse the changes, if it had this node's metadata.
+    package func refusal(of changes: [UserChange], in account: AccountName) -> CommandRefusal? {
+        let command = UserCommand(changes, in: account, basis: meta.cursor.index)
         return command.problem ?? checks.refusal(byLeader: command)
     }
 

@@ -43,6 +43,12 @@ extension TopicAccess {
         case .consumerUnacked:
             guard (try? UnackedQuery(payload: payload))?.wantsSubjects == true else { return }
             try checkRead(of: topic, filters: [])
+        case .consumerInfo:
+            guard let query = try? ConsumerQuery(payload: payload), query.resetSequence > 0,
+                !query.isResetByOther, !request.consumer.isEmpty
+            else { return }
+            let reset = Endpoint.consumerReset.subject(topic, request.consumer)
+            try checkPublish(to: ByteString(reset))
         case .consumerRetry, .consumerTerminate:
             guard !request.consumer.isEmpty else { return }
             let acknowledgements = ByteString(
@@ -74,7 +80,7 @@ extension TopicAccess {
         case .scheduleList, .schedulePause, .scheduleResume, .scheduleDelete:
             try checkRead(of: topic, filters: [])  // The response has subjects and payloads.
         case .accountInfo, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
-            .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
+            .streamPurge, .streamStepDown, .messageDelete, .consumerDelete,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
             .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk, .standbyInfo,
             .standbyClose, .standbyUsers:

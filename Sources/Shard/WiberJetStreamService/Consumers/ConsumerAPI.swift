@@ -74,7 +74,12 @@ final class ConsumerAPI {
         switch request.endpoint {
         case .consumerInfo:
             let query = try ConsumerQuery(payload: request.payload)
-            describe(consumer, topic, slot, request, explains: query.explains)
+            if case let sequence = query.resetSequence, sequence > 0 {
+                try QueueRules(groups[slot].configuration).check(.consumerReset)
+                let definition = consumer.definition
+                try ConsumerRequests.checkReset(of: definition, to: sequence, anyPolicy: true)
+            }
+            describe(consumer, topic, slot, request, query: query)
         case .consumerDelete:
             guard request.payload.isEmpty || request.payload == Array("{}".utf8) else {
                 throw .payloadNotEmpty
@@ -305,26 +310,8 @@ final class ConsumerAPI {
         _ slot: GroupSlot
     ) throws(APIError) {
         let requested = try ConsumerRequests.resetSequence(request.payload)
-        if requested > 0 {
-            switch old.definition.configuration.deliverPolicy {
-            case .all: break
-            case .byStartSequence:
-                guard requested >= old.definition.configuration.startSequence else {
-                    throw .invalidReset("below start seq")
-                }
-            case .byStartTime:
-                guard requested >= old.definition.firstStart.rawValue else {
-                    throw .invalidReset("below start time")
-                }
-            case .last, .new, .lastPerSubject:
-                guard try ConsumerRequests.resetsAnyPolicy(request.payload) else {
-                    throw .invalidReset("not allowed")
-                }
-                guard requested >= old.definition.firstStart.rawValue else {
-                    throw .invalidReset("below start seq")
-                }
-            }
-        }
+        let anyPolicy = try ConsumerRequests.resetsAnyPolicy(request.payload)
+        try ConsumerRequests.checkReset(of: old.definition, to: requested, anyPolicy: anyPolicy)
         let start = requested > 0 ? Sequence(requested) : old.progress.ackFloor.stream.next
         let consumer = topic.reset(old, to: start)
         let isCopied = old.definition.configuration.ackPolicy == .flowControl
@@ -340,10 +327,11 @@ final class ConsumerAPI {
         _ topic: TopicConsumers,
         _ slot: GroupSlot,
         _ request: APIRequest,
-        explains: Bool = false,
+        query: ConsumerQuery? = nil,
         resetTo start: Sequence? = nil,
         completion: @escaping (Bool) -> Void = { _ in }
     ) {
+        let explains = query?.explains == true
         // An explanation must not wait, because it is how an operator learns of a long scan.
         whenDue(request, scanned: explains ? [] : [consumer], topic, slot) { [unowned self] error in
             if let error {
@@ -353,6 +341,9 @@ final class ConsumerAPI {
             respond(to: request, after: [consumer], topic, completion: completion) { json in
                 write(consumer, slot, describer.info(slot), explains: explains, into: &json)
                 if let start { json.field("reset_seq", start.rawValue) }
+                guard query?.isForEdit == true else { return }
+                let condition = EditCondition(allOf: consumer.definition.configuration)
+                json.field(EditCondition.reportedField, condition.digest)
             }
         }
     }

@@ -67,9 +67,11 @@ struct ScheduleAPI {
         _ grant: PublishGrant?
     ) throws(APIError) -> NamedSchedules.Request {
         let change: NamedSchedules.Change
+        var condition: ByteString = ""
         switch request.endpoint {
         case .scheduleCreate:
             let settings = try ScheduleRequest.table.decode(request.payload)
+            condition = try EditCondition.digest(in: request.payload)
             // A text that is too long is refused anyway, and would be slow to normalize.
             change = .create(settings.cron.utf8.count > 1_024 ? settings : settings.normalized)
         case .schedulePause: change = .pause
@@ -82,7 +84,12 @@ struct ScheduleAPI {
         }
         let name = request.consumer.text
         guard ScheduleRequest.isValid(name: name) else { throw .schedule(ScheduleRequest.nameRule) }
-        return .change(name: name, change, mayPublish: { grant?.permits($0) ?? true })
+        return .change(name: name, change) { [condition] old in
+            if let old, grant?.permits(old.subject) == false { return .foreignSchedule(name) }
+            let isStale =
+                !condition.isEmpty && condition != old.map { EditCondition(allOf: $0).digest }
+            return isStale ? .editConflict : nil
+        }
     }
 }
 

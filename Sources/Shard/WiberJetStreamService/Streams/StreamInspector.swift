@@ -3,6 +3,7 @@ import WiberBroker
 import WiberCluster
 import WiberCopies
 import WiberDelivery
+import WiberJSON
 import WiberJetStream
 import WiberReplica
 import WiberShardContext
@@ -14,6 +15,8 @@ final class StreamInspector {
         let request: APIRequest
         let group: GroupID
         let listsDeleted: Bool
+        /// Whether the response has the digest that an edit names.
+        let isForEdit: Bool
         var subjects: SubjectListing
         /// The number of all subjects, if the listing or a count of the index files has found it.
         var subjectCount: Int?
@@ -80,6 +83,7 @@ final class StreamInspector {
             request: request,
             group: key.group,
             listsDeleted: query.listsDeleted,
+            isForEdit: query.needsCurrentSettings,
             subjects: SubjectListing(offset: offset, skipped: start?.offset ?? 0)
         )
         guard !query.filter.isEmpty else {
@@ -161,7 +165,9 @@ final class StreamInspector {
         info.standby = copies.standbyStatus(slot)
         info.subjects = job.subjects.page[...]
         if job.listsDeleted { info.deleted = deletedSequences(slot) }
+        let condition = job.isForEdit ? EditCondition(allOf: groups[slot].configuration) : nil
         responder.respond(to: job.request) { json in
+            if let condition { json.field(EditCondition.reportedField, condition.digest) }
             StreamResponse.writePage(
                 total: job.subjects.total,
                 offset: job.subjects.total == 0 ? 0 : job.subjects.offset,

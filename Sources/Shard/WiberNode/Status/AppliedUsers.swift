@@ -1,7 +1,7 @@
 public import WiberAuth
 public import WiberBase
 import WiberCluster
-import WiberMeta
+package import WiberMeta
 import WiberShardContext
 
 /// The stored users that a node has applied, as a copy that other threads can read.
@@ -18,6 +18,15 @@ public struct AppliedUsers: Sendable {
         table = core.cluster.meta.state.users
         revision = core.cluster.meta.state.usersRevision
         isReplicated = !core.shard.configuration.isMesh
+    }
+
+    /// The reason why the cluster would refuse some changes of an account's users.
+    package static func refusal(
+        of changes: [UserChange],
+        in account: AccountName,
+        _ core: ShardCore
+    ) -> CommandRefusal? {
+        core.cluster.users.refusal(of: changes, in: account)
     }
 
     /// Whether the account is a standby that has the users of its primary.

@@ -191,7 +191,10 @@ class Steps:
         self.visit("topics/orders/settings")
         expect(figure(self.page, "Maximum age")).to_have_text("7d")
         fields = {"Description": HOSTILE * 5, "Maximum age": "", "Maximum size": "1GiB"}
-        submit(fill_dialog(self.page, "Edit settings", fields), "Save")
+        dialog = fill_dialog(self.page, "Edit settings", fields)
+        button(dialog, "Save").click()
+        expect(dialog).to_contain_text("would permanently delete the messages")
+        submit(dialog, "Save anyway")
         expect(figure(self.page, "Description")).to_have_text(HOSTILE * 5)
         expect(figure(self.page, "Maximum age")).to_have_text("No limit")
         expect(figure(self.page, "Maximum size")).to_have_text("1GiB")

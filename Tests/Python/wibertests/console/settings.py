@@ -105,12 +105,12 @@ class Steps:
         self.perform("Create bucket", {"Name": "config", "History": "5", "TTL": "1d"}, "Create")
         expect(figure(self.page, "Replicas")).to_have_text("3")
         button(self.page, "Edit bucket").click()
-        fill(self.dialog, {"TTL": "", "Maximum size": "1MiB"})
+        fill(self.dialog, {"TTL": "", "History": "4", "Maximum size": "1MiB"})
         button(self.dialog, "Save").click()
         expect(self.dialog).to_contain_text("would delete the entries")
         self.submit("Save anyway")
         bucket = self.get("kv/config")["bucket"]
-        assert (bucket["history"], bucket["max_bytes"], bucket.get("ttl_ms")) == (5, 1 << 20, None)
+        assert (bucket["history"], bucket["max_bytes"], bucket.get("ttl_ms")) == (4, 1 << 20, None)
         self.perform("Delete bucket", {"Type “config” to confirm": "config"}, "Delete")
         expect(self.page.get_by_text("No key-value buckets yet")).to_be_visible()
         for method in ("POST", "PATCH", "DELETE"):

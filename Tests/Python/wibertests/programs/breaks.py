@@ -16,4 +16,11 @@ class Break(NamedTuple):
     new: str
 
 
-ALLOWED: list[Break] = []
+ALLOWED: list[Break] = [
+    Break(
+        "Add `--yes` to each script that lowers a limit with `wiber topic edit`",
+        "docs/how-to/manage-topics.md",
+        "--max-messages 1000000 --max-age none",
+        "--max-messages 1000000 --max-age none --yes",
+    ),
+]

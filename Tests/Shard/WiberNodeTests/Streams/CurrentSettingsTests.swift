@@ -28,6 +28,47 @@ struct CurrentSettingsTests {
         #expect(harness.streams("INFO.S", current, at: leader).number(of: "max_msgs") == 900)
     }
 
+    @Test func `an update of a stream is refused after any other edit`() throws {
+        let harness = NodeHarness.stream()
+        let condition = try Self.condition(in: harness.streams("INFO.S", current))
+        for _ in 1...2 {
+            let first = harness.configure("UPDATE", #""max_msgs":900,\#(condition)"#)
+            #expect(first.number(of: "max_msgs") == 900, "\(first)")
+        }
+        let second = harness.configure("UPDATE", #""description":"x",\#(condition)"#)
+        #expect(second.number(of: "code") == 409, "\(second)")
+        #expect(harness.streams("INFO.S").number(of: "max_msgs") == 900)
+    }
+
+    @Test func `an update of a consumer is refused after any other edit`() throws {
+        let harness = NodeHarness.stream()
+        func send(_ verb: String, _ payload: String) -> String {
+            let command = AdminCommand.jetStream(
+                subject: "CONSUMER.\(verb).S.C",
+                payload: Array(payload.utf8)
+            )
+            guard case .message(let json) = harness.administer(at: 0, command) else { return "" }
+            return String(decoding: json, as: UTF8.self)
+        }
+        func store(_ setting: String, _ option: String) -> String {
+            send(
+                "CREATE",
+                #"{"stream_name":"S","config":{"durable_name":"C",\#(setting)},\#(option)}"#
+            )
+        }
+        _ = store(#""description":"a""#, #""action":"create""#)
+        let condition = try Self.condition(in: send("INFO", current))
+        #expect(store(#""description":"b""#, condition).contains(#""description":"b""#))
+        #expect(store(#""description":"a","max_deliver":5"#, condition).number(of: "code") == 409)
+    }
+
+    /// Returns the field by which an update names the settings in a response.
+    private static func condition(in response: String) throws -> String {
+        let words = response.split(separator: "\"")
+        let index = try #require(words.firstIndex(of: "wiber_settings"), "\(response)")
+        return #""wiber_if_settings":"\#(words[index + 2])""#
+    }
+
     @Test func `a request for current settings cannot have a filter`() {
         let harness = NodeHarness.stream(nodes: 1, replicas: 1)
         let response = harness.streams("INFO.S", #"{"wiber_current":true,"subjects_filter":">"}"#)

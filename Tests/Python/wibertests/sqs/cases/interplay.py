@@ -36,9 +36,9 @@ def case_retention(site):
     """An expired message is a dead job. The command can set a shorter period than the 60 seconds of SQS."""
     queue = site.queue("retention", MessageRetentionPeriod=60)
     job = queue.send("expires")["MessageId"]
-    site.wiber("queue", "edit", queue.name, "--expire-after", "2m")
+    site.wiber("queue", "edit", queue.name, "--expire-after", "2m", "--yes")
     expect(queue.attributes("MessageRetentionPeriod"), {"MessageRetentionPeriod": "120"})
-    site.wiber("queue", "edit", queue.name, "--expire-after", "1s")
+    site.wiber("queue", "edit", queue.name, "--expire-after", "1s", "--yes")
     until(lambda: state(site, queue, job)["state"] == "dead", "the message to expire")
     expect((state(site, queue, job)["last_error"], queue.counts(), queue.receive()), ("expired", (0, 0, 0), []))
     queue.set(MessageRetentionPeriod=60)

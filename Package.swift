@@ -314,7 +314,7 @@ targets += folder(
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberCopies", "WiberDelivery", "WiberJSON",
                 "WiberJetStream", "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica",
-                "WiberSettings", "WiberShardContext", "WiberSnapshot", "WiberStorage",
+                "WiberSQS", "WiberSettings", "WiberShardContext", "WiberSnapshot", "WiberStorage",
                 "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
@@ -502,7 +502,7 @@ targets += folder(
             [
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
                 "WiberJSON", "WiberJetStream", "WiberManagementAPI", "WiberNodeClient",
-                "WiberSettings", "WiberTopic", "Crypto",
+                "WiberSettings", "WiberSubject", "WiberTopic", "Crypto",
             ]
         ),
         library("WiberSeries", ["WiberBase", "WiberJSON", "WiberNIO", "WiberNode"]),

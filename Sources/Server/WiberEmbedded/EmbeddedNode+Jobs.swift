@@ -10,16 +10,14 @@ extension EmbeddedNode {
     @discardableResult
     public func createQueue(_ name: String, settings: [String: String] = [:]) async throws -> Queue
     {
-        let plan: QueuePlan
         do {
-            plan = try QueuePlan(name, settings)
+            _ = try QueuePlan(name, settings)
         } catch {
             throw WiberError(.invalidArgument, "\(error)")
         }
-        for request in plan.requests {
-            try await client.jetStream
-                .request(request.subject, Payload(request.payload), isRepeatable: true)
-        }
+        let request = QueueSettingsRequest(creating: name, settings)
+        try await client.jetStream
+            .request(request.subject, Payload(request.payload), isRepeatable: true)
         return try client.jetStream.queue(name)
     }
 }

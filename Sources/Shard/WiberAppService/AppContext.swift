@@ -18,7 +18,11 @@ final class AppContext {
     let copies: CopyService
     let frontend: Frontend
     let requests: RequestRouter
+    let requester: Requester
+    let queues: QueueEditor
     let steps: StepQueue
+    /// A connection performs one request at a time, which bounds these.
+    let lane: RequestLane
     let writer: ResponseWriter
     let feeds = FeedTable()
     /// The start of this node's private reply subjects.
@@ -34,18 +38,14 @@ final class AppContext {
         (shard, groups) = (lower.shard, lower.replicas.groups)
         (meta, lookups) = (lower.cluster.meta, lower.cluster.lookups)
         requests = lower.jetStream.router
+        requester = lower.jetStream.requester
+        queues = lower.jetStream.queues
         steps = StepQueue(shard)
+        lane = RequestLane(shard, steps)
         writer = ResponseWriter(settings, shard)
         let node = String(shard.random.next(), radix: 36)
         inboxPrefix = Array("\(NATSReserved.privatePrefix)HTTP.\(node).".utf8)
     }
 
     var sessions: SessionTable { frontend.sessions }
-
-    /// Sends a request of the node's own to an account's API, and returns whether it is one.
-    @discardableResult
-    func route(_ request: NATSPublish, in account: AccountName) -> Bool {
-        requests.route(request, in: account, with: nil, inbox: { nil }, isPrivate: { _ in false })
-            != nil
-    }
 }

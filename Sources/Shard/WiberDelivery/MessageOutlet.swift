@@ -45,6 +45,8 @@ package protocol MessageOutlet: AnyObject {
         receive: ((NATSPublish) -> Void)?
     ) -> UInt64?
     func unsubscribe(_ subscription: UInt64)
+    /// Subscribes a part of this node for good, and tells the other nodes at once.
+    func listen(to subject: [UInt8], in account: AccountName, _ inbox: any NodeInbox)
     /// Sends a message to the JetStream of another cluster, and returns whether it has a receiver.
     ///
     /// With `ofOwnAPI`, this cluster's JetStream performs it instead.
@@ -55,4 +57,13 @@ package protocol MessageOutlet: AnyObject {
     func leadsToLeaf(_ subject: [UInt8], in account: AccountName) -> Bool
     /// Whether a server beyond a leaf node connection answers a subject below `$JS.`.
     func isServedElsewhere(_ subject: UnsafeRawBufferPointer, in account: AccountName) -> Bool
+}
+
+/// A part of this node that receives the replies to its requests.
+package protocol NodeInbox: AnyObject {
+    /// Takes a message in the middle of routing, and so must call no other component.
+    func receive(_ message: NATSPublish, by target: UnsafeRawBufferPointer)
+
+    /// Whether anything still waits for messages on a subject.
+    func expects(_ subject: UnsafeRawBufferPointer) -> Bool
 }

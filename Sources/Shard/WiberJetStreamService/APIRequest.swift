@@ -41,3 +41,15 @@ struct APIRequest {
         payload = Array(message.payload)
     }
 }
+
+extension APIRequest {
+    /// Reads a request that no client has sent; `nil` if its subject addresses no endpoint.
+    init?(_ subject: [UInt8], _ payload: [UInt8], in account: AccountName) {
+        let stored = StoredRequest(subject: subject, reply: nil, payload: payload)
+        let request: APIRequest? = stored.withMessage { message in
+            JetStreamSubject(message.subject).map { APIRequest($0, message, in: account) }
+        }
+        guard let request else { return nil }
+        self = request
+    }
+}

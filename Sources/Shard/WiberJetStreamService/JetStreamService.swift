@@ -14,10 +14,14 @@ package final class JetStreamService {
     private let lookups: StreamLookups
     private let streams: StreamAPI
     private let consumers: ConsumerService
+    private let jobWaits: JobWaits
+    private let queueAPI: QueueAPI
 
-    package let gateway: APIGateway
+    /// The steps that continue this layer's own requests.
+    package let steps: StepQueue
+    package let requester: Requester
+    package let queues: QueueEditor
     package let pulls: RememberedPulls
-    package let jobWaits: JobWaitRelay
     package let leader: LeaderRequests
     package let router: RequestRouter
     package let commands: CommandGuard
@@ -37,6 +41,8 @@ package final class JetStreamService {
         _ consumers: ConsumerService,
         _ copies: CopyService
     ) {
+        steps = StepQueue(shard)
+        requester = Requester(shard, transport, replicas.groups, broker.publisher, consumers.output)
         let lower = JetStreamDependencies(
             shard: shard,
             storage: storage,
@@ -47,13 +53,17 @@ package final class JetStreamService {
             consumers: consumers,
             copies: copies,
             output: consumers.output,
-            lookups: StreamLookups(shard, cluster)
+            lookups: StreamLookups(shard, cluster),
+            requester: requester,
+            steps: steps
         )
         self.consumers = consumers
         lookups = lower.lookups
-        gateway = APIGateway(lower)
-        responder = Responder(shard, lower.output, gateway)
-        streams = StreamAPI(lower, responder, gateway)
+        responder = Responder(shard, lower.output, requester)
+        let rules = QueueGuard(lower)
+        streams = StreamAPI(lower, responder, rules)
+        queues = QueueEditor(lower, rules, QueueWriter(lower, responder, streams.editor, rules))
+        queueAPI = QueueAPI(lower, responder, queues)
         pulls = RememberedPulls(lower)
         leader = LeaderRequests(
             lower,
@@ -61,13 +71,15 @@ package final class JetStreamService {
             streams,
             ConsumerAPI(lower, responder, streams.jobs)
         )
-        jobWaits = JobWaitRelay(lower, responder, gateway)
-        router = RequestRouter(lower, responder, gateway, jobWaits, streams, pulls)
-        commands = CommandGuard(lower, router)
+        jobWaits = JobWaits(lower, responder)
+        router = RequestRouter(lower, responder, queueAPI, jobWaits, streams, pulls)
+        let requests = CommandRequests(lower, router)
+        commands = CommandGuard(lower, requests, rules)
         plans = PlanChecker(lower)
         broker.publisher.requestHandler = leader
-        copies.connect { [unowned router] token, endpoint, payload, account in
-            router.submit(token, subject: endpoint, payload: payload, in: account)
+        // The account's role decides what a standby does after a failure.
+        copies.connect { [unowned requests] token, endpoint, payload, account in
+            requests.submit(token, subject: endpoint, payload: payload, in: account, repeats: false)
         }
     }
 
@@ -96,15 +108,27 @@ package final class JetStreamService {
             || streams.restores.hasWork || streams.jobs.tasks.hasWork
     }
 
-    /// Ends the pulls and the waits that depend on a link to `node`, and doubts that node's workers.
+    /// Ends or repeats the requests that depend on a link to `node`, and doubts that node's workers.
     package func linkEnded(_ node: NodeID) {
         pulls.linkEnded(node)
-        jobWaits.linkEnded(node)
+        requester.linkEnded(node)
         consumers.linkEnded(node)
     }
 
+    /// Ends the pulls and the node's own requests for a topic that has lost its name.
+    package func topicDeleted(_ slot: GroupSlot) {
+        pulls.topicDeleted(slot)
+        requester.topicDeleted(slot)
+    }
+
+    /// Ends all pulls, and returns their jobs while this node may still lead.
+    package func shutDown() {
+        pulls.shutDown()
+        steps.run()
+    }
+
     /// Whether a request waits for the next sweep.
-    package var isBusy: Bool { streams.isBusy || jobWaits.isBusy }
+    package var isBusy: Bool { streams.isBusy }
 
     /// Continues the requests that wait, and ends those that have waited too long.
     package func sweep() {
@@ -112,14 +136,12 @@ package final class JetStreamService {
         streams.sweep()
         leader.sweep()
         pulls.sweep()
-        jobWaits.sweep()
-        gateway.sweep()
     }
 
     /// The current length and the limit of each bounded queue.
     package var queueLimits: [QueueLimit] {
         streams.queueLimits + leader.queueLimits + router.queueLimits
-            + responder.scheduler.queueLimits + jobWaits.queueLimits
+            + responder.scheduler.queueLimits + jobWaits.queueLimits + queueAPI.queueLimits
     }
 
     package var metrics: [Metric] {

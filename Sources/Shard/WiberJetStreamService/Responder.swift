@@ -9,7 +9,7 @@ import WiberShardContext
 /// Sends the responses of the JetStream API, and counts them.
 final class Responder {
     private let output: ClientOutput
-    private let gateway: APIGateway
+    private let requester: Requester
     private let work: WorkMeter
     /// Gives the large responses their turn.
     let scheduler: ResponseScheduler
@@ -23,11 +23,11 @@ final class Responder {
     /// The number of those that ended with an error.
     var errorCount: UInt64 { counts.values.reduce(0) { $0 + $1.errors } }
 
-    init(_ shard: ShardContext, _ output: ClientOutput, _ gateway: APIGateway) {
+    init(_ shard: ShardContext, _ output: ClientOutput, _ requester: Requester) {
         work = shard.work
         scheduler = ResponseScheduler(shard)
         self.output = output
-        self.gateway = gateway
+        self.requester = requester
     }
 
     /// Answers a request with the fields that `body` writes.
@@ -149,7 +149,7 @@ final class Responder {
 
     /// Passes on a response that its leader has already counted.
     func forward(_ json: [UInt8], to reply: [UInt8], in account: AccountName) {
-        if !gateway.takeResponse(json, to: reply) {
+        if !requester.takeResponse(json, to: reply) {
             output[account].send(headers: nil, payload: json, to: reply)
         }
     }
@@ -161,7 +161,7 @@ final class Responder {
         in account: AccountName
     ) {
         counts[account, default: (0, 0)].total += 1
-        guard let reply, !gateway.takeResponse(json, to: reply) else { return }
+        guard let reply, !requester.takeResponse(json, to: reply) else { return }
         output[account].send(headers: headers, payload: json, to: reply)
     }
 }

@@ -19,6 +19,7 @@ final class MQTTContext {
     let meta: MetaStore
     let publisher: InternalPublisher
     let requests: RequestRouter
+    let requester: Requester
     let routing: SubjectRouting
     let sessions: SessionTable
     let steps: StepQueue
@@ -34,7 +35,7 @@ final class MQTTContext {
         _ groups: GroupTable,
         _ meta: MetaStore,
         _ broker: Broker,
-        _ requests: RequestRouter,
+        _ jetStream: JetStreamService,
         _ frontend: Frontend
     ) {
         self.settings = settings
@@ -42,7 +43,8 @@ final class MQTTContext {
         self.groups = groups
         self.meta = meta
         publisher = broker.internalPublisher.makeSibling(publishesMax: 1 << 18)
-        self.requests = requests
+        requests = jetStream.router
+        requester = jetStream.requester
         (routing, sessions) = (frontend.routing, frontend.sessions)
         steps = StepQueue(shard)
         node = shard.random.next()

@@ -39,7 +39,7 @@ package final class MQTTService: RoutedAdapter {
             replicas.groups,
             cluster.meta,
             broker,
-            jetStream.router,
+            jetStream,
             frontend
         )
         frontend.install(mqtt: self)

@@ -43,7 +43,6 @@ final class MQTTSpace {
     }
 
     func sweep() {
-        inbox.sweep()
         guard !context.shard.isStopping else { return }
         monitor.sweep()
         dropped.sweep()

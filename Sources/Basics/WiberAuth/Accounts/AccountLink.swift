@@ -15,6 +15,8 @@ public struct AccountLink: Equatable, Sendable {
     public let transform: SubjectTransform
     /// The reverse of a stream's ``transform``; `nil` for a service, or if tokens are dropped.
     public let inverse: SubjectTransform?
+    /// The reverse of a service's ``transform``.
+    private let requestInverse: SubjectTransform?
 
     /// The account in which the link receives messages.
     public var source: AccountName { rule.kind == .service ? importer : rule.account }
@@ -42,9 +44,11 @@ public struct AccountLink: Equatable, Sendable {
             source: Self.joined(local),
             destination: Self.joined(remote)
         )
-        let mapping =
-            rule.kind == .service
-            ? outward : .init(source: rule.subject, destination: Self.joined(template))
+        let inward = TopicConfiguration.Transform(
+            source: rule.subject,
+            destination: Self.joined(template)
+        )
+        let mapping = rule.kind == .service ? outward : inward
         guard !mapping.source.isEmpty, !mapping.destination.isEmpty,
             let transform = try? SubjectTransform(mapping)
         else { return nil }
@@ -54,6 +58,7 @@ public struct AccountLink: Equatable, Sendable {
         (self.importer, self.rule, self.export) = (importer, rule, export)
         (localPattern, self.transform) = (Self.joined(local).utf8, transform)
         inverse = rule.kind == .stream ? try? SubjectTransform(outward) : nil
+        requestInverse = rule.kind == .service ? try? SubjectTransform(inward) : nil
     }
 
     /// Whether a service's request, with its subject in the exporter, stays within the import.
@@ -63,6 +68,11 @@ public struct AccountLink: Equatable, Sendable {
     public func covers(request subject: UnsafeRawBufferPointer) -> Bool {
         !subject.starts(with: "$JS.".utf8)
             || rule.subject.utf8.withUnsafeBytes { Subject.covers($0, subject) }
+    }
+
+    /// Returns the subject on which the importer reaches a subject of a service, if it does.
+    public func localSubject(ofRequest subject: [UInt8]) -> [UInt8]? {
+        subject.withUnsafeBytes { requestInverse?.apply(to: $0) }
     }
 
     /// Compares the settings from which the links were made.

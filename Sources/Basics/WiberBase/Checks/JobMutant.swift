@@ -64,6 +64,8 @@ package enum JobMutant: String, CaseIterable, Sendable {
     case firstDeliveryForgotten
     /// A purge that must remove the running jobs only cancels them.
     case purgeLeavesRunning
+    /// A node sends a purge once more after its response.
+    case purgeRepeatedAfterResponse
     /// A purge that must free the IDs keeps them.
     case purgeKeepsIDs
     /// A job that moves to another queue is deleted before its copy is committed.

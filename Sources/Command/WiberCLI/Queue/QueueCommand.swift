@@ -84,7 +84,7 @@ struct QueueCommand: ParsableCommand {
         func run() async throws {
             var plan = try plan()
             try await client.withQueueSetup {
-                plan = try await $0.add(plan, given: settings)
+                plan = try await $0.create(plan.topic.name.text, settings)
             }
             switch client.output {
             case .text: Terminal.say(QueueAdvice(plan.topic).text)
@@ -134,7 +134,7 @@ struct QueueCommand: ParsableCommand {
                 {
                     try confirmation.require(to: action, output: client.output)
                 }
-                try await setup.edit(queue, options.settings)
+                try await setup.change(queue, options.settings)
             }
             client.report("Changed queue \(queue).")
             guard options.settings["dead_queue"] != nil || options.settings["attempts"] == "none"

@@ -30,6 +30,11 @@ extension Endpoint {
     /// Whether the endpoint is a request about consumers.
     public var isConsumerRequest: Bool { row.prefix.utf8.starts(with: "CONSUMER".utf8) }
 
+    /// Returns the whole subject of a request about a job queue, or about its consumer.
+    public func subject(ofQueue name: [UInt8]) -> [UInt8] {
+        subject(bytes: isConsumerRequest ? [name, JobQueue.consumerName.utf8] : [name])
+    }
+
     var root: String { isReplySubject ? "$JS." : Self.apiRoot }
 
     private func path(with arguments: [any UTF8Text]) -> String {

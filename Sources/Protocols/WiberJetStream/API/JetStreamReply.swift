@@ -22,6 +22,15 @@ public struct JetStreamReply {
         status = Status(message)
     }
 
+    /// Wraps a response that has come without a message.
+    package init(response: [UInt8]) {
+        subject = []
+        ackSubject = nil
+        headers = []
+        payload = response
+        status = nil
+    }
+
     /// The memory that the copy uses, in bytes.
     public var byteCount: Int { subject.count + headers.count + payload.count + 256 }
 

@@ -20,6 +20,9 @@ package struct QueuePlan: Sendable {
         package let subject: String
         /// The request's JSON.
         package let payload: [UInt8]
+
+        /// The subject with its root.
+        package var fullSubject: [UInt8] { Array(Endpoint.apiRoot.utf8) + subject.utf8 }
     }
 
     /// The consumer's ack wait for `ack_wait: 0s`, in nanoseconds.
@@ -39,6 +42,10 @@ package struct QueuePlan: Sendable {
     package private(set) var topic: TopicConfiguration
     /// JetStream's `config` of the consumer.
     package private(set) var consumer: JSONObject
+    /// The digests of all settings of each half, as far as they are known.
+    ///
+    /// An edit that starts from these settings then undoes no edit of the topic or the consumer.
+    package var digests: (topic: ByteString?, consumer: ByteString?) = (nil, nil)
 
     /// Describes a queue that exists.
     package init(topic: TopicConfiguration, consumer: JSONObject) {
@@ -110,30 +117,25 @@ package struct QueuePlan: Sendable {
 
     /// Returns the requests that change a queue from the settings that were read as `old`.
     ///
-    /// Each one fails with ``APIError/settingsChanged`` if another edit has come between. The caller
-    /// then reads the settings again, and repeats its changes.
+    /// Each one fails with a conflict if another edit has come between. The caller then
+    /// reads the settings again, and repeats its changes.
     package func updates(from old: QueuePlan) -> [Request] {
         var requests: [Request] = []
         if topic != old.topic {
-            requests.append(streamRequest(.streamUpdate, condition: EditCondition(old.topic)))
+            requests.append(streamRequest(.streamUpdate, after: old))
         }
         if consumer.bytes != old.consumer.bytes {
-            requests.append(consumerRequest("update", condition: EditCondition(old.consumer)))
+            let digest: ByteString = old.digests.consumer ?? EditCondition(old.consumer).digest
+            requests.append(consumerRequest("update", condition: digest))
         }
         // A job must not use up its old attempts once it has no dead-letter queue to go to.
         return queue.deadQueue == nil && old.queue.deadQueue != nil ? requests.reversed() : requests
     }
 
-    /// Whether the queue must have no delayed jobs before it changes from the `old` settings.
-    ///
-    /// With a shorter `delay`, new jobs of an ordered key would overtake the delayed ones.
-    package func needsNoDelayedJobs(after old: QueuePlan) -> Bool {
-        isOrdered && queue.delay < old.queue.delay
-    }
-
-    private func streamRequest(_ endpoint: Endpoint, condition: EditCondition? = nil) -> Request {
+    private func streamRequest(_ endpoint: Endpoint, after old: QueuePlan? = nil) -> Request {
         var stream = StreamConfiguration(topic)
-        stream.metadata[EditCondition.metadataKey] = condition?.digest
+        stream.metadata[EditCondition.metadataKey] = old.map { EditCondition($0.topic).digest }
+        stream.condition = old?.digests.topic ?? ""
         if topic.replicas == 0 { stream.metadata[WiberMetadata.replicasKey] = "default" }
         if endpoint == .streamUpdate, topic.placement.spread == nil {
             stream.metadata["wiber.spread"] = "none"
@@ -145,9 +147,9 @@ package struct QueuePlan: Sendable {
         )
     }
 
-    private func consumerRequest(_ action: String, condition: EditCondition? = nil) -> Request {
+    private func consumerRequest(_ action: String, condition: ByteString? = nil) -> Request {
         var body = JSONObject()
-        if let condition { body.set(EditCondition.field, condition.digest.text) }
+        if let condition { body.set(EditCondition.field, condition.text) }
         body.set("stream_name", topic.name.text)
         body.set("action", action)
         body.set("config", ConsumerSetting.removingOmittedKeys(of: consumer))
@@ -183,7 +185,8 @@ package struct QueuePlan: Sendable {
 
     private var queue: JobQueue { topic.stream.queue ?? JobQueue() }
 
-    private var isOrdered: Bool {
+    /// Whether the jobs of each key run one at a time, in their order.
+    package var isOrdered: Bool {
         queue.keyToken > 0 && ConsumerSetting.named["key_in_flight"]?.text(in: consumer) == "1"
     }
 

@@ -2,8 +2,29 @@ import WiberBase
 import WiberConfig
 import WiberJetStream
 import WiberManagementAPI
+import WiberSettings
+import WiberSubject
 
 extension Plan {
+    /// Lets a queue keep the subjects of its schedules until those are changed or deleted.
+    ///
+    /// - Returns: The request that then gives it the declared subjects, if it needs one.
+    static func keepSubjects(
+        of schedules: [String: ScheduleRequest],
+        in changes: inout TopicChanges,
+        for queue: TopicConfiguration
+    ) -> [Request] {
+        let needed: [ByteString] = Set(schedules.values.map { ByteString($0.subject) }).sorted()
+            .filter { subject in
+                !queue.subjects.contains { Subject.overlaps($0.utf8, subject.utf8) }
+            }
+        guard let declared = changes["subjects"], !needed.isEmpty else { return [] }
+        changes["subjects"] = .list(queue.subjects + needed)
+        var closing = TopicChanges()
+        closing["subjects"] = declared
+        return patch(queue.name, closing, in: .releaseSchedules)
+    }
+
     /// Returns a step for each schedule of a queue, in the order of their names.
     static func scheduleSteps(_ entry: Declaration.Entry, _ current: AccountState.Topic?) -> [Step]
     {

@@ -33,6 +33,8 @@ package struct Plan {
         case schedule
         /// The remaining deletions.
         case delete
+        /// Queues give up the subjects of their former schedules.
+        case releaseSchedules
     }
 
     /// A request to the HTTP API.
@@ -148,7 +150,7 @@ package struct Plan {
     }
 
     /// Returns the request for some changes of a topic, unless there are none.
-    private static func patch(
+    static func patch(
         _ topic: ByteString,
         _ changes: TopicChanges,
         in phase: Phase
@@ -239,9 +241,10 @@ package struct Plan {
             let body = Self.object { $0.field("replicas", UInt64(count)) }
             step.requests.append(Request(.setReplicas, old.name, body: body, in: .prepare))
         }
+        let closing: [Request] = Self.keepSubjects(of: current.schedules, in: &last, for: new)
         step.requests +=
             Self.patch(old.name, release, in: .releaseSubjects)
-            + Self.patch(old.name, last, in: .open)
+            + Self.patch(old.name, last, in: .open) + closing
         return step
     }
 

@@ -11,6 +11,7 @@ import WiberNIO
 import WiberNode
 import WiberNodeClient
 import WiberOperations
+import WiberSettings
 import WiberShardContext
 
 /// Reads the steps of a plan as their routes do, and lets the shard perform them on a copy.
@@ -19,6 +20,8 @@ final class Rehearsal: Sendable {
     private let api: JetStreamCalls
     /// The request's task and the shard take turns with it, so neither waits for the lock.
     private let state: Mutex<PlannedState>
+    /// The names of the schedules that earlier steps set or delete, by queue.
+    private let replaced: Mutex<[String: Set<String>]> = Mutex([:])
 
     /// Copies the current state of the caller's account.
     init(on host: ShardHost, api: JetStreamCalls) async throws {
@@ -61,6 +64,7 @@ final class Rehearsal: Sendable {
         case .updateTopic:
             let changes = try TopicRoutes.parse(body, with: TopicRequest.changes)
             try await perform(.updateTopic(name: topic, changes))
+            try await checkQueue(topic, changes)
         case .setReplicas:
             try await perform(.setReplicas(name: topic, TopicReplicaCount(checking: body).replicas))
         case .deleteTopic: try await perform(.deleteTopic(name: topic))
@@ -78,7 +82,16 @@ final class Rehearsal: Sendable {
             let name = try ConsumerRoutes.checked(step.schedule ?? "", "schedule")
             let endpoint: Endpoint = step.action == .setSchedule ? .scheduleCreate : .scheduleDelete
             try await send(ConsumerRequest(endpoint, topic: topic, consumer: name, payload: body))
+            replaced.withLock { _ = $0[topic, default: []].insert(name) }
         }
+    }
+
+    /// Applies the rules that depend on a queue's jobs and schedules, which the copy lacks.
+    private func checkQueue(_ name: String, _ changes: TopicChanges) async throws {
+        let schedules: Set<String> = replaced.withLock { $0[name] ?? [] }
+        let command: AdminCommand = .checkQueue(name: name, changes, replaced: schedules)
+        let outcome: AdminOutcome = try await host.administer(command, in: Caller.current.account)
+        if case .failed(let code, let text) = outcome { throw CommandRefusal(code, text) }
     }
 
     private func send(_ request: ConsumerRequest) async throws {

@@ -34,7 +34,11 @@ struct QueueEditRoutes: Sendable {
                 throw APIFailure(.badArguments, text)
             }
             return try await calls.answer { client in
-                try await QueueSetup(client).edit(name, changes)
+                let setup = QueueSetup(client)
+                if !call.isConfirmed, let action = try await setup.deletion(by: changes, of: name) {
+                    throw APIFailure.needsConfirmation(to: action)
+                }
+                try await setup.change(name, changes)
                 return Done()
             }
         }

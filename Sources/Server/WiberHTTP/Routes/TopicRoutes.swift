@@ -34,7 +34,6 @@ struct TopicRoutes: Sendable {
         router.respond(to: API.topics.update) { call in
             let changes = try Self.changes(in: await call.bytes(), isConfirmed: call.isConfirmed)
             if !call.isConfirmed { try await host.refuseDeletion(by: changes, in: call.name) }
-            if let refusal = try await refusal(ofDelayIn: changes, of: call.name) { return refusal }
             return try await submit(.updateTopic(name: call.name, changes))
         }
         router.respond(to: API.topics.delete) { try await submit(.deleteTopic(name: $0.name)) }
@@ -50,19 +49,6 @@ struct TopicRoutes: Sendable {
         router.respond(to: API.topics.purge) {
             try await submit(Self.command(for: $0.body(), of: $0.name))
         }
-    }
-
-    /// Refuses a shorter `delay` with which the new jobs of an ordered queue would overtake others.
-    private func refusal(ofDelayIn changes: TopicChanges, of name: String) async throws -> Response?
-    {
-        guard let text = changes.queue[.delay], let old = try await host.currentSettings(of: name),
-            changes.applied(to: old).stream.queue?.delay ?? 0 < old.stream.queue?.delay ?? 0
-        else { return nil }
-        let response = try await calls.answer { client in
-            try await QueueSetup(client).check(["delay": text], of: name)
-            return Done()
-        }
-        return response.status == .ok ? nil : response
     }
 
     private func list(_ call: APICall<NoBody>) async throws -> Response {

@@ -112,7 +112,7 @@ package struct ConsumerClient: Sendable {
             .map { ($0.configuration.name, !$0.isLeaderless, Int($0.consumers)) }
     }
 
-    private static func failure(of request: ConsumerRequest, _ error: APIError) -> ClientError {
+    static func failure(of request: ConsumerRequest, _ error: APIError) -> ClientError {
         let failure = request.failure(error) { topic in
             let quoted = topic.contains("$") ? "'\(topic)'" : topic
             return "List its consumers with `wiber consumer ls \(quoted)`."

@@ -38,24 +38,33 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         self.endpoint = endpoint
     }
 
-    /// Sends the request once, and returns its successful response.
+    /// Sends the request, and returns its successful response.
+    ///
+    /// A read is repeated if an election interrupts it. With a `limit`, it is also repeated after
+    /// any other temporary failure, until that time has passed.
     ///
     /// - Throws: ``ClientError`` for a refusal, and otherwise a `WiberError`.
-    package func send(with client: WiberClient) async throws -> Reply {
-        try await perform(with: client) {
-            try decode(await $0.request(subject, Payload(payload)).bytes)
-        }
-    }
-
-    /// Sends a request that is safe to repeat, and repeats it after each temporary failure.
-    ///
-    /// - Throws: The errors of ``send(with:)``, and the last temporary failure after `limit`.
-    package func send(with client: WiberClient, repeatingFor limit: Duration) async throws -> Reply
-    {
-        try await perform(with: client) { _ in
-            let response = try await JetStream(client, timeout: limit)
-                .request(subject, Payload(payload), isRepeatable: true)
-            return try decode(response.bytes)
+    package func send(
+        with client: WiberClient,
+        repeatingFor limit: Duration? = nil
+    ) async throws -> Reply {
+        let isRepeatable: Bool = endpoint.kind == .read && endpoint.row.repetition != .never
+        // A node needs longer than this to give up on a queue that has no leader.
+        let end: ContinuousClock.Instant = .now + .seconds(4)
+        return try await perform(with: client) { patient in
+            let jetStream: JetStream = limit.map { JetStream(client, timeout: $0) } ?? patient
+            while true {
+                do {
+                    let response: Payload = try await jetStream
+                        .request(subject, Payload(payload), isRepeatable: isRepeatable)
+                    return try decode(response.bytes)
+                } catch let error as WiberError
+                    where isRepeatable && limit == nil && .now < end
+                    && APIError(error)?.errorCode == .unknown
+                {
+                    try await Task.sleep(for: .milliseconds(100))
+                }
+            }
         }
     }
 

@@ -27,9 +27,7 @@ struct JobCall {
             )
         {
             request.wait = wait.nanoseconds
-            queue.replyTime = Instant.Span(
-                nanoseconds: request.wait + Exchange.replyTime.nanoseconds
-            )
+            queue.wait = wait.nanoseconds
         }
         guard endpoint == .jobReschedule else { return }
         guard let delay = call[.delay], (1...64).contains(delay.count) else {

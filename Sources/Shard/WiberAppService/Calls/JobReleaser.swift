@@ -5,6 +5,7 @@ import WiberFrontend
 import WiberJetStream
 import WiberJetStreamService
 import WiberReplica
+import WiberShardContext
 
 /// Hands the jobs of one pull back to their queue if they cannot reach the client
 /// (docs/design/jobs.md#answers-and-leases).
@@ -79,6 +80,6 @@ final class JobReleaser {
             if !client.isClosing { _ = try? client.request(message) }
             return
         }
-        context.route(message, in: client.account)
+        context.requests.route(own: message, in: client.account)
     }
 }

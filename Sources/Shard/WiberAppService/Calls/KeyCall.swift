@@ -3,6 +3,7 @@ import WiberBase
 import WiberFrontend
 import WiberJSON
 import WiberJetStream
+import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -130,12 +131,10 @@ final class KeyCall {
     private func read(then body: @escaping (Entry?) throws(Problem) -> Void) throws(Problem) {
         var json = JSONWriter()
         if !isDirect { json.object { $0.field("last_by_subj", ByteString(bytes: subject)) } }
-        exchange.setDeadline(in: Exchange.replyTime) { [exchange] in
-            exchange.abandonRequest()
-            exchange.fail(Exchange.silence)
-        }
-        try exchange.ask(readSubject(isDirect: isDirect), json.bytes) { [self] reply in
-            exchange.attempt { () throws(Problem) in try body(try entry(in: reply)) }
+        exchange.send(exchange.request(readSubject(isDirect: isDirect), json.bytes)) {
+            [self] outcome throws(Problem) in
+            guard case .reply(let reply) = outcome else { throw Exchange.silence }
+            try body(try entry(in: reply))
         }
     }
 

@@ -63,7 +63,7 @@ final class LongPoll<Item> {
         exchange.releaser = releaser
         exchange.permissionsChanged = { [self] in
             guard !exchange.mayPublish(subject) else { return }
-            exchange.abandonRequest()
+            exchange.abandonPull()
             if releaser.hasCollected { items = [] }
             releaser.releaseCollected()
             finish(or: Problem(.forbidden, "This user may no longer pull from the consumer."))
@@ -83,12 +83,12 @@ final class LongPoll<Item> {
             request.heartbeat = min(Self.heartbeat.nanoseconds, request.expiry / 2)
         }
         awaitLeader()
-        try exchange.ask(subject, request.json) { [self] in receive($0) }
+        try exchange.pull(subject, request.json) { [self] in receive($0) }
     }
 
     private func awaitLeader() {
         exchange.setDeadline(in: replyTime) { [self] in
-            exchange.abandonRequest()
+            exchange.abandonPull()
             sendAgain()
         }
     }
@@ -119,7 +119,7 @@ final class LongPoll<Item> {
         case .notFound, .timeout: finish(or: nil)
         case .leadershipChange:
             // The node may only suspect that the leader is gone.
-            exchange.abandonRequest()
+            exchange.abandonPull()
             sendAgain()
         case .messageTooLarge, .bytesTooMany:
             guard items.isEmpty, request.bytesMax > 0 else { return finish(or: nil) }
@@ -132,7 +132,7 @@ final class LongPoll<Item> {
                 + " For a queue, raise the limit with `wiber queue edit NAME --max-waiting N`."
             finish(or: Problem(.overloaded, cause))
         case .serverShutdown:
-            exchange.abandonRequest()
+            exchange.abandonPull()
             finish(or: .unavailable("The node is shutting down. Use another node."))
         case .pullOverLimit:
             finish(or: .malformed("The consumer refuses the pull: \(text). Lower `wait` or `max`."))

@@ -1,6 +1,7 @@
 import WiberAppProtocol
 import WiberBase
 import WiberJetStream
+import WiberJetStreamService
 import WiberReplica
 
 /// A request about a queue, which needs the same permission as that of a NATS client.
@@ -13,8 +14,8 @@ struct QueueRequest {
     private let subject: [UInt8]
     /// A sentence that every failure of the request ends with.
     var remark = ""
-    /// The time after which the request fails.
-    var replyTime = Exchange.replyTime
+    /// The time for which the leader may hold the request, in nanoseconds.
+    var wait: UInt64 = 0
 
     init(_ endpoint: Endpoint, _ call: Call, _ exchange: Exchange) throws(Problem) {
         self.exchange = exchange
@@ -35,32 +36,31 @@ struct QueueRequest {
     ///
     /// Any other outcome ends the exchange.
     func send(_ payload: [UInt8], then handler: @escaping Handler) throws(Problem) {
-        guard !exchange.needsNoTopic(subject) else { return try ask(payload, handler) }
+        guard !exchange.needsNoTopic(subject) else { return ask(payload, handler) }
         exchange.withTopic(queue) { slot throws(Problem) in
             guard let slot else { throw .noTopic(queue) }
             if let problem = exchange.inertRefusal(ofConsumersIn: queue) { throw problem }
             guard exchange.context.groups[slot].configuration.isJobQueue else {
                 throw .malformed("Topic \(queue[...].shown) is not a job queue.")
             }
-            try ask(payload, handler)
+            ask(payload, handler)
         }
     }
 
-    private func ask(_ payload: [UInt8], _ handler: @escaping Handler) throws(Problem) {
-        exchange.setDeadline(in: replyTime) {
-            exchange.abandonRequest()
-            exchange.fail(interruption(Exchange.silence.detail + remark))
-        }
+    private func ask(_ payload: [UInt8], _ handler: @escaping Handler) {
+        let patience = Instant.Span(nanoseconds: wait + Exchange.replyTime.nanoseconds)
+        var request: NodeRequest = exchange.request(subject, payload, patience: patience)
+        // The node that routes a wait repeats it.
+        if wait > 0 { request.repetition = .never }
         exchange.hasSentChange = endpoint.isAdministrative
-        try exchange.ask(subject, payload) { reply in
-            if let status = reply.status { return exchange.fail(problem(status.code, status.text)) }
+        exchange.send(request) { outcome throws(Problem) in
+            if case .silence = outcome { throw interruption(Exchange.silence.detail + remark) }
             do throws(APIError) {
-                if let error = APIError(response: reply.payload) { throw error }
-                try handler(reply.payload)
+                try handler(try outcome.response.get())
             } catch  where error.code == APIError.messageNotFound.code {
-                exchange.fail(Problem(404, "no_job", error.text))
+                throw Problem(404, "no_job", error.text)
             } catch {
-                exchange.fail(problem(error.status, error.text))
+                throw problem(error.status, error.text)
             }
         }
     }

@@ -4,6 +4,7 @@ import WiberConsumer
 import WiberFrontend
 import WiberJSON
 import WiberJetStream
+import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -109,12 +110,15 @@ struct ReceiptCall {
     }
 
     private func send() throws(Problem) {
-        exchange.setDeadline(in: Exchange.replyTime) {
-            let text = "The topic's leader has not confirmed the request. Send it again."
-            exchange.fail(Problem(.unknown, text))
-        }
-        try exchange.ask(receipt.subject, answer.payload) { reply in
-            exchange.attempt { () throws(Problem) in try respond(to: reply) }
+        var request: NodeRequest = exchange.request(receipt.subject, answer.payload)
+        // A second copy would make the client believe that its receipt was stale.
+        request.repetition = .never
+        exchange.send(request) { outcome throws(Problem) in
+            guard case .reply(let reply) = outcome else {
+                let text = "The topic's leader has not confirmed the request. Send it again."
+                throw Problem(.unknown, text)
+            }
+            try respond(to: reply)
         }
     }
 

@@ -288,8 +288,8 @@ final class AppConnection: ClientCodec {
         cache: inout AnyObject?,
         into output: inout [UInt8]
     ) -> Bool {
-        if let exchange, let index = inbox.index(of: target) {
-            exchange.receive(JetStreamReply(message), for: index)
+        if let exchange, inbox.isCurrent(target) {
+            exchange.receive(JetStreamReply(message))
         } else if let releaser, message.reply != nil {
             releaser.release(JetStreamReply(message))
         }

@@ -4,6 +4,7 @@ import WiberBase
 import WiberCluster
 import WiberFrontend
 import WiberJetStream
+import WiberJetStreamService
 import WiberMeta
 import WiberReplica
 import WiberShardContext
@@ -61,9 +62,10 @@ final class Exchange {
     var releaser: JobReleaser? { didSet { connection.releaser = releaser } }
 
     private var onDeadline: (() -> Void)?
-    private var onReply: ((Int, JetStreamReply) -> Void)?
-    /// Grows with each request that is sent or withdrawn, so that earlier replies are ignored.
+    private var onReply: ((JetStreamReply) -> Void)?
+    /// Grows with each pull that is sent or withdrawn, so that earlier replies are ignored.
     private var requestNumber = 0
+    private var tickets: [RequestTicket] = []
     private var stores: [PendingStore] = []
     /// The step that ``setTimer(in:_:)`` has queued.
     private var timer: UInt64?
@@ -114,6 +116,8 @@ final class Exchange {
     private func release() {
         (isOver, stream, permissionsChanged) = (true, nil, nil)
         (onDeadline, onReply, stores) = (nil, nil, [])
+        for ticket in tickets { context.requester.cancel(ticket) }
+        tickets = []
         cancelTimer()
     }
 
@@ -141,7 +145,7 @@ final class Exchange {
         timer = id
     }
 
-    func cancelTimer() { if let id = timer.take() { context.steps.cancel(id) } }
+    private func cancelTimer() { if let id = timer.take() { context.steps.cancel(id) } }
 
     /// Calls `body` outside of the current operation.
     func later(after pause: Instant.Span? = nil, _ body: @escaping () -> Void) {
@@ -211,56 +215,85 @@ final class Exchange {
 
     // MARK: Requests
 
-    /// Sends a request to the JetStream API, and calls `each` with every reply.
-    func ask(
+    /// Prepares a request to the JetStream API, which ends after `patience`.
+    func request(
         _ subject: [UInt8],
         _ payload: [UInt8],
-        each: @escaping (JetStreamReply) -> Void
-    ) throws(Problem) {
-        listen(forRequests: 1) { each($1) }
-        try send(subject, payload, as: 0)
+        patience: Instant.Span? = replyTime
+    ) -> NodeRequest {
+        var request = NodeRequest(subject, payload, in: client.account, patience: patience)
+        if isImported(subject) { request.topic = nil }
+        return request
     }
 
-    /// Calls `each` with every reply to the next `count` requests, and ignores earlier requests.
-    func listen(forRequests count: Int, each: @escaping (_ index: Int, JetStreamReply) -> Void) {
-        connection.inbox.begin(requests: count, context.shard)
-        onReply = each
-        requestNumber += 1
-    }
-
-    /// Sends or repeats one of those requests; with `isNodes`, it needs no permission.
+    /// Sends a request as the client, whose permissions each copy must pass.
+    ///
+    /// Before a repetition, `check` can end the exchange.
+    @discardableResult
     func send(
-        _ subject: [UInt8],
-        _ payload: [UInt8],
-        as index: Int,
-        isNodes: Bool = false
-    ) throws(Problem) {
-        guard !isOver else { return }
-        let reply = connection.inbox.subject(of: index)
-        context.shard.work.charge(steps: 32)
-        let outcome = (subject + reply + payload).withUnsafeBytes { parts in
-            let message = NATSPublish(
-                subject: .init(rebasing: parts.prefix(subject.count)),
-                reply: .init(rebasing: parts.dropFirst(subject.count).prefix(reply.count)),
-                payload: .init(rebasing: parts.suffix(payload.count))
-            )
-            return Result { () throws(Refusal) in
-                isNodes ? context.route(message, in: client.account) : try client.request(message)
-            }
+        _ request: NodeRequest,
+        check: (() throws(Problem) -> Void)? = nil,
+        then handler: @escaping (NodeRequest.Outcome) throws(Problem) -> Void
+    ) -> RequestTicket? {
+        guard !isOver else { return nil }
+        if request.patience != nil { (deadline, onDeadline) = (.distantFuture, nil) }
+        var isFirst: Bool = true
+        let ticket = context.requester.send(request, in: context.lane) { [self] copy in
+            if !isFirst, let check { attempt(check) }
+            isFirst = false
+            return pass(copy)
+        } then: { [self] outcome in
+            tickets.removeAll(where: \.hasEnded)
+            if !isOver { attempt { () throws(Problem) in try handler(outcome) } }
         }
+        if !ticket.hasEnded { tickets.append(ticket) }
+        return ticket
+    }
+
+    /// Passes a request through the gate, or ends the exchange and returns `false`.
+    func pass(_ message: NATSPublish) -> Bool {
+        if !isOver { attempt { () throws(Problem) in try admit(message) } }
+        return !isOver
+    }
+
+    private func admit(_ message: NATSPublish) throws(Problem) {
+        let outcome = Result { () throws(Refusal) in try client.request(message) }
         guard try outcome.mapError(Problem.init).get() else {
             throw Problem(.forbidden, "This account has no JetStream. Enable it for the account.")
         }
     }
 
-    /// Withdraws the request of ``ask(_:_:each:)``, which the leader may still hold.
-    func abandonRequest() {
+    // MARK: Pulls
+
+    /// Sends a pull, calls `each` with every reply, and ignores those to earlier pulls.
+    func pull(
+        _ subject: [UInt8],
+        _ payload: [UInt8],
+        each: @escaping (JetStreamReply) -> Void
+    ) throws(Problem) {
+        guard !isOver else { return }
+        let reply = connection.inbox.begin(context.shard)
+        onReply = each
+        requestNumber += 1
+        context.shard.work.charge(steps: 32)
+        try (subject + reply + payload).withUnsafeBytes { parts in
+            let message = NATSPublish(
+                subject: .init(rebasing: parts.prefix(subject.count)),
+                reply: .init(rebasing: parts.dropFirst(subject.count).prefix(reply.count)),
+                payload: .init(rebasing: parts.suffix(payload.count))
+            )
+            return Result { () throws(Problem) in try admit(message) }
+        }.get()
+    }
+
+    /// Withdraws the request of ``pull(_:_:each:)``, which the leader may still hold.
+    func abandonPull() {
         (onReply, requestNumber) = (nil, requestNumber + 1)
         connection.inbox.abandon()
     }
 
     /// Takes a reply in the middle of routing.
-    func receive(_ reply: JetStreamReply, for index: Int) {
+    func receive(_ reply: JetStreamReply) {
         guard let handler = onReply else {
             releaser?.release(reply)
             return
@@ -273,7 +306,7 @@ final class Exchange {
                 releaser?.release(reply)
                 return
             }
-            handler(index, reply)
+            handler(reply)
         }
     }
 

@@ -3,7 +3,7 @@ import WiberBase
 import WiberFrontend
 import WiberShardContext
 
-/// The private reply subjects of one connection, which no user can read or write.
+/// The private reply subjects of one connection's pulls, which no user can read or write.
 ///
 /// They are a subscription of the client, so a consumer sends nothing once the client has left.
 final class Inbox {
@@ -13,37 +13,30 @@ final class Inbox {
     private let nodePrefix: [UInt8]
     /// The start of the subjects of the subscription; empty while there is none.
     private var prefix: [UInt8] = []
-    /// The numbers at the ends of the current requests' reply subjects.
-    private var current: Range<UInt64> = 1..<1
+    /// The number at the end of the current pull's reply subject.
+    private var current: UInt64 = 0
 
     init(_ client: RoutedClient, prefix: [UInt8]) { (self.client, nodePrefix) = (client, prefix) }
 
-    /// Makes reply subjects for `count` new requests, after which earlier replies are ignored.
-    func begin(requests count: Int, _ shard: ShardContext) {
+    /// Returns the reply subject for a new pull, after which earlier replies are ignored.
+    func begin(_ shard: ShardContext) -> [UInt8] {
         if prefix.isEmpty {
             prefix = nodePrefix + "\(shard.token()).".utf8
             client.subscribe(sid: Self.sid, to: prefix + "*".utf8, queue: nil)
         }
-        current = current.upperBound..<(current.upperBound + UInt64(count))
-    }
-
-    /// Returns the reply subject for one of the current requests.
-    func subject(of index: Int) -> [UInt8] {
+        current += 1
         var subject = prefix
-        subject.appendDecimal(current.lowerBound + UInt64(index))
+        subject.appendDecimal(current)
         return subject
     }
 
-    /// Returns the current request that has a reply subject, if there is one.
-    func index(of subject: UnsafeRawBufferPointer) -> Int? {
-        guard !prefix.isEmpty, subject.starts(with: prefix),
-            let number = Array(subject.dropFirst(prefix.count))[...].decimal,
-            current.contains(number)
-        else { return nil }
-        return Int(number - current.lowerBound)
+    /// Returns whether a reply subject is that of the current pull.
+    func isCurrent(_ subject: UnsafeRawBufferPointer) -> Bool {
+        !prefix.isEmpty && subject.starts(with: prefix)
+            && Array(subject.dropFirst(prefix.count))[...].decimal == current
     }
 
-    /// Withdraws a request that the leader may still hold.
+    /// Withdraws a pull that the leader may still hold.
     func abandon() {
         client.unsubscribe(sid: Self.sid)
         prefix = []

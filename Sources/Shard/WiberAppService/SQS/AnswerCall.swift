@@ -2,6 +2,7 @@ import WiberAppProtocol
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberJetStreamService
 import WiberReplica
 import WiberSQS
 
@@ -20,7 +21,7 @@ final class AnswerCall {
     private var entries: [Entry] = []
     private var missingCount = 0
     private var isFIFO = false
-    private weak var requests: RepeatedRequests?
+    private var tickets: [RequestTicket?] = []
 
     init(_ call: SQSCall) throws(Problem) {
         self.call = call
@@ -46,12 +47,7 @@ final class AnswerCall {
             isFIFO = queue.configuration.stream.queue?.isFIFO == true
             missingCount = entries.count
             call.setDeadline(respond)
-            let list = entries.map {
-                RepeatedRequests.Request(subject: $0.receipt.subject, payload: $0.answer.payload)
-            }
-            let requests = RepeatedRequests(list, .afterSilence(name), call, receive: receive)
-            self.requests = requests
-            try requests.start()
+            tickets = entries.indices.map(send)
             if JobMutant.sqsDeleteConfirmedEarly.isOn {
                 call.respond(try batch.result(outcomes.map { _ in .success([:]) }))
             }
@@ -86,15 +82,23 @@ final class AnswerCall {
         return receipt
     }
 
-    private func receive(_ position: Int, _ reply: JetStreamReply) throws(Problem) {
-        let entry = entries[position]
-        outcomes[entry.index] = Result { () throws(Problem) in
-            try check(try outcome(in: reply), of: entry.answer)
-            return [:]
+    private func send(_ position: Int) -> RequestTicket? {
+        let entry: Entry = entries[position]
+        return call.send(entry.receipt.subject, entry.answer.payload, about: name) { [self] reply in
+            do throws(Problem) { _ = try outcome(in: reply) } catch {
+                outcomes[entry.index] = .failure(error)
+                return error
+            }
+            return nil
+        } then: { [self] reply throws(Problem) in
+            let mayBeRepeated: Bool = tickets[position]?.mayBeRepeated == true
+            outcomes[entry.index] = Result { () throws(Problem) in
+                try check(try outcome(in: reply), of: entry.answer, mayBeRepeated: mayBeRepeated)
+                return [:]
+            }
+            missingCount -= 1
+            if missingCount == 0 { try respond() }
         }
-        if case .failure(let problem) = outcomes[entry.index], problem.isTransient { throw problem }
-        missingCount -= 1
-        if missingCount == 0 { call.exchange.attempt(respond) }
     }
 
     private func outcome(in reply: JetStreamReply) throws(Problem) -> AnswerOutcome {
@@ -108,7 +112,7 @@ final class AnswerCall {
     }
 
     /// Refuses an answer that has had no effect, unless it is a delete in a standard queue.
-    private func check(_ outcome: AnswerOutcome, of answer: JobAnswer) throws(Problem) {
+    private func check(_ outcome: AnswerOutcome, of answer: JobAnswer, mayBeRepeated: Bool) throws(Problem) {
         if isFIFO, case .done = answer, outcome == .stale {
             throw .invalid(
                 "The ReceiptHandle has expired, so the message is not deleted. In a FIFO queue,"
@@ -117,7 +121,7 @@ final class AnswerCall {
         }
         guard case .extend(let lease, _) = answer, outcome != .applied else { return }
         // The first copy of the answer may have ended the lease, and thereby the receipt.
-        if outcome == .stale, lease == 0, requests?.hasRepeated == true { return }
+        if outcome == .stale, lease == 0, mayBeRepeated { return }
         let again = isFIFO ? "has become visible again" : "was received again"
         let cause = outcome == .stale ? "is deleted, or \(again)" : "is canceled"
         throw .invalid("The ReceiptHandle has expired: its message \(cause). Stop working on it.")

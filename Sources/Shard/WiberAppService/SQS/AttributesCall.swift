@@ -2,6 +2,7 @@ import WiberAppProtocol
 import WiberBase
 import WiberJSON
 import WiberJetStream
+import WiberJetStreamService
 import WiberReplica
 import WiberSQS
 import WiberShardContext
@@ -32,31 +33,24 @@ struct AttributesCall {
         call.withQueue(name, isCurrent: true) { queue throws(Problem) in
             var report = QueueReport(name, queue, call)
             guard wanted.contains(where: QueueReport.needsConsumer) else {
-                return try addCounts(to: report, wanted)
+                return addCounts(to: report, wanted)
             }
-            try call.withConsumer(of: name) { consumer throws(Problem) in
+            call.withConsumer(of: name) { consumer in
                 report.consumer = consumer
-                try addCounts(to: report, wanted)
+                addCounts(to: report, wanted)
             }
         }
     }
 
-    private func addCounts(to report: QueueReport, _ wanted: [QueueAttribute]) throws(Problem) {
+    private func addCounts(to report: QueueReport, _ wanted: [QueueAttribute]) {
         guard wanted.contains(where: \.isCount), call.exchange.mayPublish(name.subject(.queueInfo))
         else { return respond(report, wanted) }
-        try withCounts { info in
-            var report = report
-            report.info = info
-            respond(report, wanted)
-        }
-    }
-
-    private func withCounts(_ body: @escaping (QueueInfo) throws(Problem) -> Void) throws(Problem) {
-        let request = RepeatedRequests.Request(subject: name.subject(.queueInfo), payload: [])
-        try call.ask(request, repeating: .afterSilence(name)) { outcome throws(Problem) in
+        call.ask(.queueInfo, about: name) { outcome throws(Problem) in
             let info = Result { () throws(APIError) in try QueueInfo.table.decode(try outcome.get())
             }
-            try body(try info.mapError(Problem.init).get())
+            var report = report
+            report.info = try info.mapError(Problem.init).get()
+            respond(report, wanted)
         }
     }
 
@@ -108,22 +102,45 @@ struct AttributesCall {
         _ annotate: @escaping (inout QueueNotes) throws(Problem) -> Void
     ) throws(Problem) {
         try call.require(name.subject(.streamUpdate))
-        let again = { () throws(Problem) in try edit(changes, annotate) }
-        call.withQueue(name, isCurrent: true) { queue throws(Problem) in
-            let topic = queue.configuration
-            try check(changes, of: topic.stream.queue ?? JobQueue())
-            try call.withConsumer(of: name) { consumer throws(Problem) in
-                let old = QueuePlan(topic: topic, consumer: consumer)
-                var new = old
-                var notes = QueueNotes(topic.stream.metadata)
-                try annotate(&notes)
-                new.setMetadata(notes.metadata)
-                do throws(QueuePlan.Invalid) { try new.change(changes.settings) } catch {
-                    throw Problem(.invalidAttributeValue, error.text)
-                }
-                try apply(new, after: old, again: again)
+        let again: SQSCall.Step = { () throws(Problem) in try edit(changes, annotate) }
+        // The reason in the words of SQS, for which the editor has no place.
+        var refusal: Problem?
+        let change: QueueEditor.Change = { plan throws(APIError) in
+            do throws(Problem) { try apply(changes, annotate, to: &plan) } catch {
+                refusal = error
+                throw .badRequest
             }
         }
+        call.withQueue(name) { _ in
+            call.exchange.context.queues.edit(
+                name.topic,
+                by: call.caller(for: name),
+                change,
+                then: call.resuming(again: again) { result throws(Problem) in
+                    guard case .failure(let error) = result else { return call.respond() }
+                    throw refusal ?? Self.problem(error)
+                }
+            )
+        }
+    }
+
+    private func apply(
+        _ changes: QueueChanges,
+        _ annotate: (inout QueueNotes) throws(Problem) -> Void,
+        to plan: inout QueuePlan
+    ) throws(Problem) {
+        try check(changes, of: plan.topic.stream.queue ?? JobQueue())
+        var notes = QueueNotes(plan.topic.stream.metadata)
+        try annotate(&notes)
+        plan.setMetadata(notes.metadata)
+        do { try plan.change(changes.settings) } catch {
+            throw Problem(.invalidAttributeValue, error.text)
+        }
+    }
+
+    private static func problem(_ error: APIError) -> Problem {
+        let breaksRule: Bool = error.status == 409 && !error.isConflict
+        return breaksRule ? Problem(.invalidAttributeValue, error.text) : Problem(error)
     }
 
     private func check(_ changes: QueueChanges, of queue: JobQueue) throws(Problem) {
@@ -132,38 +149,5 @@ struct AttributesCall {
             limit: changes.settings["throughput_limit"] ?? queue.throughputLimit.rawValue,
             scope: changes.settings["dedup_scope"] ?? queue.dedupScope.rawValue
         )
-    }
-
-    private func apply(
-        _ new: QueuePlan,
-        after old: QueuePlan,
-        again: @escaping SQSCall.Step
-    ) throws(Problem) {
-        let steps = new.updates(from: old)[...]
-        for step in steps { try call.require(step.fullSubject) }
-        guard new.needsNoDelayedJobs(after: old) else { return try send(steps, again: again) }
-        try withCounts { info throws(Problem) in
-            guard info.jobs.delayed == 0 else {
-                let text =
-                    "Cannot lower DelaySeconds of an ordered queue: new messages would overtake the"
-                    + " delayed ones. Wait until none is delayed."
-                throw Problem(.invalidAttributeValue, text)
-            }
-            try send(steps, again: again)
-        }
-    }
-
-    private func send(
-        _ steps: ArraySlice<QueuePlan.Request>,
-        again: @escaping SQSCall.Step
-    ) throws(Problem) {
-        guard let step = steps.first else { return call.respond() }
-        try call.ask(step, for: name) { outcome throws(Problem) in
-            guard case .failure(let error) = outcome else {
-                return try send(steps.dropFirst(), again: again)
-            }
-            guard error == .settingsChanged else { throw Problem(error) }
-            call.recover(from: .unavailable(error.text), with: again)
-        }
     }
 }

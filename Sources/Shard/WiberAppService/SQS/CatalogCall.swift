@@ -85,14 +85,12 @@ struct CatalogCall {
         let payload = QueuePurgeRequest.table.encode(
             QueuePurgeRequest(removesRunning: true, freesIDs: true)
         )
-        let request = RepeatedRequests.Request(subject: name.subject(.queuePurge), payload: payload)
-        try call.require(request.subject)
+        try call.require(name.subject(.queuePurge))
         call.withQueue(name, isCurrent: true) { _ throws(Problem) in
             call.exchange.setDeadline(in: Self.purgeTime) {
-                call.exchange.abandonRequest()
                 call.exchange.fail(.unavailable("The purge has not ended yet. Repeat the request."))
             }
-            try call.ask(request, repeating: .afterElection(name)) { outcome throws(Problem) in
+            call.ask(.queuePurge, payload, about: name) { outcome throws(Problem) in
                 if case .failure(let error) = outcome { throw Problem(error) }
                 call.respond()
             }
@@ -101,10 +99,9 @@ struct CatalogCall {
 
     func delete() throws(Problem) {
         let name = try call.request.queue()
-        let request = RepeatedRequests.Request(subject: name.subject(.streamDelete), payload: [])
-        try call.require(request.subject)
+        try call.require(name.subject(.streamDelete))
         call.withQueue(name, isCurrent: true) { _ throws(Problem) in
-            try call.ask(request, repeating: .never) { outcome throws(Problem) in
+            call.ask(.streamDelete, about: name) { outcome throws(Problem) in
                 // An earlier copy of the request may have deleted the queue.
                 if case .failure(let error) = outcome, error.code != APIError.streamNotFound.code {
                     throw Problem(error)

@@ -4,17 +4,18 @@ import WiberCluster
 import WiberFrontend
 import WiberJSON
 import WiberJetStream
+import WiberJetStreamService
 import WiberMeta
 import WiberReplica
 import WiberSQS
 
-/// Performs `CreateQueue`, which creates a topic and then the consumer that follows from it.
+/// Performs `CreateQueue`, which succeeds if the queue exists with the given attributes.
 final class CreateQueueCall {
     private let call: SQSCall
     private let name: QueueName
     private let changes: QueueChanges
     private let plan: QueuePlan
-    /// The refusal of the topic, which stands unless another request has created it meanwhile.
+    /// The editor's refusal, which stands unless another request has created the queue meanwhile.
     private var refusal: Problem?
 
     init(_ call: SQSCall) throws(Problem) {
@@ -55,7 +56,7 @@ final class CreateQueueCall {
     func start() throws(Problem) {
         if !call.mayUse(name) { try requirePermissions() }
         call.whenCurrent { [self] () throws(Problem) in
-            guard let group = call.topic(of: name) else { return try create() }
+            guard let group = call.topic(of: name) else { return try askEditor() }
             guard group.configuration.intended.isJobQueue else {
                 let text = "Topic \(name.topic) exists, and is not a queue. Choose another name."
                 throw Problem(.queueNameExists, text)
@@ -65,10 +66,11 @@ final class CreateQueueCall {
     }
 
     private func requirePermissions() throws(Problem) {
-        for step in plan.requests { try call.require(step.fullSubject) }
+        try call.require(name.subject(.streamCreate))
+        try call.require(name.subject(.consumerCreate))
     }
 
-    private func create() throws(Problem) {
+    private func askEditor() throws(Problem) {
         try requirePermissions()
         var topic = plan.topic
         topic.account = call.exchange.client.account
@@ -77,13 +79,17 @@ final class CreateQueueCall {
             throw .unavailable(text)
         }
         if let refusal { throw refusal }
-        try call.ask(plan.requests[0], for: name) { [self] outcome throws(Problem) in
-            guard case .failure(let error) = outcome else {
-                return try call.addConsumer(to: name) { [self] _ in respond() }
+        call.exchange.context.queues.create(
+            plan,
+            given: changes.settings,
+            by: call.caller(for: name),
+            then: call.resuming(again: start) { [self] result throws(Problem) in
+                guard case .failure(let error) = result else { return respond() }
+                guard error.meansExisting else { throw Problem(error) }
+                refusal = Problem(.queueNameExists, error.text)
+                try start()
             }
-            refusal = Problem(error)
-            try start()
-        }
+        )
     }
 
     private func compare(with queue: Group) throws(Problem) {
@@ -96,14 +102,19 @@ final class CreateQueueCall {
         guard call.request.parameters.record("tags").entries.allSatisfy(tags.contains) else {
             throw difference("its tags", "TagQueue")
         }
-        try call.withConsumer(of: name) { [self] consumer throws(Problem) in
-            report.consumer = consumer
+        let completion = call.resuming(again: start) {
+            [self] (result: Result<QueuePlan, APIError>) throws(Problem) in
+            if case .failure(let error) = result, error.code == APIError.consumerNotFound.code {
+                return try askEditor()
+            }
+            report.consumer = try result.mapError(Problem.init).get().consumer
             for (attribute, text) in changes.values
             where !attribute.isSame(report.text(of: attribute), text) {
                 throw difference(attribute.rawValue, "SetQueueAttributes")
             }
             respond()
         }
+        call.exchange.context.queues.settings(of: queue.configuration, then: completion)
     }
 
     private func difference(_ part: String, _ remedy: String) -> Problem {

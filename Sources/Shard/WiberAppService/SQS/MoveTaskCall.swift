@@ -80,17 +80,14 @@ struct MoveTaskCall {
         _ table: FieldTable<Response>,
         then handler: @escaping (Response) throws(Problem) -> Void
     ) throws(Problem) {
-        let request = RepeatedRequests.Request(
-            subject: queues[0].subject(endpoint),
-            payload: body.map(MoveRequest.table.encode) ?? []
-        )
-        try call.require(request.subject)
+        let payload: [UInt8] = body.map(MoveRequest.table.encode) ?? []
+        try call.require(queues[0].subject(endpoint))
         call.whenCurrent { () throws(Problem) in
             for name in queues where call.topic(of: name)?.configuration.intended.isJobQueue != true
             {
                 throw Problem(.resourceNotFound, "The queue \(name) does not exist.")
             }
-            try call.ask(request, repeating: .afterSilence(queues[0])) { outcome throws(Problem) in
+            call.ask(endpoint, payload, about: queues[0]) { outcome throws(Problem) in
                 let response = Result { () throws(APIError) in try table.decode(try outcome.get()) }
                 if case .failure(let error) = response, error.status == 404 { throw Self.noTask }
                 try handler(try response.mapError(Problem.init).get())

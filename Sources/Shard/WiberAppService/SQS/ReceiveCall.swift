@@ -91,17 +91,15 @@ final class ReceiveCall {
             let messages = items.compactMap(\.self)
             call.respond(["Messages": messages.isEmpty ? nil : .list(messages)])
         case .failure(let problem):
-            call.exchange.abandonRequest()
+            call.exchange.abandonPull()
             call.exchange.permissionsChanged = nil
             call.setDeadline()
             guard problem.code == "no_consumer" else {
                 return call.recover(from: problem, with: start)
             }
             // The queue is gone, or its creation was interrupted.
-            call.recover(from: .incomplete(name)) { [self] in
-                call.withQueue(name) { [self] _ throws(Problem) in
-                    try call.withConsumer(of: name) { [self] _ in start() }
-                }
+            call.recover(from: .unavailable(problem.detail)) { [self] in
+                call.withConsumer(of: name) { [self] _ in start() }
             }
         }
     }

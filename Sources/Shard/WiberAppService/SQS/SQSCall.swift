@@ -93,7 +93,7 @@ final class SQSCall {
     /// Ends the request at ``end``, with `respond` or else with the latest failure.
     func setDeadline(_ respond: Step? = nil) {
         exchange.setDeadline(in: end.since(min(end, shard.now))) { [self] in
-            exchange.abandonRequest()
+            exchange.abandonPull()
             guard let respond else { return exchange.fail(trouble) }
             exchange.attempt(respond)
         }
@@ -192,8 +192,5 @@ final class SQSCall {
 
 extension QueueName {
     /// Returns the subject of a request about the queue, or about its consumer.
-    func subject(_ endpoint: Endpoint) -> [UInt8] {
-        let consumer = endpoint.isConsumerRequest ? [JobQueue.consumerName.utf8] : []
-        return endpoint.subject(bytes: [topic.utf8] + consumer)
-    }
+    func subject(_ endpoint: Endpoint) -> [UInt8] { endpoint.subject(ofQueue: topic.utf8) }
 }

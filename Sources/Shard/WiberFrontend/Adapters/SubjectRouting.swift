@@ -3,6 +3,7 @@ package import WiberBase
 package import WiberClientProtocols
 import WiberCluster
 import WiberConsumer
+package import WiberDelivery
 import WiberReplica
 import WiberShardContext
 package import WiberSubject
@@ -201,19 +202,16 @@ package final class SubjectRouting {
 
     /// Subscribes a part of this node for good, and tells the other nodes at once.
     package func listen(to subject: [UInt8], in account: AccountName, _ inbox: any NodeInbox) {
-        let interest = Interest(subject: subject, queue: nil, account: account)
-        _ = router.hub.add(.handler(InboxHandler(inbox)), interest)
-        router.flushChanges()
+        router.listen(to: subject, in: account, inbox)
     }
 }
 
-/// A receiver of messages in a target above this one.
-package protocol NodeInbox: AnyObject {
-    /// Takes a message in the middle of routing, and so must call no other component.
-    func receive(_ message: NATSPublish, by target: UnsafeRawBufferPointer)
-
-    /// Whether anything still waits for messages on a subject.
-    func expects(_ subject: UnsafeRawBufferPointer) -> Bool
+extension NATSRouter {
+    func listen(to subject: [UInt8], in account: AccountName, _ inbox: any NodeInbox) {
+        let interest = Interest(subject: subject, queue: nil, account: account)
+        _ = hub.add(.handler(InboxHandler(inbox)), interest)
+        flushChanges()
+    }
 }
 
 private final class InboxHandler: MessageHandler {

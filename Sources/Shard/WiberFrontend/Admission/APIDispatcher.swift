@@ -109,6 +109,26 @@ final class APIDispatcher {
         }
     }
 
+    /// Whether a client could send a request with this subject through an import too.
+    private func mayImport(
+        _ subject: [UInt8],
+        _ client: NATSClient,
+        _ origin: MessageOrigin
+    ) -> Bool {
+        guard let used = origin.link?.value else { return true }
+        let permissions: Permissions? = client.session.permit?.permissions
+        return router.shard.accounts.links(of: used.importer).contains { link in
+            guard link.destination == used.destination,
+                let local = link.localSubject(ofRequest: subject)
+            else { return false }
+            // Behind a chain of imports, the user's rules name the subjects of a third account.
+            guard client.space.name == used.importer else {
+                return permissions?.isUnrestricted != false
+            }
+            return local.withUnsafeBytes { permissions?.mayPublish(to: $0) != false }
+        }
+    }
+
     private func route(
         _ message: NATSPublish,
         from client: NATSClient,
@@ -131,6 +151,8 @@ final class APIDispatcher {
         }
         let reply = isOwn ? message.reply : origin.senderReply
         return jetStream.route(message, in: origin.space.name, with: permissions) {
+            isOwn || mayImport($0, client, origin)
+        } user: {
             let name = client.session.identity?.user?.name ?? ""
             return StableHash.of("\(client.space.name) \(name)".utf8)
         } worker: {

@@ -85,7 +85,7 @@ extension MessageGate {
                 || shown.map { !Subject.isValid($0) || NATSReserved.isPrivate($0) } == true
             // Another server needs the other subjects below `_R_.` for its imports.
             if let reply = draft.message.reply {
-                isReplyReserved = NATSReserved.isPrivate(reply) || APIGateway.isReply(reply)
+                isReplyReserved = NATSReserved.isPrivate(reply) || Requester.isDirectReply(reply)
             }
         case .imported:
             // Only the node's own subscriptions receive on these subjects.

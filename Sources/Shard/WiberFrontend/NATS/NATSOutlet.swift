@@ -148,18 +148,14 @@ final class NATSOutlet: MessageOutlet {
         router.hub.remove(SubscriptionID(rawValue: subscription))
     }
 
+    func listen(to subject: [UInt8], in account: AccountName, _ inbox: any NodeInbox) {
+        router.listen(to: subject, in: account, inbox)
+    }
+
     func request(_ message: NATSPublish, ofOwnAPI: Bool, in account: AccountName) -> Bool {
         let space = sessions.spaces[account]
         guard ofOwnAPI else { return router.dispatch(message, from: .node(in: space)).hasReceiver }
-        let api = router.apis.jetStream
-        return api?.route(
-            message,
-            in: account,
-            with: nil,
-            inbox: { nil },
-            isPrivate: { _ in false }
-        )
-            != nil
+        return router.apis.jetStream?.route(own: message, in: account) == true
     }
 
     var hasLeaves: Bool { router.hub.leafCount > 0 }

@@ -137,7 +137,7 @@ extension TopicAccess {
         case .mqtt(.removeSession): try require(.messageDelete, TopicKind.mqtt.topic("sessions"))
         case .restricted(_, let inner): try check(inner)
         case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
-            .endBackup, .confirmState, .note, .changeUsers, .mqtt(.listSessions):
+            .endBackup, .confirmState, .checkQueue, .note, .changeUsers, .mqtt(.listSessions):
             break  // The user's role decides.
         }
     }
@@ -193,6 +193,15 @@ extension TopicAccess {
         return block.records.withUnsafeBytes { records in
             (try? CheckpointPiece(records, nextSequence: block.nextSequence))?.configurations ?? []
         }
+    }
+
+    /// Checks what the settings in a request would read or write, but not its subject.
+    func check(settingsIn subject: [UInt8], _ payload: [UInt8]) throws(Forbidden) {
+        try StoredRequest(subject: subject, reply: nil, payload: payload).withMessage { message in
+            Result { () throws(Forbidden) in
+                if let parsed = JetStreamSubject(message.subject) { try check(message, parsed) }
+            }
+        }.get()
     }
 
     private func check(_ subject: String, _ payload: [UInt8]) throws(Forbidden) {

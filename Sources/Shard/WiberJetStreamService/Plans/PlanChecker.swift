@@ -38,15 +38,10 @@ package struct PlanChecker {
         guard case .jetStream(let subject, let payload) = command else {
             return state.apply(try proposal(for: command, in: state))
         }
-        let stored = StoredRequest(
-            subject: Array((Endpoint.apiRoot + subject).utf8),
-            reply: nil,
-            payload: payload
-        )
-        let request = stored.withMessage { message in
-            JetStreamSubject(message.subject).map { APIRequest($0, message, in: state.account) }
+        let whole: [UInt8] = Array((Endpoint.apiRoot + subject).utf8)
+        guard let request = APIRequest(whole, payload, in: state.account) else {
+            throw APIError.badRequest
         }
-        guard let request else { throw APIError.badRequest }
         try perform(request, in: &state)
     }
 
@@ -83,7 +78,8 @@ package struct PlanChecker {
         }
     }
 
-    private func admit(
+    /// Checks a new or changed consumer, and returns it.
+    func admit(
         _ request: APIRequest,
         to topic: TopicConfiguration,
         among all: [ByteString: PlannedState.Consumer]

@@ -26,38 +26,30 @@ package final class JobChannels {
         }
     }
 
-    /// A request that is repeated until the leader has committed it.
-    private struct Return {
-        let jobs: UndeliveredJobs
-        var dueAt = Instant.zero
-    }
-
-    /// The most returns of one queue that wait; the job of any other waits for its lease.
-    private static let returnsMax = 16_384
+    /// The most returns of each kind that wait; the job of any other waits for its lease.
+    private static let returnsMax = 65_536
     private static let repeatPause = Instant.Span.seconds(1)
     /// The time after which a job that others have overtaken counts as lost.
     private static let gapMax = Instant.Span.seconds(5)
-    /// The time for which returns are collected, because each sweep visits all components.
-    private static let delay = Instant.Span.milliseconds(10)
 
     private let shard: ShardContext
     private let groups: GroupTable
     private let publisher: Publisher
-    private let output: ClientOutput
+    private let requester: Requester
+    /// The returns of single jobs, which must leave room for the reports of closed channels.
+    private let releases: RequestLane
+    private let reports: RequestLane
 
     private var channels: [ChannelID: Channel] = [:]
     private var channelOfSlot: [GroupSlot: ChannelID] = [:]
-    /// The returns of each queue, by token.
-    private var returns: [GroupSlot: [UInt64: Return]] = [:]
-    /// The subscription to the confirmations of each queue that has returns, and its subject's start.
-    private var inboxes: [GroupSlot: (subscription: UInt64, prefix: [UInt8])] = [:]
-    private var nextRepeat = Instant.distantFuture
 
     init(_ lower: JetStreamDependencies) {
         shard = lower.shard
         groups = lower.replicas.groups
         publisher = lower.broker.publisher
-        output = lower.output
+        requester = lower.requester
+        releases = RequestLane(shard, lower.steps, limit: Self.returnsMax)
+        reports = RequestLane(shard, lower.steps, limit: Self.returnsMax)
     }
 
     /// Returns the channel for a queue's next pull.
@@ -87,10 +79,9 @@ package final class JobChannels {
     {
         guard let receipt = job.reply.flatMap({ JetStreamSubject($0) }),
             let delivery = AckSubject.parse(receipt.rest),
-            let slot = groups.slot(named: receipt.stream, in: account),
-            returns[slot]?.count ?? 0 < Self.returnsMax
+            let slot = groups.slot(named: receipt.stream, in: account)
         else { return }
-        add(.one(delivery.sequence, position), slot)
+        giveBack(.one(delivery.sequence, position), slot, in: releases)
     }
 
     /// Closes the channel of a queue, if it has one.
@@ -99,15 +90,7 @@ package final class JobChannels {
             let channel = channels.removeValue(forKey: id)
         else { return }
         if JobMutant.lostJobsNotReported.isOn { return }
-        add(.allBut(channel.received), slot)
-    }
-
-    /// Drops the returns for a queue that no longer exists.
-    func forget(_ slot: GroupSlot) {
-        returns[slot] = nil
-        if let inbox = inboxes.removeValue(forKey: slot) {
-            output.outlet?.unsubscribe(inbox.subscription)
-        }
+        giveBack(.allBut(channel.received), slot, in: reports)
     }
 
     /// Returns the queues whose channel has lacked the same job for too long.
@@ -128,63 +111,26 @@ package final class JobChannels {
         return slots.sorted()
     }
 
-    // MARK: Returns
-
-    private func add(_ jobs: UndeliveredJobs, _ slot: GroupSlot) {
-        guard returns[slot]?.count ?? 0 < 2 * Self.returnsMax else { return }
-        returns[slot, default: [:]][shard.token()] = Return(jobs: jobs)
-        nextRepeat = shard.now
-        shard.requestSweep(by: shard.now + Self.delay)
-    }
-
-    /// Sends the returns that are new, or have not been confirmed for a while.
-    func sendReturns() {
-        guard nextRepeat <= shard.now else {
-            return nextRepeat == .distantFuture ? () : shard.requestSweep(by: nextRepeat)
-        }
-        nextRepeat = .distantFuture
-        for slot in returns.keys.sorted() {
+    /// Sends a return in a later step, and repeats it until the leader has committed it.
+    private func giveBack(_ jobs: UndeliveredJobs, _ slot: GroupSlot, in lane: RequestLane) {
+        let (group, account) = (groups[slot].id, groups[slot].account)
+        let subject: [UInt8] = Endpoint.pull.subject(ofQueue: groups[slot].configuration.name.utf8)
+        var request = NodeRequest(subject, jobs.encoded, in: account, patience: nil)
+        request.repetition = .afterSilence
+        // A status means that the leader has not performed the request.
+        request.isTemporary = { !$0.headers.isEmpty }
+        let sender: Requester.Sender = { [groups, publisher] copy in
             // A standby has no workers, and its primary decides about the jobs.
-            guard let items = returns[slot], !items.isEmpty, !groups[slot].configuration.isInert
-            else {
-                forget(slot)
-                continue
+            guard groups.slotOfGroup[group] == slot, !groups[slot].configuration.isInert else {
+                return false
             }
-            shard.work.charge(steps: items.count)
-            for token in items.filter({ $0.value.dueAt <= shard.now }).keys.sorted() {
-                send(token, slot)
-            }
-            nextRepeat = min(nextRepeat, shard.now + Self.repeatPause)
-            shard.requestSweep(by: nextRepeat)
+            var marked = LeaderRequest(copy)
+            marked.role = .undelivered
+            publisher.submit(request: marked, slot)
+            return true
         }
-    }
-
-    private func send(_ token: UInt64, _ slot: GroupSlot) {
-        guard let item = returns[slot]?[token], var reply = inboxPrefix(slot) else { return }
-        returns[slot]?[token]?.dueAt = shard.now + Self.repeatPause
-        reply.appendDecimal(token)
-        shard.work.charge(steps: 32)
-        let subject = Endpoint.pull.subject(groups[slot].configuration.name, JobQueue.consumerName)
-        var request = StoredRequest(
-            subject: Array(subject.utf8),
-            reply: reply,
-            payload: item.jobs.encoded
-        )
-        request.role = .undelivered
-        request.withRequest { publisher.submit(request: $0, slot) }
-    }
-
-    private func inboxPrefix(_ slot: GroupSlot) -> [UInt8]? {
-        if let inbox = inboxes[slot] { return inbox.prefix }
-        let prefix = Array("\(NATSReserved.privatePrefix)J.\(shard.random.next()).".utf8)
-        let subscription = output.outlet?.subscribe(to: prefix + "*".utf8, in: groups[slot].account)
-        {
-            [unowned self] reply in
-            // A status means that the leader has not performed the request.
-            let text = String(decoding: reply.subject.dropFirst(prefix.count), as: UTF8.self)
-            if reply.headers == nil, let token = UInt64(text) { returns[slot]?[token] = nil }
+        lane.steps.add(for: account) { [requester, request] in
+            requester.send(request, in: lane, via: sender) { _ in }
         }
-        inboxes[slot] = subscription.map { ($0, prefix) }
-        return inboxes[slot]?.prefix
     }
 }

@@ -134,9 +134,9 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     /// Fails a request about a job queue, and leaves those of NATS to the client's timeout.
     package func didLose(_ request: LeaderRequest, in account: AccountName) {
-        // A node's own request has a deadline.
-        guard let endpoint = JetStreamSubject(request.subject)?.endpoint, endpoint.isAboutJobs,
-            let reply = request.reply, !APIGateway.isReply(reply)
+        // The requester repeats a node's own request, or gives it up.
+        guard let endpoint = JetStreamSubject(request.subject)?.endpoint, endpoint.row.isAboutJobs,
+            let reply = request.reply, !Requester.isDirectReply(reply)
         else { return }
         let error: APIError = endpoint.isAdministrative ? .outcomeUnknown : .unavailable
         responder.fail(endpoint, reply: Array(reply), in: account, error)
@@ -408,18 +408,6 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     var queueLimits: [QueueLimit] {
         [QueueLimit("bytes of requests on the leader", budget.used, limit: Self.waitingBytesMax)]
-    }
-}
-
-extension Endpoint {
-    fileprivate var isAboutJobs: Bool {
-        switch self {
-        case .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase: true
-        case .jobList, .queueInfo, .queuePurge, .queueWorkers: true
-        case .moveStart, .moveList, .moveCancel: true
-        case .keyInfo, .keyPause, .keyResume, .keyLimit: true
-        case _: isScheduleRequest
-        }
     }
 }
 

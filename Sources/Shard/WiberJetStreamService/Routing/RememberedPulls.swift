@@ -75,15 +75,11 @@ package final class RememberedPulls {
     /// Ends the requests for a topic that has become inert, whose leader has dropped them.
     package func consumersStopped(_ slot: GroupSlot) { end(slot, with: .leadershipChange) }
 
-    package func topicDeleted(_ slot: GroupSlot) {
-        end(slot, with: .consumerDeleted)
-        channels.forget(slot)
-    }
+    func topicDeleted(_ slot: GroupSlot) { end(slot, with: .consumerDeleted) }
 
     /// Ends all requests, because this node is about to stop.
-    package func shutDown() {
+    func shutDown() {
         for slot in topics.keys.sorted() { end(slot, with: .serverShutdown) }
-        channels.sendReturns()
     }
 
     /// Looks for new terms of the topics without a local replica, which only reports reveal.
@@ -91,7 +87,6 @@ package final class RememberedPulls {
         let remote = topics.keys.filter { groups[$0].memberID == nil }
         for slot in remote.sorted() { checkTerm(slot) }
         for slot in channels.slotsWithLosses() { end(slot, with: .leadershipChange) }
-        channels.sendReturns()
     }
 
     private func currentPulls(_ slot: GroupSlot) -> Pulls {

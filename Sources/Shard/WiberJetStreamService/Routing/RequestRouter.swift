@@ -28,8 +28,8 @@ package final class RequestRouter {
     private let lookups: StreamLookups
     private let publisher: Publisher
     private let responder: Responder
-    private let gateway: APIGateway
-    private let jobWaits: JobWaitRelay
+    private let queues: QueueAPI
+    private let jobWaits: JobWaits
     private let streams: StreamAPI
     private let pulls: RememberedPulls
     /// The jobs that this node passes on to its workers.
@@ -54,8 +54,8 @@ package final class RequestRouter {
     init(
         _ lower: JetStreamDependencies,
         _ responder: Responder,
-        _ gateway: APIGateway,
-        _ jobWaits: JobWaitRelay,
+        _ queues: QueueAPI,
+        _ jobWaits: JobWaits,
         _ streams: StreamAPI,
         _ pulls: RememberedPulls
     ) {
@@ -64,7 +64,7 @@ package final class RequestRouter {
         lookups = lower.lookups
         publisher = lower.broker.publisher
         self.responder = responder
-        self.gateway = gateway
+        self.queues = queues
         self.jobWaits = jobWaits
         self.streams = streams
         self.pulls = pulls
@@ -80,13 +80,15 @@ package final class RequestRouter {
     ///
     /// `inbox` identifies the client's subscription to the reply subject, if it has one. `isPrivate`
     /// tells whether the client is the only subscriber of a subject. `user` names the client's user,
-    /// and `worker` describes the client to a job queue.
+    /// and `worker` describes the client to a job queue. `mayRequest` tells whether an importer could
+    /// send another subject too.
     ///
     /// - Returns: The endpoint, or `nil` if the subject addresses none of this cluster.
     package func route(
         _ message: NATSPublish,
         in account: AccountName,
         with permissions: Permissions?,
+        mayRequest: ([UInt8]) -> Bool = { _ in true },
         user: () -> UInt64 = { 0 },
         worker: () -> WorkerConnection? = { nil },
         inbox: () -> UInt64?,
@@ -95,6 +97,17 @@ package final class RequestRouter {
         guard let subject = JetStreamSubject(message.subject),
             subject.domain.isEmpty || domain.isEqual(to: subject.domain)
         else { return nil }
+        if QueueSettingsRequest.matches(subject.endpoint, message.payload),
+            message.payload.count <= Self.requestBytesMax
+        {
+            let request = APIRequest(subject, message, in: account)
+            shard.work.charge(formatted: message.payload.count)
+            queues.perform(
+                request,
+                by: QueueCaller(request.topic, with: permissions, mayRequest: mayRequest)
+            )
+            return subject.endpoint
+        }
         func puller(isPull: Bool) -> Puller {
             guard isPull else { return Puller(worker: worker(), isPull: false) }
             return Puller(inbox: inbox(), user: user(), worker: worker())
@@ -211,6 +224,11 @@ package final class RequestRouter {
     /// export of one schedule must not open all keys of its queue.
     package func refuseBeyondExport(_ message: NATSPublish, in account: AccountName) -> Bool {
         guard let endpoint = JetStreamSubject(message.subject)?.endpoint else { return false }
+        if QueueSettingsRequest.matches(endpoint, message.payload) {
+            let reason = Forbidden("queues in another account need an export of all of $JS.API.>.")
+            responder.refuse(message, endpoint, in: account, reason)
+            return true
+        }
         if endpoint == .consumerCreate || endpoint == .consumerDurableCreate {
             guard message.payload.count <= Self.requestBytesMax else { return false }
             shard.work.charge(formatted: message.payload.count)
@@ -230,33 +248,15 @@ package final class RequestRouter {
         JetStreamSubject(subject).flatMap { slot(named: $0.stream, in: account) } != nil
     }
 
-    /// Performs the request of an admin command, which ends with the response.
-    ///
-    /// The permissions of `caller` are already checked, except for the copies of an erased message.
-    package func submit(
-        _ token: UInt64,
-        subject: String,
-        payload: [UInt8],
+    /// Routes a request of this node itself, and returns whether it addresses an endpoint.
+    @discardableResult
+    package func route(
+        own message: NATSPublish,
         in account: AccountName,
-        by caller: Permissions? = nil
-    ) {
-        let subject = Array("\(Endpoint.apiRoot)\(subject)".utf8)
-        let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
-        guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
-            endpoint != .directGet,
-            payload.count <= min(shard.limits.clients.payloadBytes, Self.requestBytesMax)
-        else {
-            return shard.refuse(
-                token,
-                .badName,
-                "Invalid topic or consumer name, or request too long."
-            )
-        }
-        guard let reply = gateway.begin(token) else { return }
-        let rules = endpoint == .messageDelete ? caller : nil
-        StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
-            _ = route(message, in: account, with: rules, inbox: { nil }, isPrivate: { _ in false })
-        }
+        with permissions: Permissions? = nil
+    ) -> Bool {
+        route(message, in: account, with: permissions, inbox: { nil }, isPrivate: { _ in false })
+            != nil
     }
 
     /// Passes a request of this node to a topic's leader, which performs it unless it refuses the fence.

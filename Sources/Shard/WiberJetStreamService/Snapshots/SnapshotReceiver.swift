@@ -32,11 +32,11 @@ final class SnapshotReceiver: TopicComponent {
     private let meta: MetaStore
     private let lookups: StreamLookups
     private let router: CommandRouter
-    private let publisher: Publisher
     private let output: ClientOutput
     private let responder: Responder
     private let describer: StreamDescriber
-    private let gateway: APIGateway
+    private let requester: Requester
+    private let lane: RequestLane
     private let planner: StreamPlanner
     private let commands: RestoreCommands
     private let queues: QueueRestorer
@@ -49,8 +49,7 @@ final class SnapshotReceiver: TopicComponent {
     init(
         _ lower: JetStreamDependencies,
         _ responder: Responder,
-        _ describer: StreamDescriber,
-        _ gateway: APIGateway
+        _ describer: StreamDescriber
     ) {
         shard = lower.shard
         peers = lower.transport.peers
@@ -58,11 +57,11 @@ final class SnapshotReceiver: TopicComponent {
         meta = lower.cluster.meta
         lookups = lower.lookups
         router = lower.cluster.commands
-        publisher = lower.broker.publisher
         output = lower.output
         self.responder = responder
         self.describer = describer
-        self.gateway = gateway
+        requester = lower.requester
+        lane = RequestLane(shard, lower.steps, limit: 256)
         planner = StreamPlanner(lower)
         commands = RestoreCommands(lower)
         queues = QueueRestorer(lower, commands)
@@ -312,11 +311,10 @@ final class SnapshotReceiver: TopicComponent {
     private func succeed(_ session: RestoreSession, _ group: GroupID) {
         remove(session)
         announceEnd(session)
-        let token = shard.commandToken { [unowned self] outcome in
-            var fields: [(name: String, json: [UInt8])] = []
-            if case .message(let json) = outcome, APIError(response: json) == nil {
-                fields = Self.streamFields(in: json)
-            }
+        let name = TopicName(session.stream, in: session.account)
+        requester.ask(.streamInfo, about: name, in: lane, patience: .seconds(5)) {
+            [unowned self] outcome in
+            let fields = (try? outcome.response.get()).map(Self.streamFields) ?? []
             let response = APIResponse.success(.streamCreate) { json in
                 for field in fields {
                     json.key(field.name)
@@ -328,12 +326,6 @@ final class SnapshotReceiver: TopicComponent {
             if let reply = session.finalReply {
                 output[session.account].send(payload: response, to: reply)
             }
-        }
-        guard let slot = groups.slotOfGroup[group] else { return shard.finishCommand(token, .done) }
-        guard let reply = gateway.begin(token) else { return }
-        let subject = Endpoint.streamInfo.subject(bytes: [session.stream.utf8])
-        StoredRequest(subject: subject, reply: reply, payload: []).withMessage {
-            publisher.submit(request: LeaderRequest($0), slot)
         }
     }
 

@@ -60,7 +60,8 @@ final class SnapshotSender {
     private static let ackWait = Instant.Span.seconds(5)
 
     private let lower: JetStreamDependencies
-    private let gateway: APIGateway
+    /// The requests for the blocks of delay queues, of which each snapshot has one at a time.
+    private let lane: RequestLane
     private let shard: ShardContext
     private let groups: GroupTable
     private let backups: Backups
@@ -77,10 +78,10 @@ final class SnapshotSender {
     init(
         _ lower: JetStreamDependencies,
         _ responder: Responder,
-        _ describer: StreamDescriber,
-        _ gateway: APIGateway
+        _ describer: StreamDescriber
     ) {
-        (self.lower, self.gateway) = (lower, gateway)
+        self.lower = lower
+        lane = RequestLane(lower.shard, lower.steps, limit: 256)
         shard = lower.shard
         groups = lower.replicas.groups
         backups = lower.broker.backups
@@ -103,7 +104,7 @@ final class SnapshotSender {
         if let text = refusal(of: topic) { return responder.fail(request, .snapshotFailed(text)) }
         guard topic.stream.hasDelayQueue else { return capture(request, wanted, slot, queue: nil) }
         // Captured after its topic, the queue would lack the messages that became due in between.
-        let reader = QueueReader(of: request.topic, lower, gateway)
+        let reader = QueueReader(of: request.topic, lower, lane)
         reader.read { [unowned self] result in
             do throws(APIError) {
                 guard groups.slotOfGroup[group] == slot else { throw .streamNotFound }

@@ -22,13 +22,13 @@ final class StreamAPI {
     let snapshots: SnapshotSender
     let restores: SnapshotReceiver
 
-    init(_ lower: JetStreamDependencies, _ responder: Responder, _ gateway: APIGateway) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ rules: QueueGuard) {
         self.responder = responder
         queue = CommandThrottle(lower)
         scans = SubjectScans(lower)
         let describer = StreamDescriber(lower)
         catalog = StreamCatalog(lower, responder, describer)
-        editor = StreamEditor(lower, responder, describer, queue)
+        editor = StreamEditor(lower, responder, describer, queue, rules)
         inspector = StreamInspector(lower, responder, describer, scans)
         getter = MessageGetter(lower, responder, scans)
         deleter = MessageDeleter(lower, responder, scans, queue)
@@ -40,8 +40,8 @@ final class StreamAPI {
         importer = OutlineReceiver(lower, responder, queue)
         roles = RoleAPI(lower, responder, queue)
         exports = StreamExporter(lower, responder)
-        snapshots = SnapshotSender(lower, responder, describer, gateway)
-        restores = SnapshotReceiver(lower, responder, describer, gateway)
+        snapshots = SnapshotSender(lower, responder, describer)
+        restores = SnapshotReceiver(lower, responder, describer)
     }
 
     /// Performs a request on the node that has the client's connection.

@@ -22,6 +22,10 @@ final class StreamEditor {
         var refusalCount = 0
         /// Whether a command of this job has been committed.
         var hasChanged = false
+        /// Whether the queue editor has applied the rules of ``QueueGuard`` to the whole request.
+        var isChecked = false
+        /// The command that has passed those rules.
+        var cleared: MetaCommand?
     }
 
     /// A job that is done, and whose response waits for the stream's election.
@@ -48,6 +52,7 @@ final class StreamEditor {
     private let describer: StreamDescriber
     private let planner: StreamPlanner
     private let queue: CommandThrottle
+    private let queueRules: QueueGuard
 
     /// The total size of the jobs in progress.
     private var budget: SharedBudget
@@ -57,7 +62,8 @@ final class StreamEditor {
         _ lower: JetStreamDependencies,
         _ responder: Responder,
         _ describer: StreamDescriber,
-        _ queue: CommandThrottle
+        _ queue: CommandThrottle,
+        _ queueRules: QueueGuard
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
@@ -68,6 +74,7 @@ final class StreamEditor {
         self.describer = describer
         planner = StreamPlanner(lower)
         self.queue = queue
+        self.queueRules = queueRules
         budget = SharedBudget(limit: Self.bytesMax, shard.tenancy)
     }
 
@@ -75,15 +82,35 @@ final class StreamEditor {
         [QueueLimit("bytes of stream changes", budget.used, limit: Self.bytesMax)]
     }
 
-    func begin(_ request: APIRequest, _ payload: [UInt8]) throws(APIError) {
+    func begin(_ request: APIRequest, _ payload: [UInt8], isChecked: Bool = false) throws(APIError) {
         guard budget.admits(payload.count, in: request.account) else { throw .tooManyRequests }
         let job = Job(
             request: request,
             byteCount: payload.count,
-            change: try change(request, payload)
+            change: try change(request, payload),
+            isChecked: isChecked
         )
         budget.charge(job.byteCount, to: request.account)
         advance(job, isCurrent: false)
+    }
+
+    /// Checks a creation or an update against current metadata, and returns the resulting topic.
+    func rehearse(_ request: APIRequest) throws(APIError) -> TopicConfiguration {
+        let wanted: StreamPlanner.Change = try change(request, request.payload)
+        let step: StreamPlanner.Step? = try planner.step(for: wanted, of: request.topic)
+        if case .createTopic(let topic, _)? = step?.command { return topic }
+        guard let step, case .updateTopic(_, _, let topic) = step.command else {
+            guard let slot = groups.slotOfName[request.topic] else { throw .streamNotFound }
+            return groups[slot].configuration
+        }
+        do {
+            _ = try meta.rehearse(on: meta.state) { [commands] () throws(CommandRefusal) in
+                try commands.rules.proposal(for: step.command)
+            }
+        } catch {
+            throw planner.limitError(for: step.command) ?? Self.error(error.text, wanted)
+        }
+        return topic
     }
 
     private func change(
@@ -155,6 +182,17 @@ final class StreamEditor {
                 error = error ?? APIError.invalidStream(refusal.text)
             }
             return fail(job, error ?? Self.error(refusal.text, job.change))
+        }
+        if case .updateTopic(_, let old, let new) = step.command, !job.isChecked,
+            job.cleared != step.command, QueueGuard.concerns(old, new)
+        {
+            guard isCurrent else { return refresh(job) }
+            return queueRules.check(old, new) { [unowned self] refusal in
+                if let refusal { return fail(job, refusal) }
+                var job = job
+                job.cleared = step.command
+                advance(job, isCurrent: true)
+            }
         }
         // A move has no precondition that the meta leader could check.
         if case .move = step.command, !isCurrent { return refresh(job) }

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberFrontend
 import WiberMQTT
+import WiberShardContext
 
 /// Stores the messages of a burst in one topic, so that their first copies are in order.
 ///

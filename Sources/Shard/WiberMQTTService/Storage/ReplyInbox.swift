@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberClientProtocols
+import WiberDelivery
 import WiberFrontend
 import WiberJetStream
 import WiberJetStreamService
@@ -8,22 +9,13 @@ import WiberMQTT
 import WiberReplica
 import WiberShardContext
 
-/// Sends the requests of one account, and passes on their replies.
+/// Sends the pulls and the requests of one account, and passes on their replies.
 ///
-/// Each request has the private reply subject `_W_.<node>.<number>`, so that the other nodes know
+/// Each pull has the private reply subject `_W_.<node>.<number>`, so that the other nodes know
 /// of one subscription, however many sessions there are. The number 0 takes requests from them.
 final class ReplyInbox: NodeInbox {
     /// Takes a message in the middle of routing, and so must call no other component.
     typealias Listener = (NATSPublish) -> Void
-
-    private struct Request {
-        let subject: [UInt8]
-        let payload: [UInt8]
-        let attempt: FencedWriter.Attempt?
-        let isBatch: Bool
-        let since: Instant
-        let completion: ([JetStreamReply]) -> Void
-    }
 
     /// The requests in progress, which keeps a storm of connections below the API's own limits.
     private static let requestsMax = 128
@@ -37,13 +29,21 @@ final class ReplyInbox: NodeInbox {
     private let prefix: [UInt8]
     private var listeners: [UInt64: Listener] = [:]
     private var lastNumber: UInt64 = 0
-    private var waiting = RingBuffer<Request>()
-    private var requestCount = 0
+    private let requests: RequestLane
+    /// Each connection that starts has one eviction at most.
+    private let evictions: RequestLane
 
     init(_ account: AccountName, _ context: MQTTContext) {
         self.account = account
         self.context = context
         prefix = Self.prefix(of: context.node)
+        requests = RequestLane(
+            context.shard,
+            context.steps,
+            limit: Self.requestsMax,
+            queueTime: Self.timeout.scaled(by: 4)
+        )
+        evictions = RequestLane(context.shard, context.steps)
         context.routing.listen(to: prefix + "*".utf8, in: account, self)
     }
 
@@ -79,7 +79,7 @@ final class ReplyInbox: NodeInbox {
                 message.payload.first == UInt8(ascii: "R")
                 ? SessionRemoval.notice : SessionLease.takenOver
             context.steps.add(for: account) { [self] in
-                evict(lease, reason) { _ = self.send([], to: reply, replyingTo: nil) }
+                evict(lease, reason) { self.confirm(to: reply) }
             }
         } else if reply.starts(with: SessionConsumers.sharedAckPrefix) {
             // The member has left, and another one should not wait for the message.
@@ -109,23 +109,19 @@ final class ReplyInbox: NodeInbox {
         replyingTo number: UInt64?,
         reader: UInt64? = nil
     ) {
-        withMessage(subject, payload, number) { message in
-            guard let attempt else {
-                _ = context.requests.route(
-                    message,
-                    in: account,
-                    with: nil,
-                    inbox: { nil },
-                    isPrivate: { _ in false }
-                )
-                return
-            }
-            // A request that has waited for its turn runs into its timeout if its topic is gone.
-            guard context.groups.slotOfGroup[attempt.topic] == attempt.slot else { return }
-            // The highest bit keeps a reader apart from the subscriptions of clients.
-            let inbox = reader.map { $0 | 1 << 63 }
-            context.requests.submit(message, behind: attempt.fence, attempt.slot, inbox: inbox)
+        withMessage(subject, payload, number) { submit($0, as: attempt, reader: reader) }
+    }
+
+    private func submit(_ message: NATSPublish, as attempt: FencedWriter.Attempt?, reader: UInt64?) {
+        guard let attempt else {
+            context.requests.route(own: message, in: account)
+            return
         }
+        // A request that has waited for its turn runs into its timeout if its topic is gone.
+        guard context.groups.slotOfGroup[attempt.topic] == attempt.slot else { return }
+        // The highest bit keeps a reader apart from the subscriptions of clients.
+        let inbox = reader.map { $0 | 1 << 63 }
+        context.requests.submit(message, behind: attempt.fence, attempt.slot, inbox: inbox)
     }
 
     /// Sends the verdict on a delivery, which is a plain acknowledgement if it is empty.
@@ -146,15 +142,16 @@ final class ReplyInbox: NodeInbox {
             Self.prefix(of: holder.node) + "0".utf8,
             Array("\(isRemoval ? "R" : "T")\(holder.lease)".utf8)
         )
-        collect(isBatch: false) { _ in
+        let request = NodeRequest(subject, payload, in: account, patience: Self.timeout)
+        context.requester.send(request, in: evictions) { [self] copy in
+            context.routing.send(copy, in: account)
+        } then: { _ in
             completion()
-        } sending: {
-            send(payload, to: subject, replyingTo: $0)
         }
     }
 
-    private func send(_ payload: [UInt8], to subject: [UInt8], replyingTo number: UInt64?) -> Bool {
-        withMessage(subject, payload, number) { context.routing.send($0, in: account) }
+    private func confirm(to reply: [UInt8]) {
+        withMessage(reply, [], nil) { _ = context.routing.send($0, in: account) }
     }
 
     private func withMessage<Value>(
@@ -191,65 +188,23 @@ final class ReplyInbox: NodeInbox {
         isBatch: Bool = false,
         completion: @escaping ([JetStreamReply]) -> Void
     ) {
-        waiting.append(
-            Request(
-                subject: subject,
-                payload: payload,
-                attempt: attempt,
-                isBatch: isBatch,
-                since: context.shard.now,
-                completion: completion
-            )
-        )
-        startWaiting()
-    }
-
-    private func startWaiting() {
-        while requestCount < Self.requestsMax, let request = waiting.popFirst() {
-            requestCount += 1
-            context.shard.work.charge(steps: 64)
-            collect(isBatch: request.isBatch) { [self] replies in
-                requestCount -= 1
-                startWaiting()
-                request.completion(replies)
-            } sending: {
-                submit(request.subject, request.payload, as: request.attempt, replyingTo: $0)
-                return true
+        var request = NodeRequest(subject, payload, in: account, patience: Self.timeout)
+        // The session's fence decides what follows a failure.
+        request.repetition = .never
+        var parts: [JetStreamReply] = []
+        if isBatch {
+            request.takePart = { reply in
+                if reply.status == nil { parts.append(reply) }
+                return reply.status == nil
             }
         }
-    }
-
-    /// Gathers the replies to the message that `sending` sends, unless that finds no receiver.
-    private func collect(
-        isBatch: Bool,
-        _ completion: @escaping ([JetStreamReply]) -> Void,
-        sending: (UInt64) -> Bool
-    ) {
-        let steps = context.steps
-        var replies: [JetStreamReply] = []
-        var (number, timer): (UInt64, UInt64) = (0, 0)
-        func finish(_ result: [JetStreamReply]) {
-            guard listeners.removeValue(forKey: number) != nil else { return }
-            steps.cancel(timer)
-            steps.add(for: account) { completion(result) }
-        }
-        number = listen { [context] message in
-            let reply = JetStreamReply(message)
-            context.shard.work.charge(bytes: 512 + reply.headers.count + reply.payload.count)
-            replies.append(reply)
-            if !isBatch || reply.status != nil { finish(replies) }
-        }
-        timer = steps.add(after: Self.timeout, for: account) { finish([]) }
-        if !sending(number) { finish([]) }
-    }
-
-    /// Ends the requests that could not even be sent for a long time.
-    func sweep() {
-        while let first = waiting.first,
-            context.shard.now.since(first.since) > Self.timeout.scaled(by: 4)
-        {
-            waiting.popFirst()
-            context.steps.add(for: account) { first.completion([]) }
+        context.requester.send(request, in: requests) { [self] copy in
+            context.shard.work.charge(steps: 32)
+            submit(copy, as: attempt, reader: nil)
+            return true
+        } then: { outcome in
+            guard case .reply(let last) = outcome else { return completion([]) }
+            completion(parts + [last])
         }
     }
 }

@@ -130,7 +130,7 @@ final class MetaApplier {
         else { return }
         if before.name != record.configuration.name {
             // The readers of the old name must find the topic that takes it.
-            jetStream.pulls.topicDeleted(slot)
+            jetStream.topicDeleted(slot)
             text.topicDeleted(slot, "Topic '\(before.name)' was replaced. Subscribe again.")
             replicas.groups.rename(slot, to: record.configuration.qualifiedName)
         }
@@ -232,7 +232,7 @@ final class MetaApplier {
         replicas.readIndex.cancelReads(slot)
         broker.messages.endReads(of: id, AdminOutcome(.noTopic(name)))
         broker.backups.failWaiting(of: id, text)
-        jetStream.pulls.topicDeleted(slot)
+        jetStream.topicDeleted(slot)
         self.text.topicDeleted(slot, text)
         frontend.router.endCapture(replicas.groups[slot].id)
         replicas.groups.invalidateNameCaches()

@@ -29,6 +29,7 @@ extension ShardCore: ReplicaDelegate {
     package func roleChanged(_ change: RoleChange, in slot: GroupSlot) {
         if change.role != .leader { stopLeading(slot) }
         jetStream.pulls.checkTerm(slot)
+        jetStream.requester.checkLeader(of: slot)
         if let leader = change.leader {
             broker.publisher.failForwards(of: replicas.groups[slot].id, exceptTo: leader)
             replicas.readIndex.leaderChanged(slot)

@@ -73,7 +73,7 @@ extension ShardCore: TransportDelegate {
             jetStream.survey.answer(request, about: account, known: known, to: node)
         case .logEndsReply(let request, let ends):
             jetStream.survey.receive(ends, for: request, from: node)
-        case .gatewayResponse(let response): jetStream.gateway.receive(response)
+        case .gatewayResponse(let response): jetStream.requester.receive(response)
         case .tunnel(let frame): transport.tunnels.receive(frame, from: node)
         case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
         case .routingBacklog(let isBehind):

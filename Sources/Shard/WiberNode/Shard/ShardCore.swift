@@ -247,6 +247,7 @@ public final class ShardCore {
             }
             if consumers.hasWork { shard.work.perform(.deliveries) { consumers.run() } }
             broker.internalPublisher.flush()
+            if jetStream.steps.hasReady { shard.work.perform(.requests) { jetStream.steps.run() } }
             if let mqtt { shard.work.perform(.clients) { mqtt.run() } }
             if let app { shard.work.perform(.clients) { app.run() } }
             if transport.clients.hasTouched {
@@ -277,6 +278,7 @@ public final class ShardCore {
             return shard.now
         }
         let adapters = min(
+            jetStream.steps.nextDeadline,
             mqtt?.nextDeadline ?? .distantFuture,
             app?.nextDeadline ?? .distantFuture
         )
@@ -305,11 +307,12 @@ public final class ShardCore {
         copies.endTurn(of: slot)
         broker.endTurn(of: slot)
         jetStream.leader.endTurn(of: slot)
+        jetStream.requester.checkLeader(of: slot)
         text.subscriptions.deliver(slot)
     }
 
     private var hasUnfinishedTurn: Bool {
         replicas.groups.hasDirty || transport.clients.hasTouched || consumers.hasWork
-            || mqtt?.hasWork == true || app?.hasWork == true
+            || jetStream.steps.hasReady || mqtt?.hasWork == true || app?.hasWork == true
     }
 }

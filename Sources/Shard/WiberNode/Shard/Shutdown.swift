@@ -149,7 +149,7 @@ final class Shutdown {
             broker.commits.finishChunk(slot)
             consumers.willHandOver(slot)
         }
-        jetStream.pulls.shutDown()
+        jetStream.shutDown()
         progress = Progress(deadline: shard.now + Self.drainTimeout)
         shard.markStopping()
         for slot in replicas.groups.indices

@@ -63,6 +63,10 @@ public enum AdminCommand: Equatable, Sendable {
     case readMessage(topic: String, MessageQuery)
     /// Waits until this node has applied all metadata that was committed before the request.
     case confirmState
+    /// Applies the rules that depend on a queue's jobs to a change of its topic, without making it.
+    ///
+    /// The schedules with the names in `replaced` do not count.
+    case checkQueue(name: String, TopicChanges, replaced: Set<String>)
     /// Stores a silence, or the time of a backup.
     case note(DoctorNote)
     /// Makes all of these changes to the account's stored users, or none.
@@ -89,7 +93,7 @@ public enum AdminCommand: Equatable, Sendable {
             .finishRestore(let name), .readMessage(let name, _):
             name
         case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
-            .readBackup, .endBackup, .confirmState, .note, .changeUsers, .jetStream, .mqtt,
+            .readBackup, .endBackup, .confirmState, .checkQueue, .note, .changeUsers, .jetStream, .mqtt,
             .restricted:
             nil
         }
@@ -100,7 +104,7 @@ public enum AdminCommand: Equatable, Sendable {
     /// Such commands have separate concurrency limits.
     package var isRead: Bool {
         switch self {
-        case .beginBackup, .readBackup, .endBackup, .readMessage, .confirmState: true
+        case .beginBackup, .readBackup, .endBackup, .readMessage, .confirmState, .checkQueue: true
         default: false
         }
     }

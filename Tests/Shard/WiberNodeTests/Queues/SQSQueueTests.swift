@@ -360,10 +360,9 @@ struct SQSQueueTests {
         let given = ["delay": "1m30s", "poll_wait": "0s", "ids": "uuid", "dedup_scope": "queue"]
         var plan = try plan(desk(given).restarted())
         #expect(texts(of: plan).filter { given[$0.key] != nil } == given)
-        let old = plan
         try plan.change(["delay": "0s", "poll_wait": "none", "ordered": "true"])
         #expect(plan.topic.stream.queue?.delay == 0 && plan.topic.stream.queue?.pollWait == nil)
-        #expect(plan.needsNoDelayedJobs(after: old))
+        #expect(plan.isOrdered)
         for change in [["ids": "publisher"], ["dedup_scope": "key"], ["poll_wait": "3m"]] {
             #expect(throws: QueuePlan.Invalid.self) { try plan.change(change) }
         }

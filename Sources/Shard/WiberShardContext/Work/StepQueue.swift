@@ -1,5 +1,4 @@
 package import WiberBase
-package import WiberShardContext
 
 /// The closures that continue asynchronous operations, at the end of a turn or after a delay.
 ///

@@ -10,14 +10,14 @@ struct MutantHookTests {
             for (index, line) in SwiftCode(file.text).lines.enumerated()
             where line.contains(".isOn") && line.contains(hook) {
                 let code = line.drop(while: \.isWhitespace)
-                if code.hasPrefix("if Mutant.") || code.hasPrefix("if JobMutant.") { continue }
+                if code.hasPrefix("if Mutant.") { continue }
                 Issue.record("\(file):\(index + 1): write the hook as `if Mutant.name.isOn { … }`")
             }
         }
     }
 
-    @Test(arguments: ["Mutant.swift", "JobMutant.swift"])
-    func `every mutant has a recorded seed`(name: String) throws {
+    @Test func `every mutant has a recorded seed`() throws {
+        let name = "Mutant.swift"
         let source = try #require(Project.swiftFiles(of: "WiberBase").first { $0.name == name })
         let file = Project.root.appending(path: "Tests/Simulator/mutant-seeds.txt")
         let recorded = try String(contentsOf: file, encoding: .utf8).matches(of: /(\w+) \d+\n/)

@@ -203,7 +203,8 @@ package final class AdminService {
         case .note(let note): commands.begin(token, .note(note))
         case .changeUsers(let changes): users.change(token, changes, in: account)
         case .confirmState: shard.finishCommand(token, .done)
-        case .jetStream, .mqtt, .checkQueue, .restricted: invariant(false, "CommandGuard takes this command")
+        case .jetStream, .mqtt, .checkQueue, .restricted:
+            invariant(false, "CommandGuard takes this command")
         case .drain(let node, let isDrained):
             guard let nodes = nodeIDs([node], token) else { return }
             commands.begin(token, .drain(nodes[0], isDrained))

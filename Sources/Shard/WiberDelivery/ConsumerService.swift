@@ -241,7 +241,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     package var hasWork: Bool { scheduler.hasWork }
 
     /// Delivers messages, and writes the state entries that are due.
-    package func run() { scheduler.runJobs() }
+    package func run() { scheduler.runRoutines() }
 
     /// Renews the budget for the next turn.
     package func endTurn() {

@@ -8,10 +8,10 @@ import WiberShardContext
 /// are told apart by the prefix of their inbox, because a forwarded request has no connection.
 final class ResponseScheduler {
     /// Writes a response, or refuses the request if it gets `false`.
-    typealias Job = (_ isAdmitted: Bool) -> Void
+    typealias Action = (_ isAdmitted: Bool) -> Void
 
     private struct Waiting {
-        let job: Job
+        let action: Action
         let byteCount: Int
         let deadline: Instant
     }
@@ -19,7 +19,7 @@ final class ResponseScheduler {
     private final class Client {
         let key: [UInt8]
         let account: AccountName
-        var jobs = RingBuffer<Waiting>()
+        var actions = RingBuffer<Waiting>()
         var byteCount = 0
 
         init(key: [UInt8], in account: AccountName) {
@@ -37,11 +37,11 @@ final class ResponseScheduler {
 
     private let shard: ShardContext
     private var clients: [[UInt8]: Client] = [:]
-    /// The clients with waiting jobs, next first.
+    /// The clients with waiting actions, next first.
     private let order = FairQueue<Client>()
     private var budget: SharedBudget
     private var unsentBytes = 0
-    /// Whether a job is running, so that its next step need not wait again.
+    /// Whether an action is running, so that its next step need not wait again.
     private var isRunning = false
 
     init(_ shard: ShardContext) {
@@ -52,44 +52,48 @@ final class ResponseScheduler {
     /// Whether ``resume()`` has work, so that the next turn should start at once.
     var hasWork: Bool { !order.isEmpty && unsentBytes < Self.unsentBytesMax }
 
-    /// Runs `job` now or in a later turn; `bytes` is the memory that it keeps besides the request.
-    func submit(_ request: APIRequest, keeping bytes: Int = 0, _ job: @escaping Job) {
-        guard !isRunning else { return job(true) }
+    /// Runs `action` now or in a later turn; `bytes` is the memory that it keeps besides the request.
+    func submit(_ request: APIRequest, keeping bytes: Int = 0, _ action: @escaping Action) {
+        guard !isRunning else { return action(true) }
         let reply = request.reply ?? []
         let inbox = reply.prefix(reply.lastIndex(of: UInt8(ascii: ".")) ?? reply.count)
         let key = request.account.utf8 + [UInt8(ascii: " ")] + Array(inbox)
         shard.work.perform(.responses) {
-            guard clients[key] != nil || !mayRun else { return run(job) }
+            guard clients[key] != nil || !mayRun else { return run(action) }
             let client = clients[key] ?? Client(key: key, in: request.account)
             let size = min(request.byteCount + bytes, Self.waitingBytesMax / 2)
             guard budget.admits(size, in: client.account),
                 client.byteCount + size <= Self.waitingBytesMax / 2
-            else { return job(false) }
-            if client.jobs.isEmpty {
+            else { return action(false) }
+            if client.actions.isEmpty {
                 clients[key] = client
                 order.append(client, for: client.account)
             }
-            client.jobs.append(
-                Waiting(job: job, byteCount: size, deadline: shard.now + Self.waitMax)
+            client.actions.append(
+                Waiting(action: action, byteCount: size, deadline: shard.now + Self.waitMax)
             )
             client.byteCount += size
             budget.charge(size, to: client.account)
         }
     }
 
-    /// Runs waiting jobs, one of each client in turn, as far as the budget allows.
+    /// Runs waiting actions, one of each client in turn, as far as the budget allows.
     func resume() {
         guard hasWork else { return }
         shard.work.perform(.responses) {
-            while mayRun, let client = order.popFirst(), let waiting = client.jobs.popFirst() {
+            while mayRun, let client = order.popFirst(), let waiting = client.actions.popFirst() {
                 client.byteCount -= waiting.byteCount
                 budget.charge(-waiting.byteCount, to: client.account)
-                if client.jobs.isEmpty {
+                if client.actions.isEmpty {
                     clients[client.key] = nil
                 } else {
                     order.append(client, for: client.account)
                 }
-                if shard.now < waiting.deadline { run(waiting.job) } else { waiting.job(false) }
+                if shard.now < waiting.deadline {
+                    run(waiting.action)
+                } else {
+                    waiting.action(false)
+                }
             }
         }
     }
@@ -103,9 +107,9 @@ final class ResponseScheduler {
 
     private var mayRun: Bool { !shard.work.isExhausted && unsentBytes < Self.unsentBytesMax }
 
-    private func run(_ job: Job) {
+    private func run(_ action: Action) {
         isRunning = true
-        job(true)
+        action(true)
         isRunning = false
     }
 }

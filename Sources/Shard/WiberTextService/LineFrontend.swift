@@ -21,7 +21,7 @@ final class LineFrontend {
     private let meter: SessionMeter
     let requests: LineRequests
     let subscriptions: TopicSubscriptions
-    let history: HistoryReader
+    let history: HistoryResponder
 
     /// The inbox size at which reading pauses, in bytes; the longest line always fits.
     private var inboxMax: Int {
@@ -35,7 +35,7 @@ final class LineFrontend {
         _ meter: SessionMeter,
         _ requests: LineRequests,
         _ review: SubscriptionReview,
-        _ readers: (subscriptions: TopicSubscriptions, proxy: ReadProxy, history: HistoryReader)
+        _ readers: (subscriptions: TopicSubscriptions, proxy: ReadProxy, history: HistoryResponder)
     ) {
         (subscriptions, proxy, history) = readers
         groups = lower.replicas.groups

@@ -23,7 +23,7 @@ final class LineRequests {
     private let sessions: SessionTable
     private let subscriptions: TopicSubscriptions
     private let proxy: ReadProxy
-    private let history: HistoryReader
+    private let history: HistoryResponder
     private let listing: TopicListing
     let lists: TopicLists
 
@@ -40,7 +40,7 @@ final class LineRequests {
         _ routing: SubjectRouting,
         _ subscriptions: TopicSubscriptions,
         _ proxy: ReadProxy,
-        _ history: HistoryReader,
+        _ history: HistoryResponder,
         _ listing: TopicListing
     ) {
         shard = lower.shard

@@ -14,7 +14,7 @@ package final class TextService {
     private let sessions: SessionTable
     private let routing: SubjectRouting
     private let meter: SessionMeter
-    private let history: HistoryReader
+    private let history: HistoryResponder
     private let review: SubscriptionReview
     private let lines: LineFrontend
 
@@ -24,7 +24,7 @@ package final class TextService {
         subscriptions = TopicSubscriptions(lower, sessions)
         proxy = ReadProxy(lower, sessions, subscriptions)
         meter = SessionMeter(lower, sessions, subscriptions, proxy)
-        history = HistoryReader(lower, sessions, proxy, meter)
+        history = HistoryResponder(lower, sessions, proxy, meter)
         listing = TopicListing(lower, subscriptions)
         review = SubscriptionReview(lower, frontend)
         let requests = LineRequests(

@@ -33,7 +33,7 @@ enum SQSProbe {
             for entry in try Batch(request).entries {
                 attempt { () throws(Problem) in try send(entry) }
             }
-        case .receiveMessage: _ = try MessageReader(request.parameters)
+        case .receiveMessage: _ = try ReceiveParameters(request.parameters)
         case .createQueue, .setQueueAttributes:
             _ = try QueueChanges(request.parameters.record("Attributes"))
         case .tagQueue:
@@ -66,7 +66,7 @@ enum SQSProbe {
         payload: [UInt8]
     ) throws(Problem) -> Record {
         let attributes = Datum.list([.text("All")])
-        let reader = try MessageReader([
+        let reader = try ReceiveParameters([
             "AttributeNames": attributes, "MessageAttributeNames": attributes,
         ])
         // A job with a UUID gets no attribute of Wiber's own.

@@ -1,4 +1,5 @@
 import Glibc
+import WiberBase
 import WiberProcess
 
 /// A child process that tests one mutant, and its output so far.
@@ -16,15 +17,15 @@ struct Child {
     }
 
     /// `nil` for the control run, which has no mutant.
-    let mutant: AnyMutant?
+    let mutant: Mutant?
     let testbed: MutantTrial.Testbed
     let process: ChildProcess
     private let start = ContinuousClock.now
     private var output: [UInt8] = []
 
     /// Starts the process, or returns `nil` if that fails.
-    init?(_ mutant: AnyMutant?, _ testbed: MutantTrial.Testbed, seeds: ClosedRange<UInt64>) {
-        let name = mutant?.name ?? MutantTrial.control
+    init?(_ mutant: Mutant?, _ testbed: MutantTrial.Testbed, seeds: ClosedRange<UInt64>) {
+        let name = mutant?.rawValue ?? MutantTrial.control
         let process = try? ChildProcess(
             [MutantTrial.flag, name, testbed.name, "\(seeds.lowerBound)", "\(seeds.upperBound)"],
             streams: [STDOUT_FILENO, STDERR_FILENO],

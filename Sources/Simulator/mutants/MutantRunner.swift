@@ -1,4 +1,5 @@
 import Glibc
+import WiberBase
 import WiberProcess
 
 /// Tests all mutants, with several child processes in parallel.
@@ -6,7 +7,7 @@ struct MutantRunner {
     /// A child process that has not been started yet.
     private struct Task: Equatable {
         /// `nil` for a control run, which has no mutant.
-        var mutant: AnyMutant?
+        var mutant: Mutant?
         var testbed: MutantTrial.Testbed
         var seeds: ClosedRange<UInt64>
     }
@@ -22,7 +23,7 @@ struct MutantRunner {
     private var running: [Child] = []
     /// The seeds that have detected a mutant, each of which must pass without it.
     private var controls: [Task] = []
-    private var missed: [AnyMutant]
+    private var missed: [Mutant]
     /// When the search must end; `nil` outside the search.
     private var searchEnd: ContinuousClock.Instant?
     private var movedCount = 0
@@ -50,7 +51,7 @@ struct MutantRunner {
         Mutants.say("\nDetected \(count - missed.count) of \(count) mutants.\n")
         if !missed.isEmpty {
             hasFailed = true
-            let names = missed.map(\.name).joined(separator: " ")
+            let names = missed.map(\.rawValue).joined(separator: " ")
             Mutants.say(
                 "To search longer for the rest, run:\n    ./dev mutants --minutes 60 \(names)\n"
             )
@@ -73,7 +74,7 @@ struct MutantRunner {
         searchEnd = nil
     }
 
-    private mutating func enqueue(_ mutant: AnyMutant, from first: UInt64) {
+    private mutating func enqueue(_ mutant: Mutant, from first: UInt64) {
         let last = options.seeds * mutant.testbed.seedFactor
         guard first <= last else { return }
         waiting.append(Task(mutant: mutant, testbed: mutant.testbed, seeds: first...last))
@@ -111,7 +112,7 @@ struct MutantRunner {
 
     private mutating func finished(_ child: Child) {
         let outcome = child.outcome()
-        let name = child.mutant?.name ?? MutantTrial.control
+        let name = child.mutant?.rawValue ?? MutantTrial.control
         let isCaught = outcome.caughtBy != nil
         if let mutant = child.mutant {
             guard isCaught else {
@@ -131,7 +132,7 @@ struct MutantRunner {
         if let text = outcome.text { Mutants.say("\(name): \(text)\n", to: 2) }
     }
 
-    private mutating func detected(_ mutant: AnyMutant, by seed: UInt64) {
+    private mutating func detected(_ mutant: Mutant, by seed: UInt64) {
         missed.removeAll { $0 == mutant }
         let control = Task(mutant: nil, testbed: mutant.testbed, seeds: seed...seed)
         if !controls.contains(control) { controls.append(control) }

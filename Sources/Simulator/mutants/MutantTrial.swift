@@ -69,7 +69,6 @@ enum MutantTrial {
         else { return }
         #if Mutants
         Mutant.active = Mutant(rawValue: arguments[0])
-        JobMutant.active = JobMutant(rawValue: arguments[0])
         #endif
         _ = stride(from: first, through: last, by: 1).contains { fails($0, in: testbed) }
     }
@@ -179,6 +178,25 @@ extension Mutant {
             .checkpointWithoutUsers, .oldPrimaryConfirmsRemoval:
             .nodes(.users)
         case .groupWorkUnlimited, .takeoverInOneTurn: .nodes(.scale)
+        case .retryIgnoresDelay, .retryHoldsPlace, .retryReleasesOrderedKey,
+            .retriesNotCheckpointed, .moveInTwoEntries, .earlierDeliveryCounts, .chosenLeaseIgnored,
+            .lateSuccessIgnored, .lostJobsNotReported, .undeliveredJobKept, .lateCopyReleasesJob,
+            .repeatedJobReturned, .missingJobIsDone, .resultNotLogged, .jobIDIgnoresKey,
+            .uniqueIDIgnoresUncommitted, .deadJobRetakesID, .cancelBeforeCommit,
+            .canceledJobRetried, .keyPurgeSkipsDelayed, .keyRecordsForgotten, .keyWeightIgnored,
+            .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked, .expiredJobStarts,
+            .expirySkipsRetries, .uuidFromClock, .duplicateGetsOwnUUID, .firstDeliveryForgotten,
+            .purgeLeavesRunning, .purgeKeepsIDs:
+            .nodes(.jobs)
+        case .moveDeletesBeforeCopy, .moveForgetsPosition, .moveIgnoresBackup,
+            .moveRecallsCopiedJob, .moveForgetsRecall:
+            .nodes(.redrives)
+        case .replacedFormsKept: .nodes(.failover)
+        case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed, .sqsDeleteConfirmedEarly,
+            .sqsDelayedCountedVisible, .sqsKnownKeyTrusted, .sqsDroppedKeyKept,
+            .sqsRequestNotRepeated, .sqsGroupShared, .sqsLateDeleteAccepted, .sqsGroupSentBackward,
+            .sqsDedupIDIgnored, .purgeRepeatedAfterResponse:
+            .nodes(.sqs)
         default: .nodes(.swarm)
         }
     }

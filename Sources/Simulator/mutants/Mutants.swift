@@ -52,7 +52,7 @@ struct Options {
     var seeds: UInt64 = 5_000
     /// The time for the whole search, in which the missed mutants take turns.
     var minutes = 20
-    var mutants: [AnyMutant] = []
+    var mutants: [Mutant] = []
 
     init?(_ arguments: [String]) {
         var rest = arguments[...]
@@ -70,10 +70,10 @@ struct Options {
                 guard let number = rest.popFirst().flatMap({ Int($0) }) else { return nil }
                 minutes = number
             default:
-                guard let mutant = AnyMutant.named(word) else { return nil }
+                guard let mutant = Mutant(rawValue: word) else { return nil }
                 mutants.append(mutant)
             }
         }
-        if mutants.isEmpty { mutants = AnyMutant.all }
+        if mutants.isEmpty { mutants = Mutant.allCases }
     }
 }

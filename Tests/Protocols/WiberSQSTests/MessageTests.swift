@@ -28,7 +28,7 @@ struct MessageTests {
         payload: [UInt8] = [0x78],
         names: String = "All"
     ) throws -> Record {
-        let reader = try MessageReader([
+        let reader = try ReceiveParameters([
             "AttributeNames": .list([.text("All")]), "MessageAttributeNames": .list([.text(names)]),
         ])
         let job = DeliveredJob(key: key, headers: headers, payload: payload, receipt: "r", count: 1)

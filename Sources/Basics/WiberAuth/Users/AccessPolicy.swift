@@ -188,7 +188,7 @@ public struct AccessPolicy: Equatable, Sendable {
             let found = self.user(withAccessKey: key.id)
             return found?.name == user.name && found?.proof == user.proof ? found : nil
         }
-        if JobMutant.sqsDroppedKeyKept.isOn, case .accessKey = user.proof { return user }
+        if Mutant.sqsDroppedKeyKept.isOn, case .accessKey = user.proof { return user }
         guard !isCatchingUp, let found = storedUser(named: user.name), found.firstRevision == since,
             found.proofs.contains(user.proof), rootKeys.verifies(user.proof)
         else { return nil }

@@ -84,7 +84,7 @@ public struct JobIdentity: Hashable, Sendable {
         _ use: (UnsafeRawBufferPointer) -> Void
     ) {
         var key = key
-        if JobMutant.jobIDIgnoresKey.isOn { key = UnsafeRawBufferPointer(start: nil, count: 0) }
+        if Mutant.jobIDIgnoresKey.isOn { key = UnsafeRawBufferPointer(start: nil, count: 0) }
         let length = key.count + id.count + 2
         withUnsafeTemporaryAllocation(byteCount: length, alignment: 1) { name in
             name[0] = outcome?.rawValue ?? UInt8(ascii: ".")

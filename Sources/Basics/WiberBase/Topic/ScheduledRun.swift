@@ -29,7 +29,7 @@ public enum ScheduledRun {
         guard let schedule, schedule.count <= JobIdentity.idLengthMax, body.jobForm != .dead else {
             return
         }
-        if JobMutant.movedRunOverlooked.isOn, body.jobOrigin != nil { return }
+        if Mutant.movedRunOverlooked.isOn, body.jobOrigin != nil { return }
         listName(of: schedule).withUnsafeBytes(use)
     }
 }

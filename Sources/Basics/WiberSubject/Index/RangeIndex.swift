@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// The subjects of the messages in one range of sequences, which never changes
-/// (docs/design/consumers.md#jobs-and-searches).
+/// (docs/design/consumers.md#routines-and-searches).
 ///
 /// It takes 2 bytes for each message, and 8 bytes more than its length for each distinct subject.
 /// The messages may have been deleted.

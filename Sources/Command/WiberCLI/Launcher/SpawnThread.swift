@@ -8,9 +8,9 @@ import Synchronization
 ///
 /// A task that prefers this executor may block without holding up other tasks.
 final class SpawnThread: TaskExecutor {
-    private typealias Job = @Sendable () -> Void
+    private typealias Action = @Sendable () -> Void
 
-    private let jobs = Mutex<[Job]>([])
+    private let jobs = Mutex<[Action]>([])
     private let isWaiting = DispatchSemaphore(value: 0)
 
     init() {
@@ -39,7 +39,7 @@ final class SpawnThread: TaskExecutor {
         add { [self] in job.runSynchronously(on: asUnownedTaskExecutor()) }
     }
 
-    private func add(_ job: @escaping Job) {
+    private func add(_ job: @escaping Action) {
         jobs.withLock { $0.append(job) }
         isWaiting.signal()
     }

@@ -5,7 +5,7 @@
 /// first failed in that way. An outage therefore costs no attempts, and a harmful job still dies.
 struct OutageDetector {
     /// The sequence of a job.
-    typealias Job = UInt64
+    typealias JobSequence = UInt64
 
     /// The way to hand a job back.
     struct Release: Equatable {
@@ -22,10 +22,10 @@ struct OutageDetector {
     /// The latest start of a job that the target has handled.
     private var lastHandled: ContinuousClock.Instant?
     /// The time of each job's first doubtful failure.
-    private var suspects: [Job: ContinuousClock.Instant] = [:]
+    private var suspects: [JobSequence: ContinuousClock.Instant] = [:]
 
     /// Records that the target has handled a job, and returns whether that ends an outage.
-    mutating func handled(_ job: Job, startedAt start: ContinuousClock.Instant) -> Bool {
+    mutating func handled(_ job: JobSequence, startedAt start: ContinuousClock.Instant) -> Bool {
         suspects[job] = nil
         lastHandled = max(start, lastHandled ?? start)
         // An application that is shutting down still finishes the requests that it has begun.
@@ -42,7 +42,7 @@ struct OutageDetector {
     }
 
     /// Records a doubtful failure, and returns `nil` if it is the job's own.
-    mutating func doubtful(_ job: Job, at now: ContinuousClock.Instant) -> Release? {
+    mutating func doubtful(_ job: JobSequence, at now: ContinuousClock.Instant) -> Release? {
         if suspects[job] == nil, suspects.count == Self.suspectsMax,
             let oldest = suspects.min(by: { $0.1 < $1.1 })
         {

@@ -111,22 +111,38 @@ public enum Endpoint: Sendable, CaseIterable {
         case .streamDelete: Row("STREAM.DELETE", .stream, .entryNode, .admin, "stream_delete")
         case .streamNames: Row("STREAM.NAMES", .none, .entryNode, .read, "stream_names")
         case .streamList: Row("STREAM.LIST", .none, .entryNode, .read, "stream_list")
-        case .streamPeerRemove: Row("STREAM.PEER.REMOVE", .stream, .entryNode, .admin, "stream_remove_peer")
+        case .streamPeerRemove:
+            Row("STREAM.PEER.REMOVE", .stream, .entryNode, .admin, "stream_remove_peer")
         case .streamInfo: Row("STREAM.INFO", .stream, .leader, .read, "stream_info", .afterElection)
         case .streamPurge: Row("STREAM.PURGE", .stream, .leader, .admin, "stream_purge")
-        case .streamStepDown: Row("STREAM.LEADER.STEPDOWN", .stream, .leader, .admin, "stream_leader_stepdown")
-        case .messageGet: Row("STREAM.MSG.GET", .stream, .leader, .read, "stream_msg_get", .afterElection)
+        case .streamStepDown:
+            Row("STREAM.LEADER.STEPDOWN", .stream, .leader, .admin, "stream_leader_stepdown")
+        case .messageGet:
+            Row("STREAM.MSG.GET", .stream, .leader, .read, "stream_msg_get", .afterElection)
         case .messageDelete: Row("STREAM.MSG.DELETE", .stream, .leader, .admin, "stream_msg_delete")
         case .streamRedrive: Row("STREAM.REDRIVE", .stream, .leader, .admin, "stream_redrive")
-        case .consumerCreate: Row("CONSUMER.CREATE", .streamAndMore, .leader, .admin, "consumer_create", .afterSilence)
-        case .consumerDurableCreate: Row("CONSUMER.DURABLE.CREATE", .consumer, .leader, .admin, "consumer_create")
+        case .consumerCreate:
+            Row(
+                "CONSUMER.CREATE",
+                .streamAndMore,
+                .leader,
+                .admin,
+                "consumer_create",
+                .afterSilence
+            )
+        case .consumerDurableCreate:
+            Row("CONSUMER.DURABLE.CREATE", .consumer, .leader, .admin, "consumer_create")
         case .consumerDelete: Row("CONSUMER.DELETE", .consumer, .leader, .admin, "consumer_delete")
-        case .consumerInfo: Row("CONSUMER.INFO", .consumer, .leader, .read, "consumer_info", .afterSilence)
-        case .consumerNames: Row("CONSUMER.NAMES", .stream, .leader, .read, "consumer_names", .afterSilence)
-        case .consumerList: Row("CONSUMER.LIST", .stream, .leader, .read, "consumer_list", .afterElection)
+        case .consumerInfo:
+            Row("CONSUMER.INFO", .consumer, .leader, .read, "consumer_info", .afterSilence)
+        case .consumerNames:
+            Row("CONSUMER.NAMES", .stream, .leader, .read, "consumer_names", .afterSilence)
+        case .consumerList:
+            Row("CONSUMER.LIST", .stream, .leader, .read, "consumer_list", .afterElection)
         case .consumerPause: Row("CONSUMER.PAUSE", .consumer, .leader, .admin, "consumer_pause")
         case .consumerReset: Row("CONSUMER.RESET", .consumer, .leader, .admin, "consumer_reset")
-        case .consumerStepDown: Row("CONSUMER.LEADER.STEPDOWN", .consumer, .leader, .admin, "consumer_leader_stepdown")
+        case .consumerStepDown:
+            Row("CONSUMER.LEADER.STEPDOWN", .consumer, .leader, .admin, "consumer_leader_stepdown")
         case .pull: Row("CONSUMER.MSG.NEXT", .consumer, .leader, .transfer, "")
         case .acknowledge: Row("ACK", .streamAndMore, .leader, .transfer, "", .afterSilence)
         case .flowControl: Row("FC", .streamAndMore, .leader, .transfer, "")
@@ -134,10 +150,14 @@ public enum Endpoint: Sendable, CaseIterable {
         case .streamSnapshot: Row("STREAM.SNAPSHOT", .stream, .replica, .admin, "stream_snapshot")
         case .streamRestore: Row("STREAM.RESTORE", .stream, .entryNode, .admin, "stream_restore")
         case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .leader, .admin, "consumer_unpin")
-        case .consumerUnacked: Row("CONSUMER.UNACKED", .consumer, .leader, .read, "consumer_unacked", .afterElection)
-        case .consumerKeys: Row("CONSUMER.KEYS", .consumer, .leader, .read, "consumer_keys", .afterElection)
-        case .consumerRetry: Row("CONSUMER.MSG.RETRY", .streamAndMore, .leader, .admin, "consumer_msg_retry")
-        case .consumerTerminate: Row("CONSUMER.MSG.TERMINATE", .streamAndMore, .leader, .admin, "consumer_msg_terminate")
+        case .consumerUnacked:
+            Row("CONSUMER.UNACKED", .consumer, .leader, .read, "consumer_unacked", .afterElection)
+        case .consumerKeys:
+            Row("CONSUMER.KEYS", .consumer, .leader, .read, "consumer_keys", .afterElection)
+        case .consumerRetry:
+            Row("CONSUMER.MSG.RETRY", .streamAndMore, .leader, .admin, "consumer_msg_retry")
+        case .consumerTerminate:
+            Row("CONSUMER.MSG.TERMINATE", .streamAndMore, .leader, .admin, "consumer_msg_terminate")
         case .streamExport: Row("STREAM.EXPORT", .stream, .leader, .transfer, "stream_export")
         case .streamImport: Row("STREAM.IMPORT", .stream, .leader, .admin, "stream_import")
         case .streamPromote: Row("STREAM.PROMOTE", .stream, .entryNode, .admin, "stream_promote")
@@ -145,28 +165,53 @@ public enum Endpoint: Sendable, CaseIterable {
         case .standbyChange: Row("STANDBY.CHANGE", .none, .entryNode, .admin, "standby_change")
         case .standbyClose: Row("STANDBY.CLOSE", .none, .entryNode, .admin, "standby_close")
         case .standbyUsers: Row("STANDBY.USERS", .none, .entryNode, .admin, "standby_users")
-        case .jobInfo: Row("JOB.INFO", .streamAndMore, .leader, .read, "job_info", .afterSilence).ofQueue
-        case .jobCancel: Row("JOB.CANCEL", .streamAndMore, .leader, .jobChange, "job_cancel").ofQueue
+        case .jobInfo:
+            Row("JOB.INFO", .streamAndMore, .leader, .read, "job_info", .afterSilence).ofQueue
+        case .jobCancel:
+            Row("JOB.CANCEL", .streamAndMore, .leader, .jobChange, "job_cancel").ofQueue
         case .jobRetry: Row("JOB.RETRY", .streamAndMore, .leader, .jobChange, "job_retry").ofQueue
-        case .jobGet: Row("JOB.GET", .streamAndMore, .leader, .read, "job_get", .afterElection).ofQueue
-        case .jobReschedule: Row("JOB.RESCHEDULE", .streamAndMore, .leader, .jobChange, "job_reschedule").ofQueue
+        case .jobGet:
+            Row("JOB.GET", .streamAndMore, .leader, .read, "job_get", .afterElection).ofQueue
+        case .jobReschedule:
+            Row("JOB.RESCHEDULE", .streamAndMore, .leader, .jobChange, "job_reschedule").ofQueue
         case .jobErase: Row("JOB.ERASE", .streamAndMore, .leader, .admin, "job_erase").ofQueue
-        case .jobList: Row("JOB.LIST", .streamAndMore, .leader, .read, "job_list", .afterElection).ofQueue
-        case .queueInfo: Row("QUEUE.INFO", .stream, .leader, .read, "queue_info", .afterSilence).ofQueue
-        case .queuePurge: Row("QUEUE.PURGE", .streamAndMore, .leader, .admin, "queue_purge", .afterElection).ofQueue
-        case .queueWorkers: Row("QUEUE.WORKERS", .stream, .leader, .read, "queue_workers", .afterElection).ofQueue
-        case .moveStart: Row("QUEUE.MOVE.START", .stream, .leader, .admin, "queue_move_start", .afterSilence).ofQueue
-        case .moveList: Row("QUEUE.MOVE.LIST", .stream, .leader, .read, "queue_move_list", .afterSilence).ofQueue
-        case .moveCancel: Row("QUEUE.MOVE.CANCEL", .stream, .leader, .admin, "queue_move_cancel", .afterSilence).ofQueue
-        case .keyInfo: Row("CONSUMER.KEY.INFO", .consumer, .leader, .read, "consumer_key_info", .afterSilence).ofQueue
-        case .keyPause: Row("CONSUMER.KEY.PAUSE", .consumer, .leader, .admin, "consumer_key_pause").ofQueue
-        case .keyResume: Row("CONSUMER.KEY.RESUME", .consumer, .leader, .admin, "consumer_key_resume").ofQueue
-        case .keyLimit: Row("CONSUMER.KEY.LIMIT", .consumer, .leader, .admin, "consumer_key_limit").ofQueue
-        case .scheduleCreate: Row("SCHEDULE.CREATE", .consumer, .leader, .admin, "schedule_create").ofQueue
-        case .scheduleList: Row("SCHEDULE.LIST", .stream, .leader, .read, "schedule_list", .afterSilence).ofQueue
-        case .schedulePause: Row("SCHEDULE.PAUSE", .consumer, .leader, .admin, "schedule_pause").ofQueue
-        case .scheduleResume: Row("SCHEDULE.RESUME", .consumer, .leader, .admin, "schedule_resume").ofQueue
-        case .scheduleDelete: Row("SCHEDULE.DELETE", .consumer, .leader, .admin, "schedule_delete").ofQueue
+        case .jobList:
+            Row("JOB.LIST", .streamAndMore, .leader, .read, "job_list", .afterElection).ofQueue
+        case .queueInfo:
+            Row("QUEUE.INFO", .stream, .leader, .read, "queue_info", .afterSilence).ofQueue
+        case .queuePurge:
+            Row("QUEUE.PURGE", .streamAndMore, .leader, .admin, "queue_purge", .afterElection)
+                .ofQueue
+        case .queueWorkers:
+            Row("QUEUE.WORKERS", .stream, .leader, .read, "queue_workers", .afterElection).ofQueue
+        case .moveStart:
+            Row("QUEUE.MOVE.START", .stream, .leader, .admin, "queue_move_start", .afterSilence)
+                .ofQueue
+        case .moveList:
+            Row("QUEUE.MOVE.LIST", .stream, .leader, .read, "queue_move_list", .afterSilence)
+                .ofQueue
+        case .moveCancel:
+            Row("QUEUE.MOVE.CANCEL", .stream, .leader, .admin, "queue_move_cancel", .afterSilence)
+                .ofQueue
+        case .keyInfo:
+            Row("CONSUMER.KEY.INFO", .consumer, .leader, .read, "consumer_key_info", .afterSilence)
+                .ofQueue
+        case .keyPause:
+            Row("CONSUMER.KEY.PAUSE", .consumer, .leader, .admin, "consumer_key_pause").ofQueue
+        case .keyResume:
+            Row("CONSUMER.KEY.RESUME", .consumer, .leader, .admin, "consumer_key_resume").ofQueue
+        case .keyLimit:
+            Row("CONSUMER.KEY.LIMIT", .consumer, .leader, .admin, "consumer_key_limit").ofQueue
+        case .scheduleCreate:
+            Row("SCHEDULE.CREATE", .consumer, .leader, .admin, "schedule_create").ofQueue
+        case .scheduleList:
+            Row("SCHEDULE.LIST", .stream, .leader, .read, "schedule_list", .afterSilence).ofQueue
+        case .schedulePause:
+            Row("SCHEDULE.PAUSE", .consumer, .leader, .admin, "schedule_pause").ofQueue
+        case .scheduleResume:
+            Row("SCHEDULE.RESUME", .consumer, .leader, .admin, "schedule_resume").ofQueue
+        case .scheduleDelete:
+            Row("SCHEDULE.DELETE", .consumer, .leader, .admin, "schedule_delete").ofQueue
         case .snapshotAck: Row("SNAPSHOT.ACK", .streamAndMore, .replica, .transfer, "")
         case .restoreChunk: Row("SNAPSHOT.RESTORE", .consumer, .entryNode, .transfer, "")
         }

@@ -67,7 +67,7 @@ struct MessageAttribute: Equatable {
 
     /// Returns a text that a header keeps unchanged.
     static func escaped(_ text: [UInt8]) -> [UInt8] {
-        if JobMutant.sqsAttributeTrimmed.isOn {
+        if Mutant.sqsAttributeTrimmed.isOn {
             return Escaping.percent.encode(text) { $0 >= 0x20 }
         }
         let keepsSpaces = text.first != 0x20 && text.last != 0x20

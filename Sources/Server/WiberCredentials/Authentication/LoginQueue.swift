@@ -31,7 +31,7 @@ final class LoginQueue: Sendable {
     private static let waitMax = Duration.seconds(60)
 
     /// It is a class, because the queue reserves several slots for each source.
-    private final class Job: Sendable {
+    private final class Attempt: Sendable {
         let request: Request
         let perform: @Sendable (Request) -> Void
         let byteCount: Int
@@ -49,27 +49,27 @@ final class LoginQueue: Sendable {
 
     /// The waiting logins of one class.
     private struct Line {
-        var jobs = FairQueue<Job>(capacity: LoginQueue.waitingMax)
+        var attempts = FairQueue<Attempt>(capacity: LoginQueue.waitingMax)
         var byteCount = 0
 
-        /// Adds a job, and returns the jobs that it displaces.
-        mutating func add(_ job: Job) -> [Job] {
-            var evicted: [Job] = []
-            byteCount += job.byteCount
-            var next = jobs.append(job, from: job.request.source)
-            if next == nil, byteCount > LoginQueue.bytesMax { next = jobs.evict() }
+        /// Adds an attempt, and returns the attempts that it displaces.
+        mutating func add(_ attempt: Attempt) -> [Attempt] {
+            var evicted: [Attempt] = []
+            byteCount += attempt.byteCount
+            var next = attempts.append(attempt, from: attempt.request.source)
+            if next == nil, byteCount > LoginQueue.bytesMax { next = attempts.evict() }
             while let old = next {
                 byteCount -= old.byteCount
                 evicted.append(old)
-                next = byteCount > LoginQueue.bytesMax ? jobs.evict() : nil
+                next = byteCount > LoginQueue.bytesMax ? attempts.evict() : nil
             }
             return evicted
         }
 
-        mutating func take() -> Job? {
-            guard let job = jobs.popFirst() else { return nil }
-            byteCount -= job.byteCount
-            return job
+        mutating func take() -> Attempt? {
+            guard let attempt = attempts.popFirst() else { return nil }
+            byteCount -= attempt.byteCount
+            return attempt
         }
     }
 
@@ -80,19 +80,19 @@ final class LoginQueue: Sendable {
         /// The indices of the threads that have no work.
         var idle: [Int]
 
-        mutating func take() -> Job? {
+        mutating func take() -> Attempt? {
             for _ in lines.indices {
                 turn = (turn + 1) % lines.count
-                if let job = lines[turn].take() { return job }
+                if let attempt = lines[turn].take() { return attempt }
             }
             return nil
         }
 
-        /// Returns the next job of a thread, or else marks the thread as idle.
-        mutating func take(for thread: Int) -> Job? {
-            let job = take()
-            if job == nil { idle.append(thread) }
-            return job
+        /// Returns the next attempt of a thread, or else marks the thread as idle.
+        mutating func take(for thread: Int) -> Attempt? {
+            let attempt = take()
+            if attempt == nil { idle.append(thread) }
+            return attempt
         }
     }
 
@@ -108,8 +108,10 @@ final class LoginQueue: Sendable {
 
     /// Calls `perform` on one of the threads, or else ends the request as busy.
     func submit(_ request: Request, perform: @escaping @Sendable (Request) -> Void) {
-        let job = Job(request, perform: perform)
-        let evicted: [Job] = state.withLock { $0.lines[request.loginClass.rawValue].add(job) }
+        let attempt = Attempt(request, perform: perform)
+        let evicted: [Attempt] = state.withLock {
+            $0.lines[request.loginClass.rawValue].add(attempt)
+        }
         let idle: Int? = state.withLock { $0.idle.popLast() }
         if let thread = idle { threads[thread].async { self.work(as: thread) } }
         for old in evicted { old.request.completion(.busy) }
@@ -117,7 +119,7 @@ final class LoginQueue: Sendable {
 
     /// Ends the waiting logins as busy, and returns once no check is running.
     func cancelAll() async {
-        while let job = state.withLock({ $0.take() }) { job.request.completion(.busy) }
+        while let attempt = state.withLock({ $0.take() }) { attempt.request.completion(.busy) }
         for thread in threads {
             await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
                 thread.async { continuation.resume() }
@@ -126,12 +128,12 @@ final class LoginQueue: Sendable {
     }
 
     private func work(as thread: Int) {
-        while let job = state.withLock({ $0.take(for: thread) }) {
-            let request = job.request
+        while let attempt = state.withLock({ $0.take(for: thread) }) {
+            let request = attempt.request
             if request.since + Self.waitMax < ContinuousClock.now || !request.isWanted() {
                 request.completion(.busy)
             } else {
-                job.perform(request)
+                attempt.perform(request)
             }
         }
     }

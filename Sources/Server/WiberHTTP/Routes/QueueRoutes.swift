@@ -38,7 +38,10 @@ struct QueueRoutes: Sendable {
             let plan = try Self.plan(fields)
             Caller.current.created.withLock { $0 = plan.topic.name.text }
             return try await clients.answer { client in
-                try await QueueSetup(client).create(plan.topic.name.text, QueuePlan.settings(in: fields))
+                try await QueueSetup(client).create(
+                    plan.topic.name.text,
+                    QueuePlan.settings(in: fields)
+                )
                 return Done()
             }
         }

@@ -39,7 +39,8 @@ package struct QueueAPI: Sendable {
         .patch,
         "/api/queues/{name}",
         "Changes some settings of a queue, and keeps all others.",
-        access: .manage
+        access: .manage,
+        query: RouteParameter.confirmation
     )
     package let series = Route<NoBody, SeriesHistory>(
         .get,

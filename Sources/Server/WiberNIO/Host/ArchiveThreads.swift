@@ -31,18 +31,18 @@ final class ArchiveThreads: Sendable {
     ///
     /// Dispatch would share its few threads with the rest of the process, and so their priority.
     private final class Pool: Sendable {
-        typealias Job = @Sendable () -> Void
+        typealias Action = @Sendable () -> Void
 
         /// With this, the event loop gets three times the processor time of a competing job.
         private static let niceness: Int32 = 5
 
         private let name: String
         private let threadsMax: Int
-        private let state = Mutex<(jobs: [Job], threads: Int)>(([], 0))
+        private let state = Mutex<(jobs: [Action], threads: Int)>(([], 0))
 
         init(name: String, threadsMax: Int) { (self.name, self.threadsMax) = (name, threadsMax) }
 
-        func add(_ job: @escaping Job) {
+        func add(_ job: @escaping Action) {
             let needsThread = state.withLock { state in
                 state.jobs.append(job)
                 guard state.threads < threadsMax else { return false }
@@ -73,7 +73,7 @@ final class ArchiveThreads: Sendable {
         }
 
         /// Takes a job, or counts the calling thread as ended.
-        private func next() -> Job? {
+        private func next() -> Action? {
             state.withLock { state in
                 if state.jobs.isEmpty { state.threads -= 1 }
                 return state.jobs.isEmpty ? nil : state.jobs.removeFirst()

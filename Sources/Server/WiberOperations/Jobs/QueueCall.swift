@@ -55,7 +55,8 @@ package struct QueueCall<Reply: Sendable>: Sendable {
             let jetStream: JetStream = limit.map { JetStream(client, timeout: $0) } ?? patient
             while true {
                 do {
-                    let response: Payload = try await jetStream
+                    let response: Payload =
+                        try await jetStream
                         .request(subject, Payload(payload), isRepeatable: isRepeatable)
                     return try decode(response.bytes)
                 } catch let error as WiberError

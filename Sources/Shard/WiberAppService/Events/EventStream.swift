@@ -100,7 +100,7 @@ final class EventStream {
     /// Returns whether the stream can start in a topic with this `end`, and otherwise asks again.
     ///
     /// If the client has seen more, either the leader is outdated, or the topic has gone back.
-    func mayOpen(topicID: UInt64, end: Sequence) -> Bool {
+    func confirmStart(topicID: UInt64, end: Sequence) -> Bool {
         guard case .after(let id) = origin, id.topic == topicID, id.sequence >= end.rawValue,
             doubtCount < Self.doubtsMax
         else { return true }

@@ -174,7 +174,7 @@ final class TopicFeed {
     }
 
     private func open(_ stream: EventStream, at sequence: Sequence) {
-        guard !stream.isOver, stream.mayOpen(topicID: topicID, end: sequence) else { return }
+        guard !stream.isOver, stream.confirmStart(topicID: topicID, end: sequence) else { return }
         selections.add(stream, context.shard.work)
         streams.append(stream)
         stream.open(topicID: topicID, end: sequence)

@@ -48,7 +48,7 @@ final class AnswerCall {
             missingCount = entries.count
             call.setDeadline(respond)
             tickets = entries.indices.map(send)
-            if JobMutant.sqsDeleteConfirmedEarly.isOn {
+            if Mutant.sqsDeleteConfirmedEarly.isOn {
                 call.respond(try batch.result(outcomes.map { _ in .success([:]) }))
             }
         }
@@ -112,7 +112,11 @@ final class AnswerCall {
     }
 
     /// Refuses an answer that has had no effect, unless it is a delete in a standard queue.
-    private func check(_ outcome: AnswerOutcome, of answer: JobAnswer, mayBeRepeated: Bool) throws(Problem) {
+    private func check(
+        _ outcome: AnswerOutcome,
+        of answer: JobAnswer,
+        mayBeRepeated: Bool
+    ) throws(Problem) {
         if isFIFO, case .done = answer, outcome == .stale {
             throw .invalid(
                 "The ReceiptHandle has expired, so the message is not deleted. In a FIFO queue,"

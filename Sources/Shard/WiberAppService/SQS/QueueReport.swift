@@ -74,7 +74,7 @@ struct QueueReport {
 
     private func number(of attribute: QueueAttribute) -> UInt64? {
         let queue = topic.stream.queue ?? JobQueue()
-        if JobMutant.sqsDelayedCountedVisible.isOn, attribute == .visibleCount {
+        if Mutant.sqsDelayedCountedVisible.isOn, attribute == .visibleCount {
             return info.map { $0.jobs.waiting + $0.dueRetries + $0.jobs.delayed }
         }
         switch attribute {

@@ -16,7 +16,7 @@ final class ReceiveCall {
 
     private let call: SQSCall
     private let name: QueueName
-    private let reader: MessageReader
+    private let reader: ReceiveParameters
     private var request = PullRequest()
     private var endOfWait: Instant?
     /// The sequences of the jobs that the response has so far, in a FIFO queue.
@@ -25,7 +25,7 @@ final class ReceiveCall {
     init(_ call: SQSCall) throws(Problem) {
         self.call = call
         name = try call.request.queue()
-        reader = try MessageReader(call.request.parameters)
+        reader = try ReceiveParameters(call.request.parameters)
         try call.require(name.subject(.pull))
         request.batch = reader.count
         request.lease = reader.visibility.map { Instant.Span.seconds($0).nanoseconds }

@@ -101,7 +101,7 @@ final class SQSCall {
 
     /// Whether the request should go on after a failure.
     func mayRepeat(after problem: Problem) -> Bool {
-        if JobMutant.sqsRequestNotRepeated.isOn { return false }
+        if Mutant.sqsRequestNotRepeated.isOn { return false }
         return problem.isTransient && problem.status != 507 && shard.now < end && !shard.isStopping
     }
 

@@ -85,8 +85,8 @@ final class SendCall {
         var bytes = (sender?.utf8 ?? []) + [0, UInt8(index)]
         bytes += invocation
         bytes += [0] + message.fingerprint
-        if JobMutant.sqsBatchSharesID.isOn { bytes = Array(invocation) }
-        if JobMutant.sqsRetryGetsNewID.isOn { bytes.appendInteger(call.end.nanoseconds) }
+        if Mutant.sqsBatchSharesID.isOn { bytes = Array(invocation) }
+        if Mutant.sqsRetryGetsNewID.isOn { bytes.appendInteger(call.end.nanoseconds) }
         return bytes.withUnsafeBytes(call.shard.digester)
     }
 
@@ -126,13 +126,13 @@ final class SendCall {
         let sizeMax = min(queue.configuration.sqsMessageSizeMax, call.exchange.client.payloadMax)
         self.settings = settings
         var entries = exchange(&unsent, with: [])
-        if JobMutant.sqsGroupSentBackward.isOn, settings.isFIFO { entries.reverse() }
+        if Mutant.sqsGroupSentBackward.isOn, settings.isFIFO { entries.reverse() }
         for var entry in entries {
             do throws(Problem) {
                 guard entry.message.size <= sizeMax else { throw .messageTooLarge(limit: sizeMax) }
                 let id = try entry.message.deduplicationID(in: settings, call.shard.hashes)
                 if let id { entry.id = id }
-                if JobMutant.sqsDedupIDIgnored.isOn {
+                if Mutant.sqsDedupIDIgnored.isOn {
                     entry.id = MessageID.uuid(digest(of: entry.message, at: entry.index))
                 }
             } catch {

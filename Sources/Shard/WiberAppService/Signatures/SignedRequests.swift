@@ -90,7 +90,7 @@ final class SignedRequests {
     private func verify(_ head: RequestHead, _ bytes: UnsafeRawBufferPointer) throws(Problem) {
         guard let stated = signature else { throw .missingSignature }
         cancel()
-        if JobMutant.sqsKnownKeyTrusted.isOn { return }
+        if Mutant.sqsKnownKeyTrusted.isOn { return }
         do {
             try verifier.verify(stated, of: head, body: bytes, context.shard)
         } catch {

@@ -148,7 +148,7 @@ package final class JobMover {
             guard let new = append(body, rewrite, origin: origin, created: created, slot) else {
                 return .later
             }
-            if JobMutant.moveInTwoEntries.isOn {
+            if Mutant.moveInTwoEntries.isOn {
                 admission.commits.finishChunk(slot)
                 purger.remove(sequence, length: UInt32(clamping: old.length), slot)
             }
@@ -284,7 +284,7 @@ package final class JobMover {
         var conditions = PublishConditions()
         conditions.isExempt = true
         conditions.replaced = rewrite.replaced
-        if JobMutant.moveInTwoEntries.isOn { conditions.replaced = nil }
+        if Mutant.moveInTwoEntries.isOn { conditions.replaced = nil }
         let time = clocks.messageTime(slot)
         let result = MessageBody.withMoveID(origin: origin, created: created) { moveID in
             var new = old

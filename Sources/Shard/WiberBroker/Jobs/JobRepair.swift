@@ -72,7 +72,7 @@ final class JobRepair: TopicComponent {
         let end = groups.withTopic(slot) { $0.appliedNextSequence }
         let progress = repairs[slot] ?? Progress(from: mark)
         repairs[slot] = progress
-        if JobMutant.replacedFormsKept.isOn { progress.next = end }
+        if Mutant.replacedFormsKept.isOn { progress.next = end }
         while let sequence = groups.withTopic(
             slot,
             { $0.firstLive(in: min(progress.next, end)..<end) }

@@ -150,7 +150,7 @@ package final class JobStore {
                 within: admission.quotas.allowance(slot),
                 slot
             )
-            if JobMutant.resultNotLogged.isOn { part[index].result = nil }
+            if Mutant.resultNotLogged.isOn { part[index].result = nil }
             if hasSpace {
                 count += 1
                 bytes += length

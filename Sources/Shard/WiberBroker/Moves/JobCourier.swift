@@ -119,7 +119,7 @@ package final class JobCourier: TopicComponent {
 
     /// Returns whether a committed job may be retried or canceled in this step.
     package func recall(_ sequence: Sequence, _ slot: GroupSlot) -> Recall {
-        if JobMutant.moveRecallsCopiedJob.isOn { return .allowed }
+        if Mutant.moveRecallsCopiedJob.isOn { return .allowed }
         guard groups.withTopic(slot, { $0.forms.departing.contains(sequence) }) else {
             return .allowed
         }
@@ -322,7 +322,7 @@ package final class JobCourier: TopicComponent {
     }
 
     private func isCopied(_ job: Departing, _ route: MoveRoute) -> Bool {
-        if JobMutant.moveForgetsPosition.isOn { return false }
+        if Mutant.moveForgetsPosition.isOn { return false }
         return route.position.covers(job.arrival)
     }
 
@@ -394,7 +394,7 @@ package final class JobCourier: TopicComponent {
             log = job.arrival.log
             shard.work.charge(bytes: 2 * job.body.length)
             job.body.withBody { MovedJob.append($0, job.departure, job.arrival, to: &batch) }
-            if JobMutant.moveDeletesBeforeCopy.isOn { remove(sequence, slot) }
+            if Mutant.moveDeletesBeforeCopy.isOn { remove(sequence, slot) }
         }
         return batch
     }
@@ -453,7 +453,7 @@ package final class JobCourier: TopicComponent {
                 guard queues[slot] === queue else { return }
                 guard case .current = result else { return route.copied.didAsk(holds: nil) }
                 var all = holds.holds(on: groups[slot].account)
-                if JobMutant.moveIgnoresBackup.isOn { all = [] }
+                if Mutant.moveIgnoresBackup.isOn { all = [] }
                 route.copied.didAsk(holds: all)
                 groups.markDirty(slot)
             }

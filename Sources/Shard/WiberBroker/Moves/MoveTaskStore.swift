@@ -68,7 +68,7 @@ package final class MoveTaskStore: TopicComponent {
     ///
     /// - Returns: `false` if the log takes no messages now. The topic is then marked as dirty later.
     func prepareRecall(_ slot: GroupSlot) -> Bool {
-        if JobMutant.moveForgetsRecall.isOn { return true }
+        if Mutant.moveForgetsRecall.isOn { return true }
         guard let list = list(slot) else { return false }
         guard var task = list.active, task.state == .running, task.problem.isEmpty else {
             return true

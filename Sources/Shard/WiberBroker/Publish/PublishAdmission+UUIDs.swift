@@ -26,7 +26,7 @@ extension PublishAdmission {
         _ context: inout Context
     ) -> Admission? {
         var time = topics[context.slot].nextTime(at: context.now)
-        if JobMutant.uuidFromClock.isOn { time = context.now }
+        if Mutant.uuidFromClock.isOn { time = context.now }
         return JobRules.withUUID(JobUUID(created: time, in: source), in: job) {
             add($0, conditions, key, &context)
         }
@@ -78,7 +78,7 @@ extension PublishAdmission {
             case .known(let earlier) = key.older,
             let first = topics[context.slot].ids.newestRecord(of: digest, onDisk: earlier)
         else { return nil }
-        if JobMutant.duplicateGetsOwnUUID.isOn { return JobUUID(created: context.now, in: source) }
+        if Mutant.duplicateGetsOwnUUID.isOn { return JobUUID(created: context.now, in: source) }
         return JobUUID(created: first.time, in: source)
     }
 }

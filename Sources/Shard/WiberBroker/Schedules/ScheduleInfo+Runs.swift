@@ -61,12 +61,12 @@ extension ScheduleInfo {
             lastSkipped = time
         }
         var missed = UInt64(earlier + (runs || wouldOverlap ? 0 : 1))
-        if JobMutant.scheduleRunSkipped.isOn { missed = 0 }
+        if Mutant.scheduleRunSkipped.isOn { missed = 0 }
         missedRuns &+= missed
         if missed > 0 { lastMissed = now }
         let end = max(now.wholeSeconds, times.end(ofRun: last, plannedWith: offset))
         plan(times.next(after: end), times)
-        if JobMutant.scheduleRunRepeated.isOn, runs, lastRun != time { nextRun = time }
+        if Mutant.scheduleRunRepeated.isOn, runs, lastRun != time { nextRun = time }
         guard runs else { return nil }
         lastRun = time
         lastOffset = offset

@@ -14,7 +14,7 @@ import WiberTopic
 ///
 /// The copier has at most one request or one reply in progress, so any failure just repeats a
 /// request.
-final class Copier: Job, OriginCopier {
+final class Copier: Routine, OriginCopier {
     private let context: CopyContext
     private let shard: ShardContext
     private let groups: GroupTable

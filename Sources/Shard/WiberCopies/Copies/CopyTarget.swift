@@ -8,8 +8,8 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// The job that copies one origin into a mirror or a topic with sources, as that topic's leader.
-protocol OriginCopier: Job {
+/// The routine that copies one origin into a mirror or a topic with sources, as that topic's leader.
+protocol OriginCopier: Routine {
     var target: CopyTarget { get }
     /// Whether a change of the imports has moved the origin into this cluster, or out of it.
     var isMisplaced: Bool { get }

@@ -11,7 +11,7 @@ import WiberTransport
 /// Answers one request of a mirror or a source, as the leader of the origin.
 ///
 /// A request that waits for messages holds none in memory, and does not keep the topic active.
-final class OriginReader: Job {
+final class OriginReader: Routine {
     private let context: CopyContext
     private let groups: GroupTable
     private let slot: GroupSlot
@@ -165,7 +165,7 @@ final class OriginReader: Job {
             let (next, end) = (reply.next, end)
             reply.remaining = groups.withTopic(slot) { $0.liveCount(from: next, to: end) }
         }
-        self.reply.messages = []  // The scheduler may keep this job until its timer is due.
+        self.reply.messages = []  // The scheduler may keep this routine until its timer is due.
         isOutdated = { false }
         completion(reply)
     }

@@ -13,7 +13,7 @@ import WiberShardContext
 /// (docs/design/copies.md#external-origins).
 ///
 /// It stores what its current attempt has received, and plans the next attempt when that ends.
-final class ExternalCopier: Job, OriginCopier {
+final class ExternalCopier: Routine, OriginCopier {
     private let context: CopyContext
     private let shard: ShardContext
     private let parts: OriginContext

@@ -38,14 +38,14 @@ struct OriginRoute: Hashable {
 /// One attempt's requests to an external origin, and its subscription to a deliver subject.
 ///
 /// Input arrives in the middle of routing. Its receivers may only take note of it, and must do
-/// everything else when the job runs.
+/// everything else when the routine runs.
 final class OriginChannel {
     private let shard: ShardContext
     private let output: ClientOutput
     private let replyPrefix: String
     let id: UInt64
     let route: OriginRoute
-    /// Runs the job that owns the channel.
+    /// Runs the routine that owns the channel.
     let wake: () -> Void
 
     /// Gets each response, with the number of its request.

@@ -46,7 +46,7 @@ final class OriginLinks {
 
     // MARK: Channels
 
-    /// Opens a channel, whose input wakes a job.
+    /// Opens a channel, whose input wakes a routine.
     func open(_ route: OriginRoute, wake: @escaping () -> Void) -> OriginChannel {
         sweep()  // A deletion must not overtake the creation of a consumer with the same name.
         counts.reads += 1

@@ -121,9 +121,9 @@ final class Failback {
     // MARK: Saved topics
 
     /// Returns a round's steps for the topics among `inert` that are saved, or that the primary lacks.
-    func steps(for inert: [Group], listed: Set<ByteString>) -> [StepQueue.Step] {
+    func steps(for inert: [Group], listed: Set<ByteString>) -> [StepRunner.Step] {
         seeds = [:]
-        var steps: [StepQueue.Step] = []
+        var steps: [StepRunner.Step] = []
         for group in inert {
             let topic = group.configuration
             if let successor = topic.successor {

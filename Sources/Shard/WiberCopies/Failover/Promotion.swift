@@ -18,7 +18,7 @@ final class Promotion: RoleTask {
     /// The number of topics in one meta command.
     private static let endsPerCommand = 4_096
 
-    private lazy var steps = StepQueue(context) { [unowned self] in context.scheduler.wake(self) }
+    private lazy var steps = StepRunner(context) { [unowned self] in context.scheduler.wake(self) }
     private lazy var failback = Failback(owner, context, local)
     /// The topics that have failed in this attempt, with the reasons.
     private var failures: [ByteString: String] = [:]
@@ -42,7 +42,7 @@ final class Promotion: RoleTask {
         let repairs = Reconciliation(context, local, isPlanned: initial.isPlanned) {
             [unowned self] name, reason in failures[name] = reason
         }
-        let reads: [StepQueue.Step] = frozen.map { record in
+        let reads: [StepRunner.Step] = frozen.map { record in
             { [unowned self] done in
                 local.fetchOutline(of: record.configuration.name, query, context.shard.work) {
                     [unowned self] result in

@@ -49,7 +49,7 @@ final class RoleTasks {
 /// The work that takes an account to its next role, which is repeated until it succeeds.
 ///
 /// A task keeps nothing that its successor on another node would need.
-class RoleTask: Job {
+class RoleTask: Routine {
     let context: CopyContext
     let links: OriginLinks
     private(set) lazy var local = LocalClient(owner, context, links) { [unowned self] in

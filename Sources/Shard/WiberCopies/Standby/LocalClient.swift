@@ -8,9 +8,9 @@ import WiberPeerProtocol
 import WiberShardContext
 import WiberTopic
 
-/// Sends a job's requests and commands to the leaders in this cluster.
+/// Sends a routine's requests and commands to the leaders in this cluster.
 ///
-/// Like a ``PrimaryClient``, it calls the completions when the job runs.
+/// Like a ``PrimaryClient``, it calls the completions when the routine runs.
 final class LocalClient: ExportClient {
     private let shard: ShardContext
     private let commands: CommandRouter

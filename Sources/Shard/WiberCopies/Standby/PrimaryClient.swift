@@ -50,7 +50,7 @@ struct PrimaryFailure: Error {
     }
 }
 
-/// Sends a standby's requests to its primary, and calls their completions when its job runs.
+/// Sends a standby's requests to its primary, and calls their completions when its routine runs.
 final class PrimaryClient: ExportClient {
     /// The payload of a response, which counts for the account as long as its lease exists.
     struct Payload {
@@ -123,7 +123,7 @@ final class PrimaryClient: ExportClient {
         )
     }
 
-    /// Returns whether a large response may be asked for now, and wakes the job later otherwise.
+    /// Returns whether a large response may be asked for now, and wakes the routine later otherwise.
     func takeTurn() -> Bool {
         let channel = openChannel()
         return links.takeTurn(channel, among: link.turnCount)

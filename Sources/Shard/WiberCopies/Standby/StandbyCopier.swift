@@ -13,7 +13,7 @@ import WiberTopic
 /// (docs/design/standby.md#following-a-primary).
 ///
 /// Unlike a delivery, a part has each message as it is stored, and the IDs of deleted ones.
-final class StandbyCopier: Job, OriginCopier {
+final class StandbyCopier: Routine, OriginCopier {
     private struct Part {
         var messages: Validated<ArraySlice<ImportedMessage>>
         /// The sequence at which the next part starts.

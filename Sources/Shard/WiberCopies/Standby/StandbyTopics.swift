@@ -136,7 +136,7 @@ final class StandbyTopics {
     }
 
     /// Returns a round's steps for the topics that are saved, or that only this cluster has.
-    func leftovers(besides listed: [ByteString]) -> [StepQueue.Step] {
+    func leftovers(besides listed: [ByteString]) -> [StepRunner.Step] {
         failback.steps(for: inert, listed: Set(listed))
     }
 

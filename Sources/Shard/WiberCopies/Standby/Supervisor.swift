@@ -15,7 +15,7 @@ import WiberTopic
 ///
 /// Each round applies the outlines that are due, lists the primary's topics, and fetches the changed
 /// outlines. It logs only the time up to which the standby is complete, and whether it has problems.
-final class Supervisor: Job, OriginCopier {
+final class Supervisor: Routine, OriginCopier {
     private static let pause = Instant.Span.milliseconds(250)
     /// The pause before a round that skips the topics unless something has changed.
     private static let quietPause = Instant.Span.milliseconds(500)
@@ -39,7 +39,7 @@ final class Supervisor: Job, OriginCopier {
     private lazy var local = LocalClient(owner, context, links) { [unowned self] in
         context.scheduler.wake(self)
     }
-    private lazy var steps = StepQueue(context) { [unowned self] in context.scheduler.wake(self) }
+    private lazy var steps = StepRunner(context) { [unowned self] in context.scheduler.wake(self) }
     private lazy var topics = StandbyTopics(
         target,
         context,
@@ -241,7 +241,7 @@ final class Supervisor: Job, OriginCopier {
         let leftovers = topics.leftovers(besides: primaryList.names)
         quiet.add(isQuiet: isUnchanged && leftovers.isEmpty && topics.isIdle, at: metaIndex)
         var lost: PrimaryFailure?
-        let fetches: [StepQueue.Step] = needed.map { name in
+        let fetches: [StepRunner.Step] = needed.map { name in
             { [unowned self] done in
                 guard lost == nil else { return done() }
                 topics.fetch(name, in: round, frozenSince: closure?.version ?? 0) { failure in

@@ -5,7 +5,7 @@ import WiberShardContext
 
 /// Moves the jobs that a queue's consumer has given up to their dead forms, in the queue's own log
 /// (docs/design/jobs.md#one-log).
-final class DeadJobMover: Job, DeathHandler {
+final class DeadJobMover: Routine, DeathHandler {
     /// The number of jobs whose messages are loaded together.
     private static let prefetchMax = 256
     private static let movePause = Instant.Span.milliseconds(10)

@@ -17,7 +17,7 @@ import WiberSubject
 /// holds up no other.
 ///
 /// A job queue has a ``DeadJobMover`` instead.
-final class DeadLetterCourier: Job, DeathHandler {
+final class DeadLetterCourier: Routine, DeathHandler {
     private let context: DeliveryContext
     private let groups: GroupTable
     private unowned let topic: TopicConsumers

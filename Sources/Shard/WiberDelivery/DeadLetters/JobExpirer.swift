@@ -11,7 +11,7 @@ import WiberTopic
 /// Ready jobs are stored in the order of their timestamps, so `expire_after` needs only a cursor. A
 /// job whose headers state a deadline is read once, and gets a timer. None of this is logged: a new
 /// leader starts again from the oldest job, and so does an edit of `expire_after`.
-final class JobExpirer: Job {
+final class JobExpirer: Routine {
     /// The number of jobs that are read, or are on their way to their dead forms, at a time.
     private static let batchMax = 256
     /// The number of timers that a queue may keep while memory is short.

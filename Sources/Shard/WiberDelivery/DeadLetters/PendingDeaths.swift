@@ -26,7 +26,7 @@ final class PendingDeaths {
     }
 
     /// Adds new dead messages, and wakes their handler if there are any.
-    func add(_ sequences: [Sequence], for handler: Job) {
+    func add(_ sequences: [Sequence], for handler: Routine) {
         guard !sequences.isEmpty else { return }
         uncommitted += sequences
         context.scheduler.wake(handler)
@@ -50,7 +50,7 @@ final class PendingDeaths {
     }
 
     /// Makes the messages so far ready once their deaths are committed, and then wakes the handler.
-    func awaitCommit(for handler: Job) {
+    func awaitCommit(for handler: Routine) {
         guard !isAwaitingCommit, !uncommitted.isEmpty else { return }
         let deaths = uncommitted
         uncommitted = []

@@ -5,7 +5,7 @@ import WiberTopic
 /// The unsent results of recent batches of direct gets, for the requests that continue them.
 ///
 /// The index is sorted by subject, so each page of a listing would otherwise search all of it.
-final class BatchRemainders: Job {
+final class BatchRemainders: Routine {
     /// The request that continues a batch.
     struct Key: Equatable {
         let group: GroupID

@@ -9,7 +9,7 @@ import WiberSubject
 import WiberTopic
 
 /// One direct get: finds its messages, reads them, and sends them as fast as the client takes them.
-final class DirectGet: Job {
+final class DirectGet: Routine {
     private unowned let service: DirectGets
     private let context: DeliveryContext
     private let groups: GroupTable

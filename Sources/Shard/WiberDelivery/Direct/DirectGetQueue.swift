@@ -7,7 +7,7 @@ import WiberShardContext
 ///
 /// All requests that arrive in one turn share one. A request never joins a read index that was
 /// requested before it arrived.
-final class DirectGetQueue: Job {
+final class DirectGetQueue: Routine {
     private unowned let service: DirectGets
     private let context: DeliveryContext
     private let group: GroupID

@@ -4,7 +4,7 @@ import WiberBase
 /// (docs/design/consumers.md#shrinking-backlogs).
 ///
 /// Sizes are in words, which are the groups of 64 sequences that have a match.
-final class BacklogCache: Job {
+final class BacklogCache: Routine {
     private let scheduler: Scheduler
     private let limit: Int
 

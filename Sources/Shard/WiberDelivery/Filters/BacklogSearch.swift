@@ -7,13 +7,13 @@ import WiberStorage
 import WiberSubject
 import WiberTopic
 
-/// Finds the stored messages of one filtered consumer, in short runs that take turns with other jobs.
+/// Finds the stored messages of one filtered consumer, in short runs that take turns with other routines.
 ///
 /// It serves the consumer's scan, and the reviews of a backlog that has shrunk
 /// (docs/design/consumers.md#shrinking-backlogs), one range at a time. It uses the topic's subject
 /// index if that is complete. Range indexes serve all other topics, and the messages that arrive
 /// during the search.
-final class BacklogSearch: Job {
+final class BacklogSearch: Routine {
     let consumer: ConsumerRunner
     private let context: DeliveryContext
     private let groups: GroupTable

@@ -9,8 +9,8 @@ import WiberTopic
 ///
 /// Each new message is matched once against a table of all filters. A new or inherited consumer
 /// first needs a ``BacklogSearch`` for the stored messages. So do all consumers if matching the new
-/// messages would take too much of one turn (docs/design/consumers.md#jobs-and-searches).
-final class FilterIndex: Job {
+/// messages would take too much of one turn (docs/design/consumers.md#routines-and-searches).
+final class FilterIndex: Routine {
     let context: DeliveryContext
     let slot: GroupSlot
     let indexer: RangeIndexer

@@ -2,7 +2,7 @@ import WiberBase
 import WiberSubject
 
 /// Keeps the range indexes of the topics that this node leads, within one limit
-/// (docs/design/consumers.md#jobs-and-searches).
+/// (docs/design/consumers.md#routines-and-searches).
 ///
 /// When the cache is full, a topic takes memory from the one that has the most.
 final class RangeIndexCache {

@@ -5,7 +5,7 @@ import WiberSubject
 import WiberTopic
 
 /// Provides the range indexes of one topic, and builds the missing ones from the log
-/// (docs/design/consumers.md#jobs-and-searches).
+/// (docs/design/consumers.md#routines-and-searches).
 ///
 /// Each search builds what it needs, and the cache shares the results. If the cache is full, one
 /// search leads instead. The others wait until it reaches their position, and then follow it, so
@@ -98,11 +98,17 @@ final class RangeIndexer {
     }
 
     /// Indexes the start of `range`, and returns the size of the chunks that this has read.
-    private func build(_ range: Range<Sequence>, for job: Job) -> (RangeIndex, bytes: Int)? {
+    private func build(_ range: Range<Sequence>, for routine: Routine) -> (RangeIndex, bytes: Int)?
+    {
         var builder = RangeIndex.Builder(from: range.lowerBound, seed: groups.subjectBudget.seed)
         var (position, bytes) = (range.lowerBound, 0)
         while position < range.upperBound, bytes + WorkMeter.step * builder.steps < Self.workMax,
-            let chunk = context.cache.chunk(containing: position, slot, readsAhead: true, for: job)
+            let chunk = context.cache.chunk(
+                containing: position,
+                slot,
+                readsAhead: true,
+                for: routine
+            )
         {
             groups[slot].ownSubject.withUnsafeBytes { ownSubject in
                 chunk.forEachMessage(from: position) { message in

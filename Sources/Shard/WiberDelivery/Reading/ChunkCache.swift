@@ -9,7 +9,7 @@ import WiberTopic
 ///
 /// Consumers at nearby positions share one read, and a consumer that reads in order finds its next
 /// chunks already loaded. A reader of scattered messages loads only the page around each.
-package final class ChunkCache: Job {
+package final class ChunkCache: Routine {
     private let shard: ShardContext
     private let diskReads: DiskReads
     private let groups: GroupTable
@@ -31,7 +31,7 @@ package final class ChunkCache: Job {
         let isArchived: Bool
         /// The bytes of the page that the cache keeps, or `nil` for all.
         var keptBytes: Int?
-        var waiters: [Job] = []
+        var waiters: [Routine] = []
 
         init(_ plan: ReadPlan, start: Sequence) {
             group = plan.group
@@ -50,9 +50,9 @@ package final class ChunkCache: Job {
     private var extents: ExtentTable
     private var nextExpiry = Instant.zero
     private var reads: [Read] = []
-    /// The jobs that wait until fewer reads are in progress.
-    private let blocked = FairQueue<Job>()
-    /// The jobs that are in `blocked` or wait for a read.
+    /// The routines that wait until fewer reads are in progress.
+    private let blocked = FairQueue<Routine>()
+    /// The routines that are in `blocked` or wait for a read.
     private var waiting: Set<ObjectIdentifier> = []
 
     var byteCount: Int { extents.byteCount }
@@ -67,32 +67,32 @@ package final class ChunkCache: Job {
 
     /// Returns the chunk with a message that exists, or `nil` if it must be read first.
     ///
-    /// In that case `job` is woken later, and must ask again.
+    /// In that case `routine` is woken later, and must ask again.
     package func chunk(
         containing sequence: Sequence,
         _ slot: GroupSlot,
         readsAhead: Bool,
-        for job: Job
+        for routine: Routine
     ) -> Chunk? {
         cached(sequence, slot, readsAhead: readsAhead)?.chunk(containing: sequence)
-            ?? load(sequence, slot, byteBudget: readsAhead ? Self.readAheadBytes : 1, for: job)
+            ?? load(sequence, slot, byteBudget: readsAhead ? Self.readAheadBytes : 1, for: routine)
     }
 
     /// Returns a cursor that can reach a message that exists, or `nil` if it must be read first.
     ///
-    /// In that case `job` is woken later, and must ask again. If `keyCount` keys take turns, each
+    /// In that case `routine` is woken later, and must ask again. If `keyCount` keys take turns, each
     /// keeps only its share of the cache. Whole pages would evict each other in every round.
     func cursor(
         at sequence: Sequence,
         _ slot: GroupSlot,
         readsAhead: Bool,
         keyCount: Int = 0,
-        for job: Job
+        for routine: Routine
     ) -> MessageCursor? {
         let found = cached(sequence, slot, readsAhead: readsAhead)?.cursor(containing: sequence)
         if let found { return found }
         let budget = readsAhead ? Self.readAheadBytes : nil
-        if let chunk = load(sequence, slot, byteBudget: budget, for: job) {
+        if let chunk = load(sequence, slot, byteBudget: budget, for: routine) {
             return MessageCursor(chunk)
         }
         let share = extents.bytesMax / 2 / max(1, keyCount)
@@ -104,13 +104,13 @@ package final class ChunkCache: Job {
         return nil
     }
 
-    /// Wakes a job after a pause, because its message cannot be read now.
-    func retryLater(_ job: Job) { scheduler.wake(job, by: shard.now + Self.patience) }
+    /// Wakes a routine after a pause, because its message cannot be read now.
+    func retryLater(_ routine: Routine) { scheduler.wake(routine, by: shard.now + Self.patience) }
 
     /// Drops the chunks of a group, which may contain erased messages or belong to an old replica.
     func drop(_ group: GroupID) { extents.removeAll(of: group) }
 
-    /// Drops unused extents, and lets blocked jobs try again.
+    /// Drops unused extents, and lets blocked routines try again.
     package override func run() {
         if nextExpiry <= shard.now {
             extents.removeUnused(now: shard.now)
@@ -118,7 +118,7 @@ package final class ChunkCache: Job {
         }
         if !extents.isEmpty { scheduler.wake(self, by: nextExpiry) }
         guard hasSpaceForDiskRead else { return }
-        for _ in 0..<16 { if let job = blocked.popFirst() { resume(job) } }
+        for _ in 0..<16 { if let routine = blocked.popFirst() { resume(routine) } }
         if !blocked.isEmpty { scheduler.yield(self) }
     }
 
@@ -137,29 +137,34 @@ package final class ChunkCache: Job {
         _ sequence: Sequence,
         _ slot: GroupSlot,
         byteBudget: Int?,
-        for job: Job
+        for routine: Routine
     ) -> Chunk? {
         switch groups.locate(of: sequence, slot, byteBudget: byteBudget ?? 1) {
         case .chunk(let chunk) where chunk.header.baseSequence <= sequence: return chunk
         case .plan(var plan):
             plan.readsPage = byteBudget == nil
-            wait(job, for: plan, sequence, of: groups[slot].id)
-        case .chunk, .gap, .end: retryLater(job)
+            wait(routine, for: plan, sequence, of: groups[slot].id)
+        case .chunk, .gap, .end: retryLater(routine)
         }
         return nil
     }
 
-    private func wait(_ job: Job, for plan: ReadPlan, _ sequence: Sequence, of group: GroupID) {
-        guard waiting.insert(ObjectIdentifier(job)).inserted else { return }
+    private func wait(
+        _ routine: Routine,
+        for plan: ReadPlan,
+        _ sequence: Sequence,
+        of group: GroupID
+    ) {
+        guard waiting.insert(ObjectIdentifier(routine)).inserted else { return }
         // A reader of the disk must not wait for the archive.
         let isArchived = plan.archived != nil
         let nearby = reads.first { $0.isArchived == isArchived && $0.mayCover(sequence, of: group) }
         guard let read = nearby ?? start(plan, sequence, of: group) else {
-            guard isArchived else { return blocked.append(job, for: job.owner) }
-            waiting.remove(ObjectIdentifier(job))
-            return scheduler.wake(job, by: shard.now + .milliseconds(50))
+            guard isArchived else { return blocked.append(routine, for: routine.owner) }
+            waiting.remove(ObjectIdentifier(routine))
+            return scheduler.wake(routine, by: shard.now + .milliseconds(50))
         }
-        read.waiters.append(job)
+        read.waiters.append(routine)
     }
 
     private func readAhead(after extent: Extent, _ slot: GroupSlot) {
@@ -209,35 +214,35 @@ package final class ChunkCache: Job {
         }
         if let extent { extents.insert(extent) }
         let hasFailed = chunks != nil && extent?.cursor(containing: read.start) == nil
-        for job in read.waiters {
+        for routine in read.waiters {
             guard hasFailed else {
-                resume(job)
+                resume(routine)
                 continue
             }
-            waiting.remove(ObjectIdentifier(job))
-            retryLater(job)
+            waiting.remove(ObjectIdentifier(routine))
+            retryLater(routine)
         }
         scheduler.wake(self)
     }
 
-    private func resume(_ job: Job) {
-        waiting.remove(ObjectIdentifier(job))
-        scheduler.wake(job)
+    private func resume(_ routine: Routine) {
+        waiting.remove(ObjectIdentifier(routine))
+        scheduler.wake(routine)
     }
 
     // MARK: Invariants
 
     var checkSize: Int { extents.checkSize + waiting.count }
 
-    /// Checks the extents, and that a job waits in at most one place.
+    /// Checks the extents, and that a routine waits in at most one place.
     func checkConsistency() {
         extents.checkConsistency()
-        // The jobs whose read waits for a repair are only in `waiting`.
+        // The routines whose read waits for a repair are only in `waiting`.
         var unseen = waiting
-        for job in reads.flatMap(\.waiters) {
-            let isListed = unseen.remove(ObjectIdentifier(job)) != nil
-            invariant(isListed, "a job waits for two reads, or is not listed as waiting")
+        for routine in reads.flatMap(\.waiters) {
+            let isListed = unseen.remove(ObjectIdentifier(routine)) != nil
+            invariant(isListed, "a routine waits for two reads, or is not listed as waiting")
         }
-        invariant(blocked.count <= unseen.count, "a blocked job also waits for a read")
+        invariant(blocked.count <= unseen.count, "a blocked routine also waits for a read")
     }
 }

@@ -4,16 +4,16 @@ import WiberShardContext
 
 /// Reads the messages whose keys a consumer needs, apart from those that it delivers.
 ///
-/// A job waits for one disk read at a time. With a job of its own, reading ahead neither holds up
+/// A routine waits for one disk read at a time. With a routine of its own, reading ahead neither holds up
 /// deliveries nor waits for them.
-final class KeyReader: Job {
+final class KeyReader: Routine {
     private let context: DeliveryContext
     private let slot: GroupSlot
-    private weak var consumer: Job?
+    private weak var consumer: Routine?
     /// The chunk of the last message, which is kept until the run ends.
     private var cursor: MessageCursor?
 
-    init(for consumer: Job, _ slot: GroupSlot, _ context: DeliveryContext) {
+    init(for consumer: Routine, _ slot: GroupSlot, _ context: DeliveryContext) {
         (self.consumer, self.slot, self.context) = (consumer, slot, context)
         super.init()
         owner = consumer.owner

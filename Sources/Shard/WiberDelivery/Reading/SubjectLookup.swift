@@ -5,7 +5,7 @@ import WiberShardContext
 import WiberTopic
 
 /// Finds the subjects of a page of unacknowledged messages, as far as a short time allows.
-final class SubjectLookup: Job {
+final class SubjectLookup: Routine {
     /// The time for all reads, after which the remaining messages get no subject.
     private static let timeMax = Instant.Span.seconds(1)
     /// The bytes of a subject that are kept.
@@ -14,7 +14,7 @@ final class SubjectLookup: Job {
     private let context: DeliveryContext
     private let slot: GroupSlot
     /// The consumer, with whose end the slot may get another topic.
-    private let consumer: Job
+    private let consumer: Routine
     private let deadline: Instant
     private let completion: ([UnackedMessage]) -> Void
     private var messages: [UnackedMessage]
@@ -23,7 +23,7 @@ final class SubjectLookup: Job {
 
     init(
         _ messages: [UnackedMessage],
-        of consumer: Job,
+        of consumer: Routine,
         _ slot: GroupSlot,
         _ context: DeliveryContext,
         completion: @escaping ([UnackedMessage]) -> Void

@@ -45,7 +45,7 @@ final class JobReaper {
     }
 
     /// Logs the ends of all jobs, or returns `false` and wakes `owner` later.
-    func removeAll(for owner: Job) -> Bool {
+    func removeAll(for owner: Routine) -> Bool {
         while !isIdle {
             guard read(for: owner) else { return false }
             let jobs = unlogged
@@ -61,7 +61,7 @@ final class JobReaper {
     }
 
     /// Reads the jobs for one entry, or returns `false` if that must wait for the disk.
-    private func read(for owner: Job) -> Bool {
+    private func read(for owner: Routine) -> Bool {
         var cursor: MessageCursor?
         while unlogged.count < EndedJob.countMax, let entry = unread.first {
             if groups.withTopic(slot, { $0.isLive(entry.sequence) }) {

@@ -11,7 +11,7 @@ import WiberTopic
 /// acknowledgement. With interest retention, a sweep finds the messages that become unnecessary in
 /// any other way. Every new leader sweeps, so the log does not record sweeps
 /// (docs/design/consumers.md#retention-by-consumers).
-final class Reaper: Job {
+final class Reaper: Routine {
     private let context: DeliveryContext
     private let groups: GroupTable
     private let slot: GroupSlot

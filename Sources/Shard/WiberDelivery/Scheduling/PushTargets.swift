@@ -3,7 +3,7 @@ import WiberConsumer
 import WiberShardContext
 
 /// Wakes push consumers when their deliver subject gains or loses a subscriber.
-final class PushTargets: Job {
+final class PushTargets: Routine {
     private let shard: ShardContext
     private let scheduler: Scheduler
 

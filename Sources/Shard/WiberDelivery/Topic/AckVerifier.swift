@@ -9,7 +9,7 @@ import WiberTopic
 /// A leader remembers only the timestamps of its own open deliveries. Any other acknowledgement
 /// waits here until its message is read (docs/design/standby.md#reconciliation). Dropping one costs
 /// a redelivery.
-final class AckVerifier: Job {
+final class AckVerifier: Routine {
     /// An acknowledgement of a sequence that may have meant another message before `reuse`.
     struct Claim {
         let delivery: Delivery

@@ -9,7 +9,7 @@ import WiberSubject
 import WiberTopic
 
 /// One consumer on its topic's leader: runs its dispatcher against the log and the clients.
-package final class ConsumerRunner: Job {
+package final class ConsumerRunner: Routine {
     let context: DeliveryContext
     let host: RunnerHost
     unowned let topic: TopicConsumers
@@ -69,7 +69,7 @@ package final class ConsumerRunner: Job {
         meter = ActivityMeter(dispatcher.reading, at: topic.context.shard.now)
         super.init()
         owner = topic.account
-        host.job = self
+        host.routine = self
         startDeathHandler(lostCount: stored.progress.deadLetterCounts.lost)
         measure(configuration)
         if Mutant.leafAcksNotAnnounced.isOn { return }

@@ -10,7 +10,7 @@ import WiberTransport
 ///
 /// New and deleted consumers are sent at the end of the turn, and positions once a second. A new
 /// leader continues from its copy, so ordered clients need not wait for missed heartbeats.
-final class CopySender: Job {
+final class CopySender: Routine {
     private let context: DeliveryContext
     private let peers: PeerTable
     private let links: PeerTransport

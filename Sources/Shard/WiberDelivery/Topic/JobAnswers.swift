@@ -11,7 +11,7 @@ import WiberTopic
 ///
 /// The consumer decides about the jobs that it has. Any other answer is *late*, and waits here until
 /// the index has shown whether its job is dead.
-final class JobAnswers: Job {
+final class JobAnswers: Routine {
     /// An answer, with the receipt that it is for.
     struct Sent {
         let answer: JobAnswer
@@ -202,7 +202,7 @@ final class JobAnswers: Job {
             isCurrent: sent.delivery.count >= receipt.deliveries,
             isFIFO: consumer.host.isFIFOQueue
         )
-        if JobMutant.lateSuccessIgnored.isOn { return (step.outcome, nil) }
+        if Mutant.lateSuccessIgnored.isOn { return (step.outcome, nil) }
         guard step.effect == .finish else { return (step.outcome, nil) }
         guard let reader = groups.withSettings(slot, { JobReader($0) }),
             let digest = reader.identity(of: job.body)?.digest(.done, context.shard.digester)

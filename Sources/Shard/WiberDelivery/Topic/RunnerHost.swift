@@ -26,8 +26,8 @@ final class RunnerHost: DispatchHost {
     private var keyReader: KeyReader?
     private var scheduling: (keySource: KeySource?, hasPriorities: Bool)
 
-    /// The job to wake when a disk read has finished.
-    unowned var job: Job?
+    /// The routine to wake when a disk read has finished.
+    unowned var routine: Routine?
     private unowned let topic: TopicConsumers
     private var sendsHeadersOnly: Bool
     /// The number of keys that took turns when the run began.
@@ -180,25 +180,25 @@ final class RunnerHost: DispatchHost {
 
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
         if cursor?.contains(sequence) != true {
-            guard let job else { return false }
+            guard let routine else { return false }
             cursor = context.cache.cursor(
                 at: sequence,
                 slot,
                 readsAhead: readsAhead,
                 keyCount: keyCount,
-                for: job
+                for: routine
             )
             guard cursor != nil else { return false }
         }
         cursor?.move(to: sequence)
         sent.bytes += 32
         if cursor?.withMessage(of: slot, in: groups, body) == true { return true }
-        if let job { context.cache.retryLater(job) }
+        if let routine { context.cache.retryLater(routine) }
         return false
     }
 
     func withKey(at sequence: Sequence, readsAhead: Bool, _ body: (MessageKey) -> Void) -> Bool {
-        if keyReader == nil, let job { keyReader = KeyReader(for: job, slot, context) }
+        if keyReader == nil, let routine { keyReader = KeyReader(for: routine, slot, context) }
         return keyReader?.withMessage(at: sequence, readsAhead: readsAhead) { message in
             let (subject, headers) = (message.body.subject, message.body.headers)
             sent.bytes += 16 + ((subject?.count ?? 0) + (headers?.count ?? 0)) / 4
@@ -219,7 +219,7 @@ final class RunnerHost: DispatchHost {
     }
 
     func isExpired(_ job: Message) -> Bool {
-        if JobMutant.expiredJobStarts.isOn { return false }
+        if Mutant.expiredJobStarts.isOn { return false }
         guard let span = topic.expirer?.expireAfter else { return false }
         return JobDeadline.of(job, expireAfter: span).map { $0 <= time } ?? false
     }

@@ -10,7 +10,7 @@ import WiberStorage
 ///
 /// One entry carries the changes of all consumers. It is written 50 ms after the first change, or
 /// at the end of the turn if a client waits for it.
-final class StateWriter: Job {
+final class StateWriter: Routine {
     private let context: DeliveryContext
     private let consumerLog: ConsumerLog
     private let slot: GroupSlot

@@ -10,7 +10,7 @@ import WiberShardContext
 ///
 /// No consumer runs before all of them exist, because a state entry or a removal must consider all.
 /// Publishes do not wait meanwhile.
-final class Takeover: Job {
+final class Takeover: Routine {
     private let context: DeliveryContext
     private let slot: GroupSlot
     private unowned let topic: TopicConsumers
@@ -125,7 +125,7 @@ final class Takeover: Job {
 }
 
 /// Frees the ended consumers of a former leader, a few at a time.
-final class Disposal: Job {
+final class Disposal: Routine {
     private static let stepSize = 64
 
     private let scheduler: Scheduler

@@ -46,7 +46,7 @@ extension NATSRouter {
             dispatch(job, by: target, from: .node(in: $0))
         }
         if routing?.hasReceiver == true { return }
-        if JobMutant.undeliveredJobKept.isOn { return }
+        if Mutant.undeliveredJobKept.isOn { return }
         apis.jetStream?.channels.release(job, at: position, in: account)
     }
 

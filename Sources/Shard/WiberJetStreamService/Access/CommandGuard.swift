@@ -45,7 +45,13 @@ package final class CommandGuard {
         caller: Permissions? = nil
     ) {
         if case .jetStream(let subject, let payload) = command {
-            return requests.submit(token, subject: subject, payload: payload, in: account, by: caller)
+            return requests.submit(
+                token,
+                subject: subject,
+                payload: payload,
+                in: account,
+                by: caller
+            )
         }
         if case .mqtt(let request) = command {
             if let mqtt { return mqtt.perform(token, request, in: account) }
@@ -110,7 +116,9 @@ package final class CommandGuard {
 
     private static func outcome(of refusal: APIError, in queue: String) -> AdminOutcome {
         guard refusal.status != 409 else { return .failed(.badState, refusal.text) }
-        guard refusal.code != APIError.streamNotFound.code else { return AdminOutcome(.noTopic(queue)) }
+        guard refusal.code != APIError.streamNotFound.code else {
+            return AdminOutcome(.noTopic(queue))
+        }
         let text: String =
             "This change needs the leader of queue \(queue), which has not answered. Check the"
             + " nodes with `wiber cluster status`, then try again."

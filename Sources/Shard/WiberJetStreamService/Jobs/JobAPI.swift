@@ -235,7 +235,7 @@ final class JobAPI {
     ) -> (Response) -> Void {
         { [responder] response in
             let send = { responder.respond(to: request) { table.write(response, into: &$0) } }
-            if JobMutant.cancelBeforeCommit.isOn, request.endpoint == .jobCancel {
+            if Mutant.cancelBeforeCommit.isOn, request.endpoint == .jobCancel {
                 task.end()
                 return send()
             }

@@ -85,7 +85,7 @@ struct JobActions {
         }
         if let outcome = departure(of: job, verb: "retry") { return outcome }
         var needsID = job.form == .dead
-        if JobMutant.deadJobRetakesID.isOn { needsID = false }
+        if Mutant.deadJobRetakesID.isOn { needsID = false }
         if needsID {
             let unfinished = task.broker.jobs.unfinished
             switch unfinished.holder(of: job.identity, slot) {

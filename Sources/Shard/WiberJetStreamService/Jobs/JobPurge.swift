@@ -39,8 +39,8 @@ final class JobPurge {
         completion: @escaping (QueuePurge) -> Void
     ) {
         var options = options
-        if JobMutant.purgeLeavesRunning.isOn { options.removesRunning = false }
-        if JobMutant.purgeKeepsIDs.isOn { options.freesIDs = false }
+        if Mutant.purgeLeavesRunning.isOn { options.removesRunning = false }
+        if Mutant.purgeKeepsIDs.isOn { options.freesIDs = false }
         self.options = options
         self.task = task
         self.completion = completion
@@ -68,7 +68,7 @@ final class JobPurge {
         cancelingCount = 0
         topic.scan(walks, in: range) { [self] messages in
             let form = JobForm(subject: messages.subject)
-            if JobMutant.keyPurgeSkipsDelayed.isOn, form == .delayed { return true }
+            if Mutant.keyPurgeSkipsDelayed.isOn, form == .delayed { return true }
             if [nil, .delayed, .dead].contains(form) { collect(messages) }
             return rows.count < Self.rowsMax
         } then: { [self] in

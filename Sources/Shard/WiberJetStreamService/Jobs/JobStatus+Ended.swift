@@ -12,7 +12,7 @@ extension JobStatus {
         id = ByteString(bytes: job.id).text
         key = ByteString(bytes: job.key).text
         guard let trace, let outcome = trace.outcome else {
-            if JobMutant.missingJobIsDone.isOn { state = .done }
+            if Mutant.missingJobIsDone.isOn { state = .done }
             isRemoved = state == .unknown && trace != nil
             return
         }

@@ -160,7 +160,7 @@ final class SingleJobRequest {
         let count = actions.remove(matches.map(\.job))
         removed += matches.prefix(count)
         guard count == matches.count else { return task.later(retry) }
-        if JobMutant.cancelBeforeCommit.isOn { return next() }
+        if Mutant.cancelBeforeCommit.isOn { return next() }
         actions.awaitRemoval(of: removed.map(\.job.sequence), then: next)
     }
 

@@ -161,7 +161,8 @@ package final class QueueEditor {
     ) {
         func attempt(_ number: Int) {
             editOnce(name, by: caller, change) { result in
-                guard case .failure(let error) = result, error.isConflict, number < Self.attemptsMax else {
+                guard case .failure(let error) = result, error.isConflict, number < Self.attemptsMax
+                else {
                     return completion(result)
                 }
                 attempt(number + 1)

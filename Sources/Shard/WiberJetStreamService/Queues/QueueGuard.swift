@@ -58,9 +58,14 @@ final class QueueGuard {
             completion(
                 response.map { json in
                     let info: JSONObject? = JSONObject(json)
-                    var plan = QueuePlan(topic: topic, consumer: info?.object("config") ?? JSONObject())
+                    var plan = QueuePlan(
+                        topic: topic,
+                        consumer: info?.object("config") ?? JSONObject()
+                    )
                     // A leader of version 0.4 reports no digest.
-                    plan.digests.consumer = info?.text(EditCondition.reportedField).map { ByteString($0) }
+                    plan.digests.consumer = info?.text(EditCondition.reportedField).map {
+                        ByteString($0)
+                    }
                     return plan
                 }
             )
@@ -71,7 +76,8 @@ final class QueueGuard {
         new.stream.queue?.delay ?? 0 < old.stream.queue?.delay ?? 0
     }
 
-    private static func dropsSubjects(_ old: TopicConfiguration, _ new: TopicConfiguration) -> Bool {
+    private static func dropsSubjects(_ old: TopicConfiguration, _ new: TopicConfiguration) -> Bool
+    {
         !Set(old.subjects).isSubset(of: new.subjects)
     }
 

@@ -83,7 +83,11 @@ final class QueueWriter {
                 let settings = try ConsumerCreateRequest.reportedSettings(old.consumer.bytes)
                 existing[settings.name] = PlannedState.Consumer(settings)
             }
-            _ = try plans.admit(try APIRequest(half, in: caller.account), to: topic, among: existing)
+            _ = try plans.admit(
+                try APIRequest(half, in: caller.account),
+                to: topic,
+                among: existing
+            )
         }
     }
 

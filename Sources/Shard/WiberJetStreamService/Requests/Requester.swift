@@ -254,11 +254,17 @@ package final class Requester {
         let (request, caller) = (ticket.request, ticket.caller)
         end(ticket)
         ticket.lane.steps.add(for: request.account) { caller?.complete(outcome) }
-        if JobMutant.purgeRepeatedAfterResponse.isOn, request.awaitsNewestCopy,
+        if Mutant.purgeRepeatedAfterResponse.isOn, request.awaitsNewestCopy,
             let topic = request.topic, case .reply = outcome, !request.isDirect
         {
             ticket.lane.steps.add(after: Self.silenceMax, for: request.account) { [unowned self] in
-                ask(.queuePurge, request.payload, about: topic, in: ticket.lane, patience: Self.pause) {
+                ask(
+                    .queuePurge,
+                    request.payload,
+                    about: topic,
+                    in: ticket.lane,
+                    patience: Self.pause
+                ) {
                     _ in
                 }
             }

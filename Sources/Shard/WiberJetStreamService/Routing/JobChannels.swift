@@ -89,7 +89,7 @@ package final class JobChannels {
         guard let id = channelOfSlot.removeValue(forKey: slot),
             let channel = channels.removeValue(forKey: id)
         else { return }
-        if JobMutant.lostJobsNotReported.isOn { return }
+        if Mutant.lostJobsNotReported.isOn { return }
         giveBack(.allBut(channel.received), slot, in: reports)
     }
 

@@ -8,19 +8,19 @@ import WiberTopic
 
 /// Answers `STREAM.MSG.GET` on the leader.
 final class MessageGetter {
-    private struct Job {
+    private struct Lookup {
         let request: APIRequest
         let group: GroupID
         let query: MessageGetRequest
         /// The number of times that the message was deleted between the search and the read.
         var misses = 0
-        /// The time at which the job stops waiting for its turn.
+        /// The time at which the lookup stops waiting for its turn.
         let deadline: Instant
     }
 
-    /// A job that has found a large message, and waits for its turn without keeping it in memory.
+    /// A lookup that has found a large message, and waits for its turn without keeping it in memory.
     private struct Waiting {
-        let job: Job
+        let lookup: Lookup
         let sequence: Sequence
         let length: Int
     }
@@ -38,7 +38,7 @@ final class MessageGetter {
     private let scans: SubjectScans
 
     private var waiting: [Waiting] = []
-    /// Whether the message of a job that has waited is being read again.
+    /// Whether the message of a lookup that has waited is being read again.
     private var isRereading = false
 
     init(_ lower: JetStreamDependencies, _ responder: Responder, _ scans: SubjectScans) {
@@ -54,64 +54,71 @@ final class MessageGetter {
         guard query.lastSubject.utf8.count + query.nextSubject.utf8.count <= Self.subjectLengthMax
         else { throw .messageNotFound }
         let deadline = shard.now + Self.waitMax
-        let job = Job(request: request, group: groups[slot].id, query: query, deadline: deadline)
+        let lookup = Lookup(
+            request: request,
+            group: groups[slot].id,
+            query: query,
+            deadline: deadline
+        )
         if let time = query.startTime {
-            find(.since(time), job, slot) { [unowned self] chunk, sequence, slot in
-                guard !query.nextSubject.isEmpty else { return respond(job, chunk, sequence, slot) }
-                search(job, from: sequence, slot)
+            find(.since(time), lookup, slot) { [unowned self] chunk, sequence, slot in
+                guard !query.nextSubject.isEmpty else {
+                    return respond(lookup, chunk, sequence, slot)
+                }
+                search(lookup, from: sequence, slot)
             }
         } else if query.lastSubject.isEmpty, query.nextSubject.isEmpty {
-            find(.at(Sequence(query.sequence)), job, slot) { [unowned self] in
-                respond(job, $0, $1, $2)
+            find(.at(Sequence(query.sequence)), lookup, slot) { [unowned self] in
+                respond(lookup, $0, $1, $2)
             }
         } else {
-            search(job, from: Sequence(query.sequence), slot)
+            search(lookup, from: Sequence(query.sequence), slot)
         }
     }
 
-    /// Whether a job waits for the next sweep.
+    /// Whether a lookup waits for the next sweep.
     var isBusy: Bool { !waiting.isEmpty }
 
-    /// Refuses the jobs that have waited too long, and continues the first that may be answered.
+    /// Refuses the lookups that have waited too long, and continues the first that may be answered.
     func sweep() {
-        while let index = waiting.firstIndex(where: { $0.job.deadline <= shard.now }) {
+        while let index = waiting.firstIndex(where: { $0.lookup.deadline <= shard.now }) {
             refuse(waiting.remove(at: index))
         }
         guard !isRereading,
             let index = waiting.firstIndex(where: {
-                responder.mayRespond(to: $0.job.request, length: $0.length)
+                responder.mayRespond(to: $0.lookup.request, length: $0.length)
             })
         else { return }
         let next = waiting.remove(at: index)
-        guard let slot = groups.slotOfGroup[next.job.group] else {
-            return responder.fail(next.job.request, .streamNotFound)
+        guard let slot = groups.slotOfGroup[next.lookup.group] else {
+            return responder.fail(next.lookup.request, .streamNotFound)
         }
         isRereading = true
         messages.find(.at(next.sequence), slot) { [unowned self] result in
             isRereading = false
-            receive(result, next.job) { respond(next.job, $0, $1, $2) }
+            receive(result, next.lookup) { respond(next.lookup, $0, $1, $2) }
         }
     }
 
     /// Finds the oldest or newest message from `start` on whose subject matches, and reads it.
-    private func search(_ job: Job, from start: Sequence, _ slot: GroupSlot) {
-        let isLast = job.query.nextSubject.isEmpty
-        if job.query.nextSubject == ">" {
+    private func search(_ lookup: Lookup, from start: Sequence, _ slot: GroupSlot) {
+        let isLast = lookup.query.nextSubject.isEmpty
+        if lookup.query.nextSubject == ">" {
             // Remote mirrors send this for each message, so it must not scan the subjects.
             let (next, end) = groups.withTopic(slot) {
                 ($0.firstKept(from: min(start, $0.appliedNextSequence)), $0.appliedNextSequence)
             }
-            guard next < end else { return responder.fail(job.request, .messageNotFound) }
-            return read(next, job, searchedFrom: start, slot)
+            guard next < end else { return responder.fail(lookup.request, .messageNotFound) }
+            return read(next, lookup, searchedFrom: start, slot)
         }
-        let subject = isLast ? job.query.lastSubject : job.query.nextSubject
+        let subject = isLast ? lookup.query.lastSubject : lookup.query.nextSubject
         let goal: MessageSearch.Goal = isLast ? .newest : .oldest
-        scans.find(goal, SubjectPattern(subject), from: start, slot, for: job.request.reply) {
+        scans.find(goal, SubjectPattern(subject), from: start, slot, for: lookup.request.reply) {
             [unowned self] result, best in
             switch (result, best) {
-            case (.failure(let error), _): responder.fail(job.request, error)
-            case (.success, nil): responder.fail(job.request, .messageNotFound)
-            case (.success(let slot), let best?): read(best, job, searchedFrom: start, slot)
+            case (.failure(let error), _): responder.fail(lookup.request, error)
+            case (.success, nil): responder.fail(lookup.request, .messageNotFound)
+            case (.success(let slot), let best?): read(best, lookup, searchedFrom: start, slot)
             }
         }
     }
@@ -119,65 +126,66 @@ final class MessageGetter {
     /// Reads the result of a search, and searches again if that message has been deleted since.
     private func read(
         _ sequence: Sequence,
-        _ job: Job,
+        _ lookup: Lookup,
         searchedFrom start: Sequence,
         _ slot: GroupSlot
     ) {
         messages.find(.at(sequence), slot) { [unowned self] result in
-            guard let slot = groups.slotOfGroup[job.group] else {
-                return responder.fail(job.request, .streamNotFound)
+            guard let slot = groups.slotOfGroup[lookup.group] else {
+                return responder.fail(lookup.request, .streamNotFound)
             }
             switch result {
-            case .found(let chunk, _): respond(job, chunk, sequence, slot)
-            case .missing where job.misses < Self.missesMax:
-                var job = job
-                job.misses += 1
-                search(job, from: start, slot)
-            case .missing, .failed: responder.fail(job.request, .unavailable)
+            case .found(let chunk, _): respond(lookup, chunk, sequence, slot)
+            case .missing where lookup.misses < Self.missesMax:
+                var lookup = lookup
+                lookup.misses += 1
+                search(lookup, from: start, slot)
+            case .missing, .failed: responder.fail(lookup.request, .unavailable)
             }
         }
     }
 
-    /// Calls `found` with the message's chunk and sequence and the topic's slot, or fails the job.
+    /// Calls `found` with the message's chunk and sequence and the topic's slot, or fails the lookup.
     private func find(
         _ query: MessageQuery,
-        _ job: Job,
+        _ lookup: Lookup,
         _ slot: GroupSlot,
         found: @escaping (Chunk, Sequence, GroupSlot) -> Void
     ) {
-        messages.find(query, slot) { [unowned self] in receive($0, job, found: found) }
+        messages.find(query, slot) { [unowned self] in receive($0, lookup, found: found) }
     }
 
     private func receive(
         _ result: MessageLookupResult,
-        _ job: Job,
+        _ lookup: Lookup,
         found: (Chunk, Sequence, GroupSlot) -> Void
     ) {
-        switch (result, groups.slotOfGroup[job.group]) {
-        case (_, nil): responder.fail(job.request, .streamNotFound)
+        switch (result, groups.slotOfGroup[lookup.group]) {
+        case (_, nil): responder.fail(lookup.request, .streamNotFound)
         case (.found(let chunk, let sequence), let slot?): found(chunk, sequence, slot)
-        case (.missing, _): responder.fail(job.request, .messageNotFound)
-        case (.failed, _): responder.fail(job.request, .unavailable)
+        case (.missing, _): responder.fail(lookup.request, .messageNotFound)
+        case (.failed, _): responder.fail(lookup.request, .unavailable)
         }
     }
 
-    private func respond(_ job: Job, _ chunk: Chunk, _ sequence: Sequence, _ slot: GroupSlot) {
+    private func respond(_ lookup: Lookup, _ chunk: Chunk, _ sequence: Sequence, _ slot: GroupSlot)
+    {
         var isFound = false
         groups.contents(slot).forEachRetained(in: chunk, from: sequence) { message in
             guard message.sequence == sequence else { return false }
             var message = message
-            if job.query.omitsHeaders { message.body.headers = nil }
+            if lookup.query.omitsHeaders { message.body.headers = nil }
             isFound = true
-            guard responder.mayRespond(to: job.request, length: message.length) else {
-                wait(Waiting(job: job, sequence: sequence, length: message.length))
+            guard responder.mayRespond(to: lookup.request, length: message.length) else {
+                wait(Waiting(lookup: lookup, sequence: sequence, length: message.length))
                 return false
             }
-            responder.respond(to: job.request, length: message.length) { json in
+            responder.respond(to: lookup.request, length: message.length) { json in
                 StreamResponse.write(message, ownSubject: groups[slot].ownSubject, into: &json)
             }
             return false
         }
-        if !isFound { responder.fail(job.request, .messageNotFound) }
+        if !isFound { responder.fail(lookup.request, .messageNotFound) }
     }
 
     private func wait(_ entry: Waiting) {
@@ -186,6 +194,6 @@ final class MessageGetter {
 
     private func refuse(_ entry: Waiting) {
         if !responder.hasSpace(for: entry.length) { shard.budgets.noteRefusal(by: .clientMemory) }
-        responder.fail(entry.job.request, .tooManyRequests)
+        responder.fail(entry.lookup.request, .tooManyRequests)
     }
 }

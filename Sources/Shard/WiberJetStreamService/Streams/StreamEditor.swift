@@ -12,15 +12,15 @@ import WiberShardContext
 /// it again. Any answer that does not follow from a committed command needs a read index first.
 /// After a refusal, the request is validated again to find the error code that fits the cause.
 final class StreamEditor {
-    private struct Job {
+    private struct Edit {
         let request: APIRequest
-        /// The size of the request's payload, which stands for the memory that the job needs.
+        /// The size of the request's payload, which stands for the memory that the edit needs.
         let byteCount: Int
         var change: StreamPlanner.Change
         /// The command that the meta leader refused last, and its reason.
         var refusal: (command: MetaCommand, text: String)?
         var refusalCount = 0
-        /// Whether a command of this job has been committed.
+        /// Whether a command of this edit has been committed.
         var hasChanged = false
         /// Whether the queue editor has applied the rules of ``QueueGuard`` to the whole request.
         var isChecked = false
@@ -28,9 +28,9 @@ final class StreamEditor {
         var cleared: MetaCommand?
     }
 
-    /// A job that is done, and whose response waits for the stream's election.
+    /// An edit that is done, and whose response waits for the stream's election.
     private struct Election {
-        let job: Job
+        let edit: Edit
         let group: GroupID
         let deadline: Instant
     }
@@ -54,7 +54,7 @@ final class StreamEditor {
     private let queue: CommandThrottle
     private let queueRules: QueueGuard
 
-    /// The total size of the jobs in progress.
+    /// The total size of the edits in progress.
     private var budget: SharedBudget
     private var elections: [Election] = []
 
@@ -82,16 +82,17 @@ final class StreamEditor {
         [QueueLimit("bytes of stream changes", budget.used, limit: Self.bytesMax)]
     }
 
-    func begin(_ request: APIRequest, _ payload: [UInt8], isChecked: Bool = false) throws(APIError) {
+    func begin(_ request: APIRequest, _ payload: [UInt8], isChecked: Bool = false) throws(APIError)
+    {
         guard budget.admits(payload.count, in: request.account) else { throw .tooManyRequests }
-        let job = Job(
+        let edit = Edit(
             request: request,
             byteCount: payload.count,
             change: try change(request, payload),
             isChecked: isChecked
         )
-        budget.charge(job.byteCount, to: request.account)
-        advance(job, isCurrent: false)
+        budget.charge(edit.byteCount, to: request.account)
+        advance(edit, isCurrent: false)
     }
 
     /// Checks a creation or an update against current metadata, and returns the resulting topic.
@@ -165,67 +166,70 @@ final class StreamEditor {
         return settings
     }
 
-    /// Submits the job's next command, or ends the job if the metadata `isCurrent`.
-    private func advance(_ job: Job, isCurrent: Bool) {
+    /// Submits the edit's next command, or ends the edit if the metadata `isCurrent`.
+    private func advance(_ edit: Edit, isCurrent: Bool) {
         let step: StreamPlanner.Step?
         do {
-            step = try planner.step(for: job.change, of: job.request.topic)
+            step = try planner.step(for: edit.change, of: edit.request.topic)
         } catch {
-            return isCurrent ? fail(job, error) : refresh(job)
+            return isCurrent ? fail(edit, error) : refresh(edit)
         }
-        guard let step else { return isCurrent ? succeed(job) : refresh(job) }
-        if let refusal = job.refusal,
-            refusal.command == step.command || job.refusalCount > Self.refusalsMax
+        guard let step else { return isCurrent ? succeed(edit) : refresh(edit) }
+        if let refusal = edit.refusal,
+            refusal.command == step.command || edit.refusalCount > Self.refusalsMax
         {
             var error = planner.limitError(for: step.command)
-            if case .create = job.change, step.command.level > meta.level {
+            if case .create = edit.change, step.command.level > meta.level {
                 error = error ?? APIError.invalidStream(refusal.text)
             }
-            return fail(job, error ?? Self.error(refusal.text, job.change))
+            return fail(edit, error ?? Self.error(refusal.text, edit.change))
         }
-        if case .updateTopic(_, let old, let new) = step.command, !job.isChecked,
-            job.cleared != step.command, QueueGuard.concerns(old, new)
+        if case .updateTopic(_, let old, let new) = step.command, !edit.isChecked,
+            edit.cleared != step.command, QueueGuard.concerns(old, new)
         {
-            guard isCurrent else { return refresh(job) }
+            guard isCurrent else { return refresh(edit) }
             return queueRules.check(old, new) { [unowned self] refusal in
-                if let refusal { return fail(job, refusal) }
-                var job = job
-                job.cleared = step.command
-                advance(job, isCurrent: true)
+                if let refusal { return fail(edit, refusal) }
+                var edit = edit
+                edit.cleared = step.command
+                advance(edit, isCurrent: true)
             }
         }
         // A move has no precondition that the meta leader could check.
-        if case .move = step.command, !isCurrent { return refresh(job) }
-        queue.submit(for: job.request.account) { [commands] token in
+        if case .move = step.command, !isCurrent { return refresh(edit) }
+        queue.submit(for: edit.request.account) { [commands] token in
             commands.begin(token, step.command)
         } completion: { [unowned self] outcome in
-            finish(step, of: job, outcome)
+            finish(step, of: edit, outcome)
         }
     }
 
-    private func finish(_ step: StreamPlanner.Step, of job: Job, _ outcome: CommandThrottle.Outcome)
-    {
-        var job = job
+    private func finish(
+        _ step: StreamPlanner.Step,
+        of edit: Edit,
+        _ outcome: CommandThrottle.Outcome
+    ) {
+        var edit = edit
         switch outcome {
         case .done:
-            job.hasChanged = true
-            guard let next = step.next else { return succeed(job) }
-            job.change = next
-            advance(job, isCurrent: true)
+            edit.hasChanged = true
+            guard let next = step.next else { return succeed(edit) }
+            edit.change = next
+            advance(edit, isCurrent: true)
         case .refused(let text):
-            job.refusal = (step.command, text)
-            job.refusalCount += 1
-            refresh(job)
-        case .failed(let error): fail(job, error)
+            edit.refusal = (step.command, text)
+            edit.refusalCount += 1
+            refresh(edit)
+        case .failed(let error): fail(edit, error)
         }
     }
 
-    private func refresh(_ job: Job) {
+    private func refresh(_ edit: Edit) {
         lookups.lookUp { [unowned self] result in
             switch result {
-            case .current: advance(job, isCurrent: true)
-            case .busy: fail(job, .tooManyRequests)
-            case .late: fail(job, .unavailable)
+            case .current: advance(edit, isCurrent: true)
+            case .busy: fail(edit, .tooManyRequests)
+            case .late: fail(edit, .unavailable)
             }
         }
     }
@@ -241,27 +245,27 @@ final class StreamEditor {
 
     // MARK: Responding
 
-    private func fail(_ job: Job, _ error: APIError) {
-        budget.charge(-job.byteCount, to: job.request.account)
-        responder.fail(job.request, error)
+    private func fail(_ edit: Edit, _ error: APIError) {
+        budget.charge(-edit.byteCount, to: edit.request.account)
+        responder.fail(edit.request, error)
     }
 
-    private func succeed(_ job: Job) {
-        let request = job.request
-        switch job.change {
+    private func succeed(_ edit: Edit) {
+        let request = edit.request
+        switch edit.change {
         case .create, .update, .resize, .restate:
             // This node is far behind, or another request has already deleted the stream.
             guard let slot = groups.slotOfName[request.topic] else {
-                return fail(job, .unavailable)
+                return fail(edit, .unavailable)
             }
             let isCreate = request.endpoint == .streamCreate
             if describer.leader(slot) == nil, elections.count < Self.electionsMax {
                 let deadline = shard.now + Self.electionWait
-                elections.append(Election(job: job, group: groups[slot].id, deadline: deadline))
+                elections.append(Election(edit: edit, group: groups[slot].id, deadline: deadline))
             } else {
-                describe(slot, for: job)
+                describe(slot, for: edit)
             }
-            if job.hasChanged || !isCreate {
+            if edit.hasChanged || !isCreate {
                 announce(isCreate ? .create : .modify, request.topic)
             }
             return
@@ -270,15 +274,15 @@ final class StreamEditor {
             announce(.delete, request.topic)
         case .removePeer, .promote: responder.respond(to: request) { $0.field("success", true) }
         }
-        budget.charge(-job.byteCount, to: job.request.account)
+        budget.charge(-edit.byteCount, to: edit.request.account)
     }
 
-    /// Ends a job with the description of its stream.
-    private func describe(_ slot: GroupSlot, for job: Job) {
-        budget.charge(-job.byteCount, to: job.request.account)
-        responder.respond(to: job.request) { json in
+    /// Ends an edit with the description of its stream.
+    private func describe(_ slot: GroupSlot, for edit: Edit) {
+        budget.charge(-edit.byteCount, to: edit.request.account)
+        responder.respond(to: edit.request) { json in
             describer.write(describer.changedInfo(slot), into: &json)
-            if job.request.endpoint == .streamCreate { json.field("did_create", true) }
+            if edit.request.endpoint == .streamCreate { json.field("did_create", true) }
         }
     }
 
@@ -303,9 +307,9 @@ final class StreamEditor {
         elections.removeAll(where: isOver)
         for election in ended {
             if let slot = groups.slotOfGroup[election.group] {
-                describe(slot, for: election.job)
+                describe(slot, for: election.edit)
             } else {
-                fail(election.job, .unavailable)
+                fail(election.edit, .unavailable)
             }
         }
     }

@@ -11,7 +11,7 @@ import WiberTopic
 
 /// Answers `STREAM.INFO` on the leader.
 final class StreamInspector {
-    private struct Job {
+    private struct Inspection {
         let request: APIRequest
         let group: GroupID
         let listsDeleted: Bool
@@ -79,7 +79,7 @@ final class StreamInspector {
             filter: pattern.isValid ? pattern.bytes : []
         )
         let start = bookmarks.start(for: offset, key, now: shard.now)
-        var job = Job(
+        var inspection = Inspection(
             request: request,
             group: key.group,
             listsDeleted: query.listsDeleted,
@@ -87,20 +87,26 @@ final class StreamInspector {
             subjects: SubjectListing(offset: offset, skipped: start?.offset ?? 0)
         )
         guard !query.filter.isEmpty else {
-            return scans.awaitCheapIndex(slot) { [unowned self] in countSubjects(job, .recent, $0) }
+            return scans.awaitCheapIndex(slot) { [unowned self] in
+                countSubjects(inspection, .recent, $0)
+            }
         }
         let scan = SubjectScan(pattern: key.filter, for: .count, from: start?.subject)
         let all = Sequence.zero..<Sequence(.max)
         scans.run(scan, in: all, within: IndexDeadline.readTimeMax, slot, for: request.reply) {
-            job.subjects.add($0)
-            return !job.subjects.hasEnough
+            inspection.subjects.add($0)
+            return !inspection.subjects.hasEnough
         } completion: { [unowned self] result in
-            bookmarks.note(job.subjects, key, now: shard.now)
-            if query.filter == ">", start == nil, !job.subjects.hasEnough {
-                job.subjectCount = job.subjects.total
+            bookmarks.note(inspection.subjects, key, now: shard.now)
+            if query.filter == ">", start == nil, !inspection.subjects.hasEnough {
+                inspection.subjectCount = inspection.subjects.total
             }
             // `wiber migrate` asks for a page beyond the end, and compares the two numbers.
-            countSubjects(job, offset > job.subjects.total ? .exact : .exactIfQuick, result)
+            countSubjects(
+                inspection,
+                offset > inspection.subjects.total ? .exact : .exactIfQuick,
+                result
+            )
         }
     }
 
@@ -109,69 +115,70 @@ final class StreamInspector {
 
     /// Counts the subjects if some of them are only in files, and then goes on to respond.
     private func countSubjects(
-        _ job: Job,
+        _ inspection: Inspection,
         _ need: SubjectCounts.Need,
         _ scanned: Result<GroupSlot, APIError>
     ) {
         let slot: GroupSlot
-        do { slot = try scanned.get() } catch { return responder.fail(job.request, error) }
+        do { slot = try scanned.get() } catch { return responder.fail(inspection.request, error) }
         let needsCount = groups.withTopic(slot) {
             !$0.isIndexInMemory || $0.isIndexComplete && $0.subjectCount == nil
         }
-        guard job.subjectCount == nil, needsCount else {
-            return readFirstTime(job, slot)
+        guard inspection.subjectCount == nil, needsCount else {
+            return readFirstTime(inspection, slot)
         }
         counts.count(slot, need) { [unowned self] count in
-            guard let slot = groups.slotOfGroup[job.group] else {
-                return responder.fail(job.request, .streamNotFound)
+            guard let slot = groups.slotOfGroup[inspection.group] else {
+                return responder.fail(inspection.request, .streamNotFound)
             }
             guard groups[slot].isLeader, count != nil || need != .exact else {
-                return responder.fail(job.request, .unavailable)
+                return responder.fail(inspection.request, .unavailable)
             }
-            var job = job
-            job.subjectCount = count
-            readFirstTime(job, slot)
+            var inspection = inspection
+            inspection.subjectCount = count
+            readFirstTime(inspection, slot)
         }
     }
 
     /// Reads the oldest message if its time is not in memory, and then responds.
-    private func readFirstTime(_ job: Job, _ slot: GroupSlot) {
+    private func readFirstTime(_ inspection: Inspection, _ slot: GroupSlot) {
         guard groups[slot].topic.liveMessages > 0, reports.firstTime(slot) == nil else {
-            return respond(job, slot)
+            return respond(inspection, slot)
         }
         messages.find(.at(groups[slot].topic.firstSequence), slot) { [unowned self] result in
-            guard let slot = groups.slotOfGroup[job.group] else {
-                return responder.fail(job.request, .streamNotFound)
+            guard let slot = groups.slotOfGroup[inspection.group] else {
+                return responder.fail(inspection.request, .streamNotFound)
             }
             if case .found(let chunk, _) = result { reports.noteFirstTime(in: chunk, slot) }
-            respond(job, slot)
+            respond(inspection, slot)
         }
     }
 
-    private func respond(_ job: Job, _ slot: GroupSlot) {
-        responder.scheduler.submit(job.request, keeping: job.subjects.byteCount) {
+    private func respond(_ inspection: Inspection, _ slot: GroupSlot) {
+        responder.scheduler.submit(inspection.request, keeping: inspection.subjects.byteCount) {
             [unowned self] isAdmitted in
-            guard isAdmitted else { return responder.fail(job.request, .tooManyRequests) }
-            guard groups.slotOfGroup[job.group] == slot else {
-                return responder.fail(job.request, .streamNotFound)
+            guard isAdmitted else { return responder.fail(inspection.request, .tooManyRequests) }
+            guard groups.slotOfGroup[inspection.group] == slot else {
+                return responder.fail(inspection.request, .streamNotFound)
             }
-            write(job, slot)
+            write(inspection, slot)
         }
     }
 
-    private func write(_ job: Job, _ slot: GroupSlot) {
+    private func write(_ inspection: Inspection, _ slot: GroupSlot) {
         var info = describer.info(slot)
-        info.subjectCount = job.subjectCount ?? subjectCount(slot)
+        info.subjectCount = inspection.subjectCount ?? subjectCount(slot)
         info.standby = copies.standbyStatus(slot)
-        info.subjects = job.subjects.page[...]
-        if job.listsDeleted { info.deleted = deletedSequences(slot) }
-        let condition = job.isForEdit ? EditCondition(allOf: groups[slot].configuration) : nil
-        responder.respond(to: job.request) { json in
+        info.subjects = inspection.subjects.page[...]
+        if inspection.listsDeleted { info.deleted = deletedSequences(slot) }
+        let condition =
+            inspection.isForEdit ? EditCondition(allOf: groups[slot].configuration) : nil
+        responder.respond(to: inspection.request) { json in
             if let condition { json.field(EditCondition.reportedField, condition.digest) }
             StreamResponse.writePage(
-                total: job.subjects.total,
-                offset: job.subjects.total == 0 ? 0 : job.subjects.offset,
-                limit: job.subjects.total == 0 ? 0 : StreamInfo.subjectsPerPage,
+                total: inspection.subjects.total,
+                offset: inspection.subjects.total == 0 ? 0 : inspection.subjects.offset,
+                limit: inspection.subjects.total == 0 ? 0 : StreamInfo.subjectsPerPage,
                 into: &json
             )
             describer.write(info, into: &json)

@@ -112,7 +112,8 @@ final class ReplyInbox: NodeInbox {
         withMessage(subject, payload, number) { submit($0, as: attempt, reader: reader) }
     }
 
-    private func submit(_ message: NATSPublish, as attempt: FencedWriter.Attempt?, reader: UInt64?) {
+    private func submit(_ message: NATSPublish, as attempt: FencedWriter.Attempt?, reader: UInt64?)
+    {
         guard let attempt else {
             context.requests.route(own: message, in: account)
             return

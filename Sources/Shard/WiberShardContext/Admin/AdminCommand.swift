@@ -93,7 +93,8 @@ public enum AdminCommand: Equatable, Sendable {
             .finishRestore(let name), .readMessage(let name, _):
             name
         case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
-            .readBackup, .endBackup, .confirmState, .checkQueue, .note, .changeUsers, .jetStream, .mqtt,
+            .readBackup, .endBackup, .confirmState, .checkQueue, .note, .changeUsers, .jetStream,
+            .mqtt,
             .restricted:
             nil
         }

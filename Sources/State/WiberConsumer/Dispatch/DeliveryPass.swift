@@ -190,7 +190,7 @@ struct DeliveryPass {
         if consumer.jobs != nil {
             ackPending = max(ackPending, UInt64(consumer.progress.deadCount))
         }
-        if JobMutant.retryHoldsPlace.isOn, consumer.dueRetryCount == 0 {
+        if Mutant.retryHoldsPlace.isOn, consumer.dueRetryCount == 0 {
             ackPending += UInt64(consumer.progress.retryingCount)
         }
         guard ackPending > 0,

@@ -4,7 +4,7 @@ extension ProgressTracker {
     /// Ends a canceled message whose attempt is over, and returns `false` for any other message.
     mutating func finishIfCanceling(at position: Int) -> Bool {
         guard progress.open[position].mark == .canceling else { return false }
-        if JobMutant.canceledJobRetried.isOn {
+        if Mutant.canceledJobRetried.isOn {
             update(at: position, .soon) { $0.mark = .plain }
             return false
         }

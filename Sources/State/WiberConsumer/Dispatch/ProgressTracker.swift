@@ -354,7 +354,7 @@ struct ProgressTracker {
     mutating func moveToTable(at position: Int, _ key: MessageKey?, dueAt: Timestamp) {
         let retry = WaitingRetry(at: position, in: progress.open, key, dueAt: dueAt)
         var first = progress.open.firstDeliveries[retry.sequence]
-        if JobMutant.firstDeliveryForgotten.isOn { first = .zero }
+        if Mutant.firstDeliveryForgotten.isOn { first = .zero }
         progress.retryTable.firstDeliveries[retry.sequence] = first
         progress.open.remove(at: position)
         closed?.append(retry.sequence)

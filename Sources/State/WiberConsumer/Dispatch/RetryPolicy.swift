@@ -46,7 +46,7 @@ struct RetryPolicy {
 
     /// Returns the ack wait of a message's latest delivery, or the lease that its worker has chosen.
     func ackWait(of open: OpenMessage) -> UInt64 {
-        if JobMutant.chosenLeaseIgnored.isOn {
+        if Mutant.chosenLeaseIgnored.isOn {
             return ackWait(afterDelivery: UInt64(open.attempts))
         }
         return open.terms.lease ?? ackWait(afterDelivery: UInt64(open.attempts))
@@ -60,7 +60,7 @@ struct RetryPolicy {
 
     /// Draws the delay after a failed attempt, in nanoseconds; 0 without `wiber.retry`.
     func delay(afterAttempt attempt: UInt32, _ host: any DispatchHost) -> UInt64 {
-        if JobMutant.retryIgnoresDelay.isOn { return 0 }
+        if Mutant.retryIgnoresDelay.isOn { return 0 }
         guard let bounds = delays?.bounds(afterAttempt: attempt) else { return 0 }
         return bounds.lowerBound + host.random() % (bounds.upperBound - bounds.lowerBound + 1)
     }

@@ -124,7 +124,7 @@ final class JobLeases {
         var channel = request.origin.channel?.rawValue ?? 0
         // Another copy of the pull may have delivered the job, so no node may return it.
         if queue.tracker.progress.unfinished(sequence)?.terms.isRepeat == true { channel = 0 }
-        if JobMutant.repeatedJobReturned.isOn { channel = request.origin.channel?.rawValue ?? 0 }
+        if Mutant.repeatedJobReturned.isOn { channel = request.origin.channel?.rawValue ?? 0 }
         let recipient = Recipient(pull: request.digest, channel: channel, number: claim.number)
         queue.tracker.setRecipient(recipient, of: sequence)
         workers.assign(sequence, to: request.worker, queue.tracker.progress.open)
@@ -329,7 +329,7 @@ final class JobLeases {
     ) -> DeliveryStop? {
         guard let keys = queue.keys else { return nil }
         guard keys.knowsOpenKeys else { return keys.stopForKeys }
-        if JobMutant.sqsGroupShared.isOn { return nil }
+        if Mutant.sqsGroupShared.isOn { return nil }
         let earlier = unfinishedJobs(before: sequence, queue)
         guard !earlier.allSatisfy(pull.sentJobs.contains) else { return nil }
         undoUnreachable(and: pull, &queue, host)

@@ -90,7 +90,7 @@ public enum JobMachine {
     /// Returns the step for an answer to the job's current delivery, or to an earlier one.
     public static func step(_ state: State, _ event: Event, isCurrent: Bool) -> Step {
         guard event != .done else { return succeed(state) }
-        if JobMutant.earlierDeliveryCounts.isOn { return current(state, event) }
+        if Mutant.earlierDeliveryCounts.isOn { return current(state, event) }
         return isCurrent ? current(state, event) : stale
     }
 
@@ -101,7 +101,7 @@ public enum JobMachine {
     public static func step(_ state: State, _ event: Event, isCurrent: Bool, isFIFO: Bool) -> Step {
         let usual = step(state, event, isCurrent: isCurrent)
         guard isFIFO, usual.effect == .finish || usual.effect == .renew else { return usual }
-        if JobMutant.sqsLateDeleteAccepted.isOn { return usual }
+        if Mutant.sqsLateDeleteAccepted.isOn { return usual }
         return isCurrent && (state == .running || state == .canceling) ? usual : stale
     }
 

@@ -137,7 +137,7 @@ extension Redelivery {
     /// An earlier copy of the pull may have delivered the job, so its lease goes on.
     mutating func resumeLease(at position: Int, _ tracker: inout ProgressTracker) -> Bool {
         guard tracker.progress.open[position].terms.isRepeat else { return false }
-        if JobMutant.lateCopyReleasesJob.isOn {
+        if Mutant.lateCopyReleasesJob.isOn {
             tracker.endDelivery(at: position, .release)
             return false
         }

@@ -7,7 +7,7 @@ public struct OverdueJobs {
     private var sequences = SequenceBitmap()
 
     mutating func insert(_ sequence: Sequence, among open: OpenMessages) {
-        if JobMutant.expiredJobStarts.isOn { return }
+        if Mutant.expiredJobStarts.isOn { return }
         if sequences.count > 2 * open.count + 64 {
             let old = exchange(&sequences, with: SequenceBitmap())
             open.visitAll { if old.contains($0.sequence) { sequences.insert($0.sequence) } }
@@ -45,7 +45,7 @@ public struct OverdueJobs {
         if effect == .expireLater {
             queue.redelivery.overdue.insert(sequence, among: queue.tracker.progress.open)
         }
-        if JobMutant.expirySkipsRetries.isOn, job.phase == .retrying { return true }
+        if Mutant.expirySkipsRetries.isOn, job.phase == .retrying { return true }
         guard effect == .expire, job.stage != .dead,
             let position = JobLeases.open(sequence, &queue, host)
         else { return true }

@@ -104,7 +104,7 @@ extension FairScheduler {
     }
 
     func awaitsRetry(_ slot: Int) -> Bool {
-        if JobMutant.retryReleasesOrderedKey.isOn { return false }
+        if Mutant.retryReleasesOrderedKey.isOn { return false }
         return keys[slot].hasWaitingRetries && keys[slot].hasLimits && settings.keepsKeyOrder
     }
 

@@ -272,7 +272,7 @@ struct FairScheduler {
         }
         if keys[slot].hasRecord {
             keys[slot].usedTurns = (keys[slot].usedTurns + 1) % limits(of: slot).weight
-            if JobMutant.keyWeightIgnored.isOn { keys[slot].usedTurns = 0 }
+            if Mutant.keyWeightIgnored.isOn { keys[slot].usedTurns = 0 }
         }
         if turn.isRetry {
             if !turn.continuesBatch { removeRetry(of: turn) }

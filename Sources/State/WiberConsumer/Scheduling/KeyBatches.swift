@@ -20,7 +20,7 @@ struct KeyBatches {
 
     /// Returns whether a job in flight must wait for an earlier one of its key.
     func holdsBack(_ sequence: Sequence, of slot: Int) -> Bool {
-        if JobMutant.sqsGroupShared.isOn { return false }
+        if Mutant.sqsGroupShared.isOn { return false }
         return lists[slot]?.first != sequence
     }
 

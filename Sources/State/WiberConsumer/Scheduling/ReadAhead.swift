@@ -55,7 +55,7 @@ final class ReadAhead {
         scheduler = FairScheduler(settings, isJobQueue: host.isJobQueue, isFIFO: host.isFIFOQueue)
         prunedCount = tracker.deletedWaitingCount
         for record in tracker.progress.keyRecords.all {
-            if JobMutant.keyRecordsForgotten.isOn { break }
+            if Mutant.keyRecordsForgotten.isOn { break }
             scheduler.setLimits(record.limits, of: record.key, now: now)
         }
         if settings.hasPriorities { headStartEnd = now + Self.headStart }

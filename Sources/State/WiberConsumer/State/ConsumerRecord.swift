@@ -373,7 +373,7 @@ public struct RecordWriter {
         id: UInt64,
         from start: Sequence
     ) -> Sequence? {
-        if JobMutant.retriesNotCheckpointed.isOn { return nil }
+        if Mutant.retriesNotCheckpointed.isOn { return nil }
         let runs = progress.retries(from: start, limit: max(1, pieceBytes / 40)).map {
             ProgressRun($0, in: progress.retryTable)
         }

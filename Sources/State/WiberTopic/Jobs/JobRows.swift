@@ -15,7 +15,7 @@ public enum JobRows {
     ) throws(AdmissionRefusal) -> Sequence? {
         guard topic.isIndexComplete else { throw .subjectsUnknown }
         var end = topic.openChunk.next
-        if JobMutant.uniqueIDIgnoresUncommitted.isOn { end = topic.appliedNextSequence }
+        if Mutant.uniqueIDIgnoresUncommitted.isOn { end = topic.appliedNextSequence }
         let number = topic.subjects.index?.number(of: name)
         if let number,
             let rows = topic.subjects.index?.rows(number, from: topic.openFirst, before: end)

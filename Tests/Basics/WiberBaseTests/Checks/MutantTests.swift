@@ -8,13 +8,5 @@ struct MutantTests {
 
     @Test(arguments: Mutant.allCases)
     func `a mutant is off`(mutant: Mutant) { #expect(!mutant.isOn) }
-
-    @Test(arguments: JobMutant.allCases)
-    func `a job mutant is off`(mutant: JobMutant) { #expect(!mutant.isOn) }
     #endif
-
-    /// The runner selects a mutant by its name alone.
-    @Test func `no two mutants have the same name`() {
-        #expect(JobMutant.allCases.allSatisfy { Mutant(rawValue: $0.rawValue) == nil })
-    }
 }

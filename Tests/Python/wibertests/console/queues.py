@@ -116,7 +116,11 @@ def test_a_change_spares_a_newer_job_with_the_same_id(worker, page, steps, brows
 
 def test_a_queue_is_edited(page, steps):
     steps.go("queues/mail/settings")
-    steps.perform("Edit queue", {"Attempts": "7", "Keep dead jobs for": "2d"}, "Save")
+    button(page, "Edit queue").click()
+    fill(steps.dialog, {"Attempts": "7", "Keep dead jobs for": "2d"})
+    button(steps.dialog, "Save").click()
+    expect(steps.dialog).to_contain_text("delete the dead jobs")
+    steps.submit("Save anyway")
     for label, value in [("Attempts", "7"), ("Keep dead jobs for", "2d"), ("Ack wait", "1h")]:
         expect(figure(page, label)).to_have_text(value)
 

@@ -35,7 +35,7 @@ final class Reconciliation {
     func add(_ topic: FrozenTopic) { topics[topic.name] = topic }
 
     /// Runs all repairs; the later ones may delete the messages that the earlier ones need.
-    func perform(on steps: StepQueue, then next: @escaping () -> Void) {
+    func perform(on steps: StepRunner, then next: @escaping () -> Void) {
         if Mutant.promotionSkipsRepairs.isOn { return next() }
         steps.perform(topics.values.sorted { $0.name < $1.name }.map(repairCopies)) { [self] in
             let ready = settled.values.sorted { $0.name < $1.name }
@@ -45,7 +45,7 @@ final class Reconciliation {
         }
     }
 
-    private func repairCopies(in topic: FrozenTopic) -> StepQueue.Step {
+    private func repairCopies(in topic: FrozenTopic) -> StepRunner.Step {
         step { [self] access, done in
             let positions = PositionRepair(topic, among: topics, keepsCreation: isPlanned, access)
             if let origin = positions.overtakenOrigin {
@@ -67,7 +67,7 @@ final class Reconciliation {
         }
     }
 
-    private func repairTail(of topic: FrozenTopic) -> StepQueue.Step {
+    private func repairTail(of topic: FrozenTopic) -> StepRunner.Step {
         let sequences =
             topic.sequences.lowerBound..<max(topic.end, mirroredEnds[topic.name] ?? .zero)
         return step { access, done in
@@ -79,7 +79,7 @@ final class Reconciliation {
         }
     }
 
-    private func repairDeadLetters(of origins: [FrozenTopic]) -> [StepQueue.Step] {
+    private func repairDeadLetters(of origins: [FrozenTopic]) -> [StepRunner.Step] {
         var senders: [ByteString: [FrozenTopic]] = [:]
         // The leader of a job queue repairs it by itself.
         for origin in origins where !origin.settings.isJobQueue {
@@ -98,7 +98,7 @@ final class Reconciliation {
         }
     }
 
-    private func step(_ repair: @escaping Repair) -> StepQueue.Step {
+    private func step(_ repair: @escaping Repair) -> StepRunner.Step {
         { [context, local, didFail] done in
             let access = FrozenAccess(context: context, local: local) { topic, failure in
                 didFail(topic.name, failure.text)

@@ -14,7 +14,7 @@ import WiberTransport
 /// A request first waits for a read index (docs/design/reads.md#linearizable-reads). It then
 /// collects messages from the archive, from disk and from memory, until it reaches its count or the
 /// size limit of a reply.
-final class HistoryReader {
+final class HistoryResponder {
     private let shard: ShardContext
     private let diskReads: DiskReads
     private let clients: ClientTable

@@ -6,7 +6,7 @@ import WiberJetStream
 import WiberShardContext
 
 /// Pauses or resumes a queue, or lists its keys.
-enum QueueCall {
+enum QueueControlCall {
     private static let pauseMax = Instant.Span.seconds(365 * 86_400)
 
     static func pause(_ call: Call, _ exchange: Exchange) throws(Problem) {

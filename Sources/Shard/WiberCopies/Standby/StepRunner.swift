@@ -2,8 +2,8 @@ import WiberBase
 import WiberCluster
 import WiberDelivery
 
-/// Runs a step for each of many topics, a few at a time, whenever its job runs.
-final class StepQueue {
+/// Runs a step for each of many topics, a few at a time, whenever its routine runs.
+final class StepRunner {
     /// A step for one topic, which calls its argument at its end.
     typealias Step = (@escaping () -> Void) -> Void
 
@@ -23,7 +23,7 @@ final class StepQueue {
         self.wake = wake
     }
 
-    /// The time after which the job must run again, even if nothing wakes it.
+    /// The time after which the routine must run again, even if nothing wakes it.
     var pause: Instant.Span { .milliseconds(steps.isEmpty || runningCount > 0 ? 500 : 5) }
 
     /// Starts the steps.

@@ -52,7 +52,7 @@ package struct DeliveredJob {
 }
 
 /// The parameters of `ReceiveMessage`, which turn jobs into messages with the wanted attributes.
-package struct MessageReader: Sendable {
+package struct ReceiveParameters: Sendable {
     /// The most messages.
     package let count: UInt64
     /// The visibility timeout in seconds; `nil` for that of the queue.

@@ -36,8 +36,18 @@ class Session:
     def note_answer(self, _client, _data, _identifier, code, _properties):
         self.answers.append(code[0] if isinstance(code, list) else code)
 
+    def keep_releases(self):
+        """After a failed attempt to connect, paho would repeat a PUBLISH whose PUBREL it has sent.
+
+        MQTT forbids that, because the server must then take it for a new message.
+        """
+        for message in self.client._out_messages.values():
+            if message.state == paho.mqtt_ms_resend_pubrel:
+                message.state = paho.mqtt_ms_wait_for_pubcomp
+
     def poll(self):
         if not self.client.socket():
+            self.keep_releases()
             self.client.connect("127.0.0.1", random.choice(self.nodes).mqtt, keepalive=600, **self.options)
             self.client.socket().setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if status := self.client.loop(0.05):

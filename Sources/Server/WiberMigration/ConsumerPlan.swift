@@ -46,6 +46,9 @@ package struct ConsumerPlan {
         created = info.text("created").flatMap(Timestamp.init(clampingRFC3339:)) ?? .zero
     }
 
+    /// The limit on unacknowledged messages; 0 for none.
+    var ackPendingMax: UInt64 { settings.number("max_ack_pending") ?? 0 }
+
     /// Whether no client has moved the consumer since an earlier description.
     func isUnchanged(since earlier: ConsumerPlan) -> Bool {
         (ackFloor.consumer, unacknowledged) == (earlier.ackFloor.consumer, earlier.unacknowledged)

@@ -40,6 +40,7 @@ package struct Migration {
     /// Looks at the streams on both sides, and changes nothing.
     func survey(_ names: [String]) async throws -> [Item] {
         var items: [Item] = []
+        var room = AccountRoom(try await target.ask(Endpoint.accountInfo.path()))
         for name in names {
             let plan = try await origin.explained(as: remote) {
                 let plan = try await origin.plan(name)
@@ -50,9 +51,42 @@ package struct Migration {
             if item.stage != .moved, let other = try await topic(overlapping: plan) {
                 item.plan.obstacles.append("Its subjects overlap those of topic \(other).")
             }
+            if item.stage == .new, item.plan.obstacles.isEmpty,
+                let text = try await refusal(of: item)
+            {
+                item.plan.obstacles.append(text)
+            }
+            if item.stage == .new || item.stage == .copying {
+                item.plan.obstacles += room.admit(item.plan, isNew: item.stage == .new)
+            }
             items.append(item)
         }
         return items
+    }
+
+    /// Asks the node why it would refuse to create the standby.
+    private func refusal(of item: Item) async throws -> String? {
+        var request: JSONObject = item.plan.request(for: item.origin)
+        var metadata: JSONObject = request.object("metadata") ?? JSONObject()
+        metadata.set(StreamConfiguration.dryRunKey.text, "true")
+        request.set("metadata", metadata)
+        do {
+            _ = try await target.ask(Endpoint.streamCreate.path(item.plan.name), request)
+            return nil
+        } catch let error as WiberError where !error.isTemporary {
+            guard let reason = error.serverDescription else { throw error }
+            // A node of version 0.4 has no dry run.
+            guard !reason.contains("Unknown metadata key") else { return nil }
+            guard item.plan.hasPlacement, reason.contains("peers") else {
+                return "This cluster refuses its topic: \(reason)"
+            }
+            return Self.missingTags(of: item.plan)
+        }
+    }
+
+    private static func missingTags(of plan: StreamPlan) -> String {
+        "Too few nodes have the tags that the placement of \(plan.name) needs. Give them those tags."
+            + " \(Omission.placement.advice)"
     }
 
     private func item(for given: StreamPlan, besides existing: JSONObject?) -> Item {
@@ -144,11 +178,7 @@ package struct Migration {
         } catch let error as WiberError
             where item.plan.hasPlacement && error.message.contains("peers")
         {
-            throw ClientError.failed(
-                .badState,
-                "Too few nodes have the tags that the placement of \(item.plan.name) needs. Give them"
-                    + " those tags. \(Omission.placement.advice)"
-            )
+            throw ClientError.failed(.badState, Self.missingTags(of: item.plan))
         }
     }
 

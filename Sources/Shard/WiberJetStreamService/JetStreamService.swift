@@ -42,7 +42,14 @@ package final class JetStreamService {
         _ copies: CopyService
     ) {
         steps = StepQueue(shard)
-        requester = Requester(shard, transport, replicas.groups, broker.publisher, consumers.output)
+        requester = Requester(
+            shard,
+            transport,
+            replicas.groups,
+            cluster.reports,
+            broker.publisher,
+            consumers.output
+        )
         let lower = JetStreamDependencies(
             shard: shard,
             storage: storage,

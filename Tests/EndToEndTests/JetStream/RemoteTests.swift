@@ -46,6 +46,19 @@ extension EndToEnd {
             try run("wibertests.copies.remote_keys", on: cluster, ports: 1)
         }
 
+        @Test func `a plan names each limit of the account that the streams exceed`() throws {
+            let accounts = """
+                accounts:
+                  - name: shop
+                    jetstream: { max_disk: 1MiB, max_topics: 2, max_consumers: 1, max_ack_pending: 500 }
+                authorization:
+                  users: [{ user: shop, token: shop, role: operator, account: shop }]
+
+                """
+            let cluster = try Cluster.started(nodes: 1, more: accounts)
+            try run("wibertests.copies.remote_limits", on: cluster, ports: 1)
+        }
+
         @Test func `accounts of a nats-server move one by one, and keep their imports`() throws {
             try run(
                 "wibertests.copies.remote_accounts",

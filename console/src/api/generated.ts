@@ -773,19 +773,19 @@ export interface JobCountsDocument {
 
 export interface JobDocument {
   id: string;
-  state: JobDocumentState;
   key?: string;
+  state: JobDocumentState;
   subject?: string;
-  stored?: string;
-  next?: string;
-  last_error?: string;
   attempts?: number;
   releases?: number;
   created?: string;
   finished?: string;
+  stored?: string;
+  next?: string;
+  last_error?: string;
+  error_dropped?: boolean;
   progress?: unknown;
   result?: unknown;
-  error_dropped?: boolean;
   result_dropped?: boolean;
   removed?: boolean;
   queue_paused?: boolean;
@@ -829,18 +829,18 @@ export interface KeyHistory {
 }
 
 export interface KeyList {
-  type?: string;
   keys: number;
   held_by_in_flight: number;
   held_by_rate: number;
-  unread: number;
-  largest: KeyListBacklog[];
-  oldest?: KeyListBacklog;
-  is_full: boolean;
-  includes_deleted: boolean;
   held_by_pause?: number;
   override_count?: number;
   overrides?: KeyListBacklog[];
+  largest: KeyListBacklog[];
+  oldest?: KeyListBacklog;
+  unread: number;
+  is_full: boolean;
+  includes_deleted: boolean;
+  type?: string;
 }
 
 export interface KeyListBacklog {
@@ -855,7 +855,7 @@ export interface KeyListBacklog {
   own_weight?: number;
 }
 
-export type KeyListLimit = "none" | "rate" | "paused" | "key_in_flight" | "key_rate" | "max_ack_pending";
+export type KeyListLimit = "none" | "key_in_flight" | "key_rate" | "max_ack_pending" | "rate" | "paused";
 
 export interface KeyPage {
   bucket: BucketReport;
@@ -1030,6 +1030,7 @@ export interface MoveTaskDocument {
   destination?: string;
   rate?: number;
   started: string;
+  before: number;
   total: number;
   moved: number;
   problem?: string;
@@ -1038,6 +1039,7 @@ export interface MoveTaskDocument {
 export type MoveTaskDocumentState = "running" | "canceling" | "completed" | "canceled" | "failed";
 
 export interface MoveTaskList {
+  queue: string;
   tasks: MoveTaskDocument[];
 }
 
@@ -1226,6 +1228,7 @@ export interface QueueDocument {
   name: string;
   key_token: number;
   jobs: JobCountsDocument;
+  due_retries?: number;
   oldest?: string;
   failing_attempts?: number;
   schedules: number;
@@ -1287,10 +1290,10 @@ export interface QueueEntry {
 
 export interface QueueKeyDocument {
   key: string;
+  paused: boolean;
   rate: string;
   in_flight: string;
   weight: number;
-  paused: boolean;
   own_limits: boolean;
   jobs?: JobCountsDocument;
 }
@@ -1424,8 +1427,8 @@ export interface SavedUsers {
 
 export interface ScheduleConfig {
   cron: string;
-  subject: string;
   zone?: string;
+  subject: string;
   payload?: string;
   missed?: string;
   overlap?: string;
@@ -1437,10 +1440,19 @@ export interface ScheduleDocument {
   paused: boolean;
   last_run?: string;
   next_run?: string;
-  last_missed?: string;
-  last_skipped?: string;
   missed_runs: number;
+  last_missed?: string;
   skipped_runs: number;
+  last_skipped?: string;
+}
+
+export interface ScheduleEdit {
+  cron?: string;
+  subject?: string;
+  zone?: string;
+  payload?: string;
+  missed?: string;
+  overlap?: string;
 }
 
 export interface ScheduleListDocument {
@@ -2104,6 +2116,7 @@ export interface UserPermissionsRules {
 
 export interface UserRemoval {
   names: string[];
+  dry_run?: boolean;
 }
 
 export interface UserRestore {

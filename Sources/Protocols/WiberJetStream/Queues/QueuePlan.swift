@@ -12,6 +12,9 @@ package struct QueuePlan: Sendable {
     /// A name or a value that is not valid.
     package typealias Invalid = ConsumerChanges.Invalid
 
+    /// Texts by the names in ``QueueSetting/all``.
+    package typealias Texts = [String: String]
+
     /// A request, which must succeed before the next one is sent.
     package struct Request: Sendable {
         /// The kind of request.

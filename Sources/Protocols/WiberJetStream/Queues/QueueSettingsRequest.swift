@@ -17,12 +17,12 @@ package struct QueueSettingsRequest: Sendable {
     package let payload: [UInt8]
 
     /// Creates a queue; `given` has texts by the names in ``QueueSetting/all``.
-    package init(creating name: String, _ given: [String: String]) {
+    package init(creating name: String, _ given: QueuePlan.Texts) {
         self.init(.streamCreate, name, given)
     }
 
     /// Changes some settings of a queue.
-    package init(editing name: String, _ given: [String: String]) {
+    package init(editing name: String, _ given: QueuePlan.Texts) {
         let changesTopic: Bool = QueueSetting.all.contains { setting in
             if case .consumer = setting.storage { return false }
             return setting.name != "ordered" && given[setting.name] != nil
@@ -30,7 +30,7 @@ package struct QueueSettingsRequest: Sendable {
         self.init(changesTopic ? .streamUpdate : .consumerCreate, name, given)
     }
 
-    private init(_ endpoint: Endpoint, _ name: String, _ given: [String: String]) {
+    private init(_ endpoint: Endpoint, _ name: String, _ given: QueuePlan.Texts) {
         var settings = JSONObject()
         for (key, text) in given.sorted(by: { $0.key < $1.key }) { settings.set(key, text) }
         var body = JSONObject()
@@ -49,11 +49,11 @@ package struct QueueSettingsRequest: Sendable {
     }
 
     /// Reads the settings in a request that has this form.
-    package static func settings(in payload: [UInt8]) throws(APIError) -> [String: String] {
+    package static func settings(in payload: [UInt8]) throws(APIError) -> QueuePlan.Texts {
         guard let body = JSONObject(payload), body.fields.count == 1,
             let settings = body.object(field), settings.fields.count <= QueueSetting.all.count
         else { throw .badRequest }
-        var texts: [String: String] = [:]
+        var texts: QueuePlan.Texts = [:]
         for name in settings.names {
             guard let text = settings.text(name) else { throw .badRequest }
             texts[name] = text

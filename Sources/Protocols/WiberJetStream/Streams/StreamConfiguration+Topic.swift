@@ -78,6 +78,14 @@ extension StreamConfiguration {
         copying.inheritModes(of: topic.stream.copying)
     }
 
+    /// The key in the metadata of a creation that is only checked, which version 0.4 refuses.
+    package static let dryRunKey: ByteString = "wiber.dry_run"
+
+    /// Removes the mark of a dry run, and returns whether there was one.
+    package mutating func takeDryRun() -> Bool {
+        metadata.removeValue(forKey: Self.dryRunKey) != nil
+    }
+
     /// Whether a new stream asks for as many replicas as a topic gets by default.
     public var wantsTopicReplicas: Bool {
         replicas == 0 && metadata[WiberMetadata.replicasKey] != nil

@@ -21,7 +21,7 @@ final class Rehearsal: Sendable {
     /// The request's task and the shard take turns with it, so neither waits for the lock.
     private let state: Mutex<PlannedState>
     /// The names of the schedules that earlier steps set or delete, by queue.
-    private let replaced: Mutex<[String: Set<String>]> = Mutex([:])
+    private let replaced: Mutex<[String: Set<ByteString>]> = Mutex([:])
 
     /// Copies the current state of the caller's account.
     init(on host: ShardHost, api: JetStreamCalls) async throws {
@@ -82,13 +82,13 @@ final class Rehearsal: Sendable {
             let name = try ConsumerRoutes.checked(step.schedule ?? "", "schedule")
             let endpoint: Endpoint = step.action == .setSchedule ? .scheduleCreate : .scheduleDelete
             try await send(ConsumerRequest(endpoint, topic: topic, consumer: name, payload: body))
-            replaced.withLock { _ = $0[topic, default: []].insert(name) }
+            replaced.withLock { _ = $0[topic, default: []].insert(ByteString(name)) }
         }
     }
 
     /// Applies the rules that depend on a queue's jobs and schedules, which the copy lacks.
     private func checkQueue(_ name: String, _ changes: TopicChanges) async throws {
-        let schedules: Set<String> = replaced.withLock { $0[name] ?? [] }
+        let schedules: Set<ByteString> = replaced.withLock { $0[name] ?? [] }
         let command: AdminCommand = .checkQueue(name: name, changes, replaced: schedules)
         let outcome: AdminOutcome = try await host.administer(command, in: Caller.current.account)
         if case .failed(let code, let text) = outcome { throw CommandRefusal(code, text) }

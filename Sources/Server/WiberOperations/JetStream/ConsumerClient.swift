@@ -15,7 +15,7 @@ package struct ConsumerClient: Sendable {
 
     private let jetStream: JetStream
 
-    /// Creates a client that sends each request once.
+    /// Creates a client that sends each change once.
     package init(_ client: WiberClient) { jetStream = client.patientJetStream }
 
     /// nats-server refuses a request for explanations.
@@ -34,7 +34,9 @@ package struct ConsumerClient: Sendable {
 
     private func send(_ request: ConsumerRequest, isEdit: Bool) async throws -> JSONObject {
         do {
-            let reply = try await jetStream.request(request.subject, Payload(request.payload))
+            let reply = try await request.endpoint.throughElection {
+                try await jetStream.request(request.subject, Payload(request.payload))
+            }
             guard let object = JSONObject(reply.bytes) else {
                 throw ClientError.unexpected(reply.text)
             }

@@ -10,7 +10,7 @@ package struct ConsumerRequest: Sendable {
     /// The rule for the names of topics and consumers, for error messages.
     package static let nameRule = #"use 1 to 255 bytes, without spaces or any of . * > / \"#
 
-    private let endpoint: Endpoint
+    let endpoint: Endpoint
     private let topic: String
     private let consumer: String?
     /// The request's JSON, which may be empty.

@@ -48,24 +48,11 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         with client: WiberClient,
         repeatingFor limit: Duration? = nil
     ) async throws -> Reply {
-        let isRepeatable: Bool = endpoint.kind == .read && endpoint.row.repetition != .never
-        // A node needs longer than this to give up on a queue that has no leader.
-        let end: ContinuousClock.Instant = .now + .seconds(4)
-        return try await perform(with: client) { patient in
-            let jetStream: JetStream = limit.map { JetStream(client, timeout: $0) } ?? patient
-            while true {
-                do {
-                    let response: Payload =
-                        try await jetStream
-                        .request(subject, Payload(payload), isRepeatable: isRepeatable)
-                    return try decode(response.bytes)
-                } catch let error as WiberError
-                    where isRepeatable && limit == nil && .now < end
-                    && APIError(error)?.errorCode == .unknown
-                {
-                    try await Task.sleep(for: .milliseconds(100))
-                }
-            }
+        try await perform(with: client) { patient in
+            let response: Payload = try await
+                (limit.map { JetStream(client, timeout: $0) } ?? patient)
+                .request(subject, Payload(payload), isRepeatable: endpoint.isRepeatedByCommands)
+            return try decode(response.bytes)
         }
     }
 
@@ -85,7 +72,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
             throw ClientError.notWiber(address: "\(client.server.address)")
         }
         do {
-            return try await request(client.patientJetStream)
+            return try await endpoint.throughElection { try await request(client.patientJetStream) }
         } catch var error as WiberError {
             if let refusal = APIError(error).map(failure) {
                 throw refusal.code == .unknown

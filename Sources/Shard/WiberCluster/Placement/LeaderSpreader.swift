@@ -36,7 +36,7 @@ package final class LeaderSpreader {
     private var started: [(group: GroupID, target: NodeID)] = []
     private var lastSweep = Instant.zero
     private var nextRound = Instant.zero
-    /// Gets each transfer before it starts. Only the simulator sets this.
+    /// Gets each transfer before it starts; only the simulator sets this.
     package var onMove: ((GroupID, NodeID) -> Void)?
 
     init(

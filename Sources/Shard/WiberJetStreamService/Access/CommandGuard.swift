@@ -89,7 +89,7 @@ package final class CommandGuard {
     private func guardQueue(
         _ name: String,
         _ changes: TopicChanges,
-        _ replaced: Set<String>,
+        _ replaced: Set<ByteString>,
         in account: AccountName,
         _ token: UInt64,
         then body: @escaping () -> Void

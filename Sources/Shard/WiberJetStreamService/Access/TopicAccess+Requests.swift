@@ -43,12 +43,7 @@ extension TopicAccess {
         case .consumerUnacked:
             guard (try? UnackedQuery(payload: payload))?.wantsSubjects == true else { return }
             try checkRead(of: topic, filters: [])
-        case .consumerInfo:
-            guard let query = try? ConsumerQuery(payload: payload), query.resetSequence > 0,
-                !query.isResetByOther, !request.consumer.isEmpty
-            else { return }
-            let reset = Endpoint.consumerReset.subject(topic, request.consumer)
-            try checkPublish(to: ByteString(reset))
+        case .consumerInfo: try checkResetQuery(request)
         case .consumerRetry, .consumerTerminate:
             guard !request.consumer.isEmpty else { return }
             let acknowledgements = ByteString(
@@ -88,6 +83,15 @@ extension TopicAccess {
         }
     }
 
+    /// Refuses the check of a reset that the user may not make.
+    private func checkResetQuery(_ request: APIRequest) throws(Forbidden) {
+        guard let query = try? ConsumerQuery(payload: request.payload), query.resetSequence > 0,
+            !query.isResetByOther, !request.consumer.isEmpty
+        else { return }
+        let reset = Endpoint.consumerReset.subject(request.stream, request.consumer)
+        try checkPublish(to: ByteString(reset))
+    }
+
     /// Refuses a request whose response could show the subject or the error of a denied job.
     private func checkJobs(_ request: APIRequest) throws(Forbidden) {
         guard let queue = configuration(of: request.stream)?.intended.stream.queue else { return }
@@ -124,9 +128,7 @@ extension TopicAccess {
             try require(.streamRestore, name)
             try checkDelayedMessages(in: block, of: ByteString(name))
             try checkMovingJobs(in: block, of: ByteString(name))
-            for consumer in Self.consumers(in: block) {
-                try check(consumer.destinations, of: ByteString(name))
-            }
+            try checkConsumers(in: block, of: ByteString(name))
         case .finishRestore(let name): try require(.streamRestore, name)
         case .beginBackup(let name): try checkSubscription(to: ByteString(name))
         case .readMessage(let name, let query):
@@ -185,6 +187,18 @@ extension TopicAccess {
             }
         }
         for name in destinations.sorted() { try checkMove(from: queue, to: name) }
+    }
+
+    private func checkConsumers(in bytes: [UInt8], of topic: ByteString) throws(Forbidden) {
+        let isQueue: Bool = configuration(of: topic)?.intended.isJobQueue == true
+        for consumer in Self.consumers(in: bytes) {
+            // A restored queue keeps its dead jobs itself, whichever topic its backup names.
+            let destinations: [Destination] = consumer.destinations.filter { destination in
+                guard case .deadLetters = destination else { return true }
+                return !isQueue
+            }
+            try check(destinations, of: topic)
+        }
     }
 
     /// The consumers in a block of a backup; none if it is invalid, which its performer rejects.

@@ -47,7 +47,9 @@ extension APIError {
 
     /// One half of a queue was written, and the other one has met `cause`.
     static func halfWritten(_ name: ByteString, because cause: APIError) -> APIError {
-        let reason: Substring = cause.text.dropLast(cause.text.hasSuffix(".") ? 1 : 0)
+        let reason: Substring = cause.text.dropLast(
+            cause.text.utf8.last == UInt8(ascii: ".") ? 1 : 0
+        )
         return APIError(
             unavailable.status,
             unavailable.code,

@@ -47,7 +47,7 @@ final class QueueAPI {
         then completion: @escaping QueueEditor.Completion
     ) throws(APIError) {
         shard.work.charge(steps: 256)
-        let given: [String: String] = try QueueSettingsRequest.settings(in: request.payload)
+        let given: QueuePlan.Texts = try QueueSettingsRequest.settings(in: request.payload)
         guard request.endpoint == .streamCreate else {
             let change: QueueEditor.Change = { plan throws(APIError) in
                 do throws(QueuePlan.Invalid) { try plan.change(given) } catch {

@@ -19,18 +19,20 @@ package final class QueueEditor {
     package typealias Change = (inout QueuePlan) throws(APIError) -> Void
 
     /// An attempt fails only if another edit has succeeded.
-    private static let attemptsMax: Int = 16
+    private static let attemptsMax: Int = 64
 
     private let groups: GroupTable
     private let lookups: StreamLookups
     private let rules: QueueGuard
     private let writer: QueueWriter
+    private let turns: EditTurns
 
     init(_ lower: JetStreamDependencies, _ rules: QueueGuard, _ writer: QueueWriter) {
         groups = lower.replicas.groups
         lookups = lower.lookups
         self.rules = rules
         self.writer = writer
+        turns = EditTurns(lower.shard, lower.steps)
     }
 
     // MARK: Creating
@@ -40,15 +42,18 @@ package final class QueueEditor {
     /// `given` has the settings that the user has chosen. The result is the queue's actual plan.
     package func create(
         _ plan: QueuePlan,
-        given: [String: String],
+        given: QueuePlan.Texts,
         by caller: QueueCaller,
         then completion: @escaping Completion
     ) {
+        let progress = QueueProgress()
         whenCurrent(completion) { [unowned self] in
-            writer.write(plan.requests, of: plan, replacing: nil, by: caller) {
+            writer.write(plan.requests, of: plan, replacing: nil, by: caller, progress) {
                 [unowned self] error in
                 guard let error else { return completion(.success(plan)) }
-                guard error.meansExisting else { return completion(.failure(error)) }
+                guard error.meansExisting else {
+                    return completion(.failure(progress.explain(error, of: plan.topic.name)))
+                }
                 reconcile(plan, given: given, by: caller, then: completion)
             }
         }
@@ -57,7 +62,7 @@ package final class QueueEditor {
     /// Completes the existing queue with the name of `plan`, or says how it differs.
     private func reconcile(
         _ plan: QueuePlan,
-        given: [String: String],
+        given: QueuePlan.Texts,
         by caller: QueueCaller,
         then completion: @escaping Completion
     ) {
@@ -87,7 +92,7 @@ package final class QueueEditor {
     /// The topic keeps its settings, except that it gets subjects if it has none.
     private func complete(
         _ topic: TopicConfiguration,
-        given: [String: String],
+        given: QueuePlan.Texts,
         by caller: QueueCaller,
         then completion: @escaping Completion
     ) {
@@ -108,8 +113,13 @@ package final class QueueEditor {
             return completion(.failure(.queueExists(text)))
         }
         let subjects: [QueuePlan.Request] = expected == topic ? [] : [plan.updates[0]]
-        writer.write(subjects + [plan.requests[1]], of: plan, replacing: nil, by: caller) {
-            [plan] error in completion(error.map { .failure($0) } ?? .success(plan))
+        let progress = QueueProgress()
+        writer.write(subjects + [plan.requests[1]], of: plan, replacing: nil, by: caller, progress)
+        {
+            [plan] error in
+            completion(
+                error.map { .failure(progress.explain($0, of: topic.name)) } ?? .success(plan)
+            )
         }
     }
 
@@ -118,7 +128,7 @@ package final class QueueEditor {
         of topic: TopicConfiguration
     ) throws(QueuePlan.Invalid) -> QueuePlan {
         let queue: JobQueue = topic.stream.queue ?? JobQueue()
-        let usual: [String: String] =
+        let usual: QueuePlan.Texts =
             queue.isFIFO ? QueueChanges.fifo : ["key": queue.keyText, "fifo": "false"]
         let defaults = try QueuePlan(topic.name.text, QueueNotes.firstSettings(of: topic) ?? usual)
         var completed: TopicConfiguration = topic
@@ -142,7 +152,8 @@ package final class QueueEditor {
             else { return completion(.failure(.incompleteQueue(name.name))) }
             let node = QueueCaller(name, with: nil)
             // Another request may create the consumer first, and a third one may change it.
-            writer.write([plan.requests[1]], of: plan, replacing: nil, by: node) { [rules] _ in
+            writer.write([plan.requests[1]], of: plan, replacing: nil, by: node, QueueProgress()) {
+                [rules] _ in
                 rules.plan(of: topic) { result in
                     completion(result.mapError { _ in .incompleteQueue(name.name) })
                 }
@@ -159,21 +170,25 @@ package final class QueueEditor {
         _ change: @escaping Change,
         then completion: @escaping Completion
     ) {
+        let (topic, progress) = (TopicName(name, in: caller.account), QueueProgress())
         func attempt(_ number: Int) {
-            editOnce(name, by: caller, change) { result in
-                guard case .failure(let error) = result, error.isConflict, number < Self.attemptsMax
-                else {
-                    return completion(result)
+            editOnce(name, by: caller, progress, change) { [unowned self] result in
+                if case .failure(let error) = result, error.isConflict, number < Self.attemptsMax {
+                    return attempt(number + 1)
                 }
-                attempt(number + 1)
+                completion(result.mapError { progress.explain($0, of: name) })
+                turns.end(of: topic)
             }
         }
-        attempt(1)
+        turns.take(of: topic) { hasTurn in
+            if hasTurn { attempt(1) } else { completion(.failure(.tooManyRequests)) }
+        }
     }
 
     private func editOnce(
         _ name: ByteString,
         by caller: QueueCaller,
+        _ progress: QueueProgress,
         _ change: @escaping Change,
         then completion: @escaping Completion
     ) {
@@ -185,7 +200,13 @@ package final class QueueEditor {
                     old.digests.topic = EditCondition(allOf: topic).digest
                     var new: QueuePlan = old
                     try change(&new)
-                    writer.write(new.updates(from: old), of: new, replacing: old, by: caller) {
+                    writer.write(
+                        new.updates(from: old),
+                        of: new,
+                        replacing: old,
+                        by: caller,
+                        progress
+                    ) {
                         [new] error in completion(error.map { .failure($0) } ?? .success(new))
                     }
                 } catch {

@@ -38,7 +38,7 @@ final class QueueGuard {
         _ old: TopicConfiguration,
         _ new: TopicConfiguration,
         consumer: JSONObject? = nil,
-        replaced: Set<String> = [],
+        replaced: Set<ByteString> = [],
         then verdict: @escaping Verdict
     ) {
         guard old.isJobQueue else { return verdict(nil) }
@@ -113,7 +113,7 @@ final class QueueGuard {
     private func checkSchedules(
         after position: String,
         against new: TopicConfiguration,
-        _ replaced: Set<String>,
+        _ replaced: Set<ByteString>,
         _ verdict: @escaping Verdict
     ) {
         var query = ScheduleQuery()
@@ -126,7 +126,7 @@ final class QueueGuard {
             }
             shard.work.charge(steps: page.schedules.count * new.subjects.count)
             let stranded: ScheduleInfo? = page.schedules.first { schedule in
-                !schedule.isPaused && !replaced.contains(schedule.name)
+                !schedule.isPaused && !replaced.contains(ByteString(schedule.name))
                     && !new.subjects.contains {
                         Subject.overlaps($0.utf8, Array(schedule.settings.subject.utf8))
                     }

@@ -41,11 +41,14 @@ final class QueueWriter {
     }
 
     /// Sends the requests that give a queue the settings `new`; `old` is `nil` without a consumer.
+    ///
+    /// `progress` notes that a half was written.
     func write(
         _ halves: [QueuePlan.Request],
         of new: QueuePlan,
         replacing old: QueuePlan?,
         by caller: QueueCaller,
+        _ progress: QueueProgress,
         then verdict: @escaping QueueGuard.Verdict
     ) {
         do { try check(halves, of: new, replacing: old, by: caller) } catch {
@@ -53,7 +56,7 @@ final class QueueWriter {
         }
         let name = TopicName(new.topic.name, in: caller.account)
         let group: GroupID? = groups.slotOfName[name].map { groups[$0].id }
-        let target = Target(name: name, group: group, caller: caller, isEdit: old != nil)
+        let target = Target(name: name, group: group, caller: caller, progress: progress)
         guard let old else { return send(halves[...], to: target, verdict) }
         rules.check(old.topic, new.topic, consumer: new.consumer) { [unowned self] refusal in
             if let refusal { verdict(refusal) } else { send(halves[...], to: target, verdict) }
@@ -113,8 +116,7 @@ final class QueueWriter {
         /// The topic that was checked, which a new one of the same name must not replace.
         var group: GroupID?
         let caller: QueueCaller
-        let isEdit: Bool
-        var hasWritten: Bool = false
+        let progress: QueueProgress
     }
 
     private func send(
@@ -139,10 +141,10 @@ final class QueueWriter {
             guard case .failure(let error) = outcome.response else {
                 var next: Target = target
                 if half.endpoint == .streamCreate { next.group = nil }
-                next.hasWritten = true
+                target.progress.hasWritten = true
                 return send(halves.dropFirst(), to: next, verdict)
             }
-            verdict(Self.explain(error, for: target))
+            verdict(error)
         }
     }
 
@@ -159,15 +161,6 @@ final class QueueWriter {
         guard let slot = groups.slotOfName[name] else { return false }
         publisher.submit(request: LeaderRequest(copy), slot)
         return true
-    }
-
-    private static func explain(_ error: APIError, for target: Target) -> APIError {
-        // After these errors, the editor looks at the queue again.
-        let goesOn: Bool = error.isConflict || !target.isEdit && error.meansExisting
-        guard target.hasWritten, !goesOn, error.code != APIError.streamNotFound.code else {
-            return error
-        }
-        return .halfWritten(target.name.name, because: error)
     }
 }
 

@@ -6,7 +6,8 @@ import WiberShardContext
 
 /// Lets the admin commands of the management API and of a standby use the JetStream API.
 final class CommandRequests {
-    private static let patience: Instant.Span = .seconds(5)
+    /// A little longer than a request waits for a leader, so that its own refusal comes first.
+    private static let patience: Instant.Span = .milliseconds(5_500)
     private static let requestsMax: Int = 256
 
     private let shard: ShardContext

@@ -10,7 +10,7 @@ package final class RequestTicket {
         case ended
     }
 
-    /// A leader, and its term if this node has a replica.
+    /// The presumed leader, and the latest term that this node knows.
     struct Leader: Equatable {
         let node: NodeID
         let term: Term?
@@ -30,7 +30,7 @@ package final class RequestTicket {
     var deadline: Instant = .distantFuture
     var repeatAt: Instant = .distantFuture
     var timer: UInt64?
-    /// The temporary failure of the newest copy.
+    /// The temporary failure that is the outcome if no other reply comes.
     var refusal: JetStreamReply?
     /// Whether a reply may be that to a second copy, so that the first may have had the effect.
     package internal(set) var mayBeRepeated: Bool = false

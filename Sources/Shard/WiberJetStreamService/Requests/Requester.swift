@@ -1,8 +1,10 @@
 package import WiberBase
 import WiberBroker
+import WiberCluster
 import WiberDelivery
 import WiberJetStream
 package import WiberPeerProtocol
+import WiberRaft
 import WiberReplica
 import WiberShardContext
 import WiberTransport
@@ -32,6 +34,7 @@ package final class Requester {
     private let groups: GroupTable
     private let peers: PeerTable
     private let links: PeerTransport
+    private let reports: TopicReports
     private let publisher: Publisher
     private let addresses: ReplyAddresses
     private var tickets: [UInt64: RequestTicket] = [:]
@@ -41,11 +44,13 @@ package final class Requester {
         _ shard: ShardContext,
         _ transport: Transport,
         _ groups: GroupTable,
+        _ reports: TopicReports,
         _ publisher: Publisher,
         _ output: ClientOutput
     ) {
         self.shard = shard
         self.groups = groups
+        self.reports = reports
         self.publisher = publisher
         peers = transport.peers
         links = transport.links
@@ -115,7 +120,8 @@ package final class Requester {
     private func transmit(_ ticket: RequestTicket) {
         let request: NodeRequest = ticket.request
         tickets[ticket.token] = ticket
-        ticket.refusal = nil
+        // The earlier refusal of a change says nothing about this copy.
+        if request.endpoint?.kind != .read { ticket.refusal = nil }
         ticket.repeatAt =
             request.repetition == .afterSilence
             ? max(request.heldUntil, shard.now) + Self.silenceMax : .distantFuture
@@ -179,7 +185,11 @@ package final class Requester {
     }
 
     private func leader(of slot: GroupSlot) -> RequestTicket.Leader? {
-        groups[slot].leader.map { RequestTicket.Leader(node: $0, term: groups[slot].term) }
+        guard let node = groups[slot].leader else { return nil }
+        return RequestTicket.Leader(
+            node: node,
+            term: groups[slot].term ?? reports.received(slot)?.term
+        )
     }
 
     /// Repeats the requests that a former leader of the topic has.
@@ -190,7 +200,10 @@ package final class Requester {
         watch.leader = leader
         shard.work.charge(steps: 4 * watch.tickets.count)
         for ticket in watch.sorted where ticket.leader != leader {
-            if ticket.leader != nil { repeatSoon(ticket, after: .milliseconds(0)) }
+            // A node without a replica tries one replica after another, and that is no election.
+            if let term = ticket.leader?.term, term != leader.term {
+                repeatSoon(ticket, after: .milliseconds(0))
+            }
             ticket.leader = leader
         }
     }

@@ -132,10 +132,11 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         }
     }
 
-    /// Fails a request about a job queue, and leaves those of NATS to the client's timeout.
+    /// Fails a read or a request about a job queue, and leaves the others to the client's timeout.
     package func didLose(_ request: LeaderRequest, in account: AccountName) {
         // The requester repeats a node's own request, or gives it up.
-        guard let endpoint = JetStreamSubject(request.subject)?.endpoint, endpoint.row.isAboutJobs,
+        guard let endpoint = JetStreamSubject(request.subject)?.endpoint,
+            endpoint.row.isAboutJobs || endpoint.kind == .read && endpoint != .directGet,
             let reply = request.reply, !Requester.isDirectReply(reply)
         else { return }
         let error: APIError = endpoint.isAdministrative ? .outcomeUnknown : .unavailable

@@ -85,38 +85,65 @@ final class StreamEditor {
     func begin(_ request: APIRequest, _ payload: [UInt8], isChecked: Bool = false) throws(APIError)
     {
         guard budget.admits(payload.count, in: request.account) else { throw .tooManyRequests }
+        var isDryRun: Bool = false
         let edit = Edit(
             request: request,
             byteCount: payload.count,
-            change: try change(request, payload),
+            change: try change(request, payload, isDryRun: &isDryRun),
             isChecked: isChecked
         )
         budget.charge(edit.byteCount, to: request.account)
-        advance(edit, isCurrent: false)
+        guard isDryRun else { return advance(edit, isCurrent: false) }
+        lookups.lookUp { [unowned self] result in
+            do throws(APIError) {
+                guard case .current = result else { throw .unavailable }
+                _ = try rehearse(edit.change, of: request.topic)
+                budget.charge(-edit.byteCount, to: request.account)
+                responder.respond(to: request) { $0.field("success", true) }
+            } catch {
+                fail(edit, error)
+            }
+        }
     }
 
     /// Checks a creation or an update against current metadata, and returns the resulting topic.
     func rehearse(_ request: APIRequest) throws(APIError) -> TopicConfiguration {
-        let wanted: StreamPlanner.Change = try change(request, request.payload)
-        let step: StreamPlanner.Step? = try planner.step(for: wanted, of: request.topic)
-        if case .createTopic(let topic, _)? = step?.command { return topic }
-        guard let step, case .updateTopic(_, _, let topic) = step.command else {
-            guard let slot = groups.slotOfName[request.topic] else { throw .streamNotFound }
+        var isDryRun: Bool = false
+        return try rehearse(
+            try change(request, request.payload, isDryRun: &isDryRun),
+            of: request.topic
+        )
+    }
+
+    private func rehearse(
+        _ wanted: StreamPlanner.Change,
+        of name: TopicName
+    ) throws(APIError) -> TopicConfiguration {
+        let command: MetaCommand
+        let topic: TopicConfiguration
+        switch try planner.step(for: wanted, of: name)?.command {
+        case .createTopic(let new, let replicas)?:
+            (command, topic) = (.createTopic(new, replicas: replicas), new)
+        case .updateTopic(let group, let old, let new)?:
+            (command, topic) = (.updateTopic(group, from: old, to: new), new)
+        case _:
+            guard let slot = groups.slotOfName[name] else { throw .streamNotFound }
             return groups[slot].configuration
         }
         do {
             _ = try meta.rehearse(on: meta.state) { [commands] () throws(CommandRefusal) in
-                try commands.rules.proposal(for: step.command)
+                try commands.rules.proposal(for: command)
             }
         } catch {
-            throw planner.limitError(for: step.command) ?? Self.error(error.text, wanted)
+            throw refusal(of: command, for: wanted, because: error.text)
         }
         return topic
     }
 
     private func change(
         _ request: APIRequest,
-        _ payload: [UInt8]
+        _ payload: [UInt8],
+        isDryRun: inout Bool
     ) throws(APIError) -> StreamPlanner.Change {
         // Validation compares each subject or transform with all others.
         let size = min(payload.count, 96 << 10)
@@ -125,7 +152,7 @@ final class StreamEditor {
             let origin = try? StandbyOrigin.field.decode(payload)
         {
             let topic = try origin.standby(
-                for: try configuration(request, payload),
+                for: try configuration(request, payload, isDryRun: &isDryRun),
                 in: request.account,
                 defaultReplicas: shard.configuration.jetStream.defaultReplicas
             )
@@ -135,7 +162,7 @@ final class StreamEditor {
         case .streamPromote:
             return .promote(try PromoteRequest.table.decodeOptional(payload).others)
         case .streamCreate:
-            let settings = try configuration(request, payload)
+            let settings = try configuration(request, payload, isDryRun: &isDryRun)
             let defaults = shard.configuration.jetStream
             var topic = try settings.newTopic(defaultReplicas: defaults.defaultReplicas)
             if settings.wantsTopicReplicas {
@@ -145,7 +172,7 @@ final class StreamEditor {
             topic.account = request.account
             topic.placement.spread = topic.placement.spread ?? defaults.defaultSpread
             return .create(topic, sent: settings)
-        case .streamUpdate: return .update(try configuration(request, payload))
+        case .streamUpdate: return .update(try configuration(request, payload, isDryRun: &isDryRun))
         case .streamDelete:
             try StreamDeleteRequest.check(payload)
             return .delete
@@ -159,9 +186,11 @@ final class StreamEditor {
 
     private func configuration(
         _ request: APIRequest,
-        _ payload: [UInt8]
+        _ payload: [UInt8],
+        isDryRun: inout Bool
     ) throws(APIError) -> StreamConfiguration {
-        let settings = try StreamConfiguration(payload, for: request.stream)
+        var settings = try StreamConfiguration(payload, for: request.stream)
+        if request.endpoint == .streamCreate { isDryRun = settings.takeDryRun() }
         try planner.checkCluster(settings.placementCluster)
         return settings
     }
@@ -178,11 +207,10 @@ final class StreamEditor {
         if let refusal = edit.refusal,
             refusal.command == step.command || edit.refusalCount > Self.refusalsMax
         {
-            var error = planner.limitError(for: step.command)
-            if case .create = edit.change, step.command.level > meta.level {
-                error = error ?? APIError.invalidStream(refusal.text)
-            }
-            return fail(edit, error ?? Self.error(refusal.text, edit.change))
+            return fail(
+                edit,
+                self.refusal(of: step.command, for: edit.change, because: refusal.text)
+            )
         }
         if case .updateTopic(_, let old, let new) = step.command, !edit.isChecked,
             edit.cleared != step.command, QueueGuard.concerns(old, new)
@@ -234,12 +262,18 @@ final class StreamEditor {
         }
     }
 
-    /// Returns the error for a refusal whose cause this node cannot see.
-    private static func error(_ text: String, _ change: StreamPlanner.Change) -> APIError {
+    /// Returns the error for a command that the rules of the metadata refuse.
+    private func refusal(
+        of command: MetaCommand,
+        for change: StreamPlanner.Change,
+        because text: String
+    ) -> APIError {
+        if let error = planner.limitError(for: command) { return error }
         switch change {
-        case .create, .resize, .removePeer: .noPeers(text)
-        case .update, .restate, .promote: .streamUpdateFailed(text)
-        case .delete: .streamDeleteFailed(text)
+        case .create where command.level > meta.level: return .invalidStream(text)
+        case .create, .resize, .removePeer: return .noPeers(text)
+        case .update, .restate, .promote: return .streamUpdateFailed(text)
+        case .delete: return .streamDeleteFailed(text)
         }
     }
 

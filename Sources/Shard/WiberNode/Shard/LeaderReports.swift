@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberJetStreamService
 import WiberPeerProtocol
 import WiberReplica
 import WiberTransport
@@ -17,6 +18,7 @@ struct LeaderReports {
         let slot = groups.slotOfGroup[report.group]
         let former = slot.flatMap { groups[$0].leaderHint }
         core.cluster.reports.receive(report, from: node)
+        if let slot { core.jetStream.requester.checkLeader(of: slot) }
         guard let slot, let former, groups[slot].leaderHint != former,
             !core.transport.peers.isUp(former)
         else { return }

@@ -277,12 +277,9 @@ public final class ShardCore {
         guard !hasUnfinishedTurn, !frontend.hasLeftovers, !jetStream.hasLeftovers else {
             return shard.now
         }
-        let adapters = min(
-            jetStream.steps.nextDeadline,
-            mqtt?.nextDeadline ?? .distantFuture,
-            app?.nextDeadline ?? .distantFuture
-        )
-        return min(sweeper.nextDeadline, consumers.nextDeadline, frontend.nextDeadline, adapters)
+        let ports = min(mqtt?.nextDeadline ?? .distantFuture, app?.nextDeadline ?? .distantFuture)
+        let own = min(sweeper.nextDeadline, consumers.nextDeadline, jetStream.steps.nextDeadline)
+        return min(own, frontend.nextDeadline, ports)
     }
 
     private func start(_ recovery: Recovery, _ ids: IDDirectory, _ indexes: IndexDirectory) {

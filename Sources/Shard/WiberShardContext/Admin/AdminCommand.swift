@@ -66,7 +66,7 @@ public enum AdminCommand: Equatable, Sendable {
     /// Applies the rules that depend on a queue's jobs to a change of its topic, without making it.
     ///
     /// The schedules with the names in `replaced` do not count.
-    case checkQueue(name: String, TopicChanges, replaced: Set<String>)
+    case checkQueue(name: String, TopicChanges, replaced: Set<ByteString>)
     /// Stores a silence, or the time of a backup.
     case note(DoctorNote)
     /// Makes all of these changes to the account's stored users, or none.

@@ -47,8 +47,8 @@ final class SpreadChecker {
 
     /// Waits until no leader moves, and checks where the leaders are.
     ///
-    /// - Parameter choices: For each topic that an operator may have transferred, the nodes that its
-    ///   last transfer may have chosen. They include `nil` if no transfer is known to have succeeded.
+    /// For each topic that an operator may have transferred, `choices` has the nodes that its last
+    /// transfer may have chosen. They include `nil` if no transfer is known to have succeeded.
     func checkRest(choices: [String: Set<NodeID?>], _ world: World) {
         let began = world.now
         let hasRested = world.run(within: Self.timeout) {

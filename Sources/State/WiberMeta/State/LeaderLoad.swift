@@ -17,9 +17,7 @@ public struct LeaderLoad {
 
     /// Returns the node that should take a topic from `leader`, or `nil` if the topic should stay.
     ///
-    /// - Parameters:
-    ///   - leader: The topic's present leader. It gives up the topic if it is not among `able`.
-    ///   - able: The topic's replicas that are fit to lead.
+    /// `able` has the replicas that are fit to lead. Any other leader gives up the topic.
     public func successor(of leader: NodeID, among able: [NodeID]) -> NodeID? {
         guard let best = able.min(by: { (count(of: $0), $0) < (count(of: $1), $1) }) else {
             return nil

@@ -138,9 +138,10 @@ def test_heartbeats_are_hidden_until_the_reader_asks(browser, url):
     assert heartbeats.count() == 0, f"{heartbeats.count()} points belong to heartbeats"
     page.get_by_label("Show heartbeats").press("Space")
     expect(heartbeats).not_to_have_count(0)
-    expect(page.locator(".guide-point.concurrent")).to_have_count(2)
     page.keyboard.press("ArrowRight")
     expect(page.locator(".guide-caption")).to_contain_text("Step 5 of")
+    # Before this step, it depends on the faster follower whether two events are concurrent.
+    expect(page.locator(".guide-point.concurrent")).to_have_count(2)
     page.close()
 
 

@@ -2,7 +2,7 @@
 
 from playwright.sync_api import expect
 
-from wibertests.console.settings import Steps
+from wibertests.console.settings import Steps, fill
 from wibertests.console.support import wiber
 from wibertests.rig.browser import DESKTOP, PHONE, Browser, assert_no_horizontal_overflow, button, figure
 from wibertests.rig.connection import Connection

@@ -2,13 +2,14 @@
 
 import base64
 import json
+import os
 import pathlib
 import struct
 import subprocess
 
 from wibertests.rig.checks import PATIENCE, eventually, expect
 from wibertests.rig.paths import BINARY
-from wibertests.upgrades.fixtures import Client
+from wibertests.upgrades.fixtures import STORED_PASSWORD, Client
 
 STATES = ["done", "dead", "running", "canceling", "canceled", "waiting", "delayed", "retrying"]
 
@@ -28,10 +29,11 @@ def compare_former_queues(client, recorded, differences):
     workers["config"]["metadata"]["wiber.dlq"] = "mail"
     del workers["delivered"], workers["ack_floor"]
     expect(differences(found, {key: old[key] for key in ["config", "consumers"]}), [])
-    jobs = [job for name in ["mail", "DELAYED_mail", "DEAD_mail"] for job in recorded[name]["messages"]]
-    expect(
-        [(job["time"], job["data"]) for job in found["messages"]], sorted((job["time"], job["data"]) for job in jobs)
-    )
+    # The fixture has recorded only the queue's first topic.
+    moved = [base64.b64encode(payload).decode() for payload in [b"dead", b"delayed"]]
+    jobs = [(job["time"], job["data"]) for job in found["messages"]]
+    expect([job for job in jobs if job[1] not in moved], [(job["time"], job["data"]) for job in old["messages"]])
+    expect(sorted(data for _, data in jobs if data in moved), sorted(moved))
     for job in STATES:
         expect(client.publish("mail.acme.send", "", {"Nats-Msg-Id": job}).get("duplicate"), True)
     assert "attempts" not in client.api("JOB.INFO.mail.acme", {"id": "done"})
@@ -73,6 +75,14 @@ def restore_former_queues(cluster):
     assert "already restored" in copy("backup", "from-folder")
     cluster.wiber("topic", "activate", "from-folder", "--yes")
     expect(states("from-folder"), STATES)
+
+    # The backup names the former topic of the dead jobs, which a restricted user cannot be allowed to write.
+    pathlib.Path("careful").write_text(STORED_PASSWORD)
+    rules = ["--allow-pub", ">", "--allow-sub", ">", "--deny-pub", "other"]
+    cluster.wiber("user", "add", "careful", "--role", "operator", *rules, "--password-file", "careful")
+    login = {**os.environ, "WIBER_USER": "careful", "WIBER_PASSWORD": STORED_PASSWORD}
+    copy("backup", "by-operator", "--active", "--from-account", "$G", env=login)
+    expect(states("by-operator"), STATES)
 
     stream = stream_of_backup()
     cut = stream.index(file_of("mail").read_bytes()) + 100

@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberJetStream
 
-@Suite("A backup and a standby have all of a job's state (docs/design/jobs.md#answers-and-leases to 152)")
+@Suite("A backup and a standby have all of a job's state")
 struct JobCopyTests {
     private static let settings = [
         "key": "subject:2", "retry": "1h..2h", "replicas": "1", "max_waiting": "77",

@@ -172,9 +172,10 @@ def test_no_chain_of_messages_links_the_marked_events(browser, url):
     kinds = {"stamps": "stamp", "sends": "send", "receives": "receive"}
     page = browser.open(url, reduced_motion="reduce", viewport=PHONE)
     for step in story_steps(page, url + "/", "clocks"):
-        if step < 4:
-            continue
         titles = page.locator(".guide-point.concurrent title").all_text_contents()
+        # If the leader's second copy of A arrives first, all events up to that receipt form one chain.
+        if step < 4 or (step == 4 and not titles):
+            continue
         assert len(titles) == 2, f"step {step} marks {titles}"
         marked = [re.fullmatch(r"(\w+) (\w+) .* has (\d+)\.", title).groups() for title in titles]
         first, second = (indexes[node, kinds[verb], int(value)][-1] for node, verb, value in marked)

@@ -104,6 +104,12 @@ struct SettingPageTests {
             )
         }
         page += row(
+            "`wiber.dry_run`",
+            "Stream",
+            "None",
+            "Makes a creation only a check. It is not stored."
+        )
+        page += row(
             "`wiber.queue.if_settings`",
             "Stream",
             "None",

@@ -132,8 +132,10 @@ extension NATSFrontend {
         return start
     }
 
+    /// A switchover can close a queue between a publish and its acknowledgement.
     private func isJobQueue(_ group: GroupID) -> Bool {
-        groups.slotOfGroup[group].map { groups[$0].configuration.isJobQueue } == true
+        guard let slot = groups.slotOfGroup[group] else { return false }
+        return groups.withSettings(slot) { $0.isJobQueue || $0.storedSettings?.isJobQueue == true }
     }
 
     /// The name of a topic, which is empty if it has just been deleted.

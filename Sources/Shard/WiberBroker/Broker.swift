@@ -79,12 +79,12 @@ package final class Broker {
         internalPublisher = InternalPublisher(groups, transport.clients, publisher)
         autoCreation = TopicAutoCreation(lower, publisher)
         timeEntries = TimeEntryWriter(lower, commits)
-        backups = Backups(lower, consumerLog, reclaim)
+        backups = Backups(lower, commits, consumerLog, reclaim)
         archiver = Archiver(lower, consumerLog)
         deletedTopics = DeletedTopicCollector(lower)
         let markers = MarkerWriter(lower, commits, admission)
         retention = Retention(lower, commits, consumerLog, backups, markers, reclaim)
-        relocator = Relocator(lower, commits, consumerLog, backups.finishedJobs, retention)
+        relocator = Relocator(lower, commits, consumerLog, backups, retention)
         indexer = SubjectIndexer(lower, commits, retention)
         purger = Purger(lower, commits, consumerLog)
         subjectCaches = SubjectCacheSweeper(lower)
@@ -117,7 +117,7 @@ package final class Broker {
     /// Sets the closures through which earlier components ask later ones.
     private func answerLowerLayers(_ lower: BrokerDependencies) {
         cluster.diskUsage.measureConsumers = { [unowned consumerLog] in consumerLog.stateBytes($0) }
-        lower.repair.holdDeleted { [unowned backups] in backups.finishedJobs.firstHeld($0) }
+        lower.repair.holdDeleted { [unowned backups] in backups.firstHeld($0) }
         lower.repair.compactUnfreed { [unowned policy = retention.policy] in
             policy.watchUnfreed($0)
         }
@@ -233,6 +233,11 @@ package final class Broker {
                 )
             }
         }
+        if groups.withTopic(slot, { command.mayDeleteJobs(in: $0) }),
+            !jobs.outcomes.prepareDeletion(slot)
+        {
+            return cluster.commands.answer(origin, .notNow)
+        }
         backups.finishedJobs.willPerform(command.plain, slot)
         if case .erase(let sequence) = command { return copyEraser.erase(sequence, slot, origin) }
         if case .erasureStep(let step) = command { return copyEraser.perform(step, slot, origin) }
@@ -270,7 +275,7 @@ package final class Broker {
             commits.metrics, admission.metrics, publisher.metrics, autoCreation.metrics,
             backups.metrics, archiver.metrics, retention.metrics, purger.metrics,
             relocator.metrics, restorer.metrics, messages.metrics, admin.metrics, timers.metrics,
-            schedules.metrics, jobs.courier.metrics,
+            schedules.metrics, jobs.metrics,
         ].flatMap { $0 }
     }
 }

@@ -152,7 +152,9 @@ extension Mutant {
         case .chosenLeaseIgnored, .lostJobsNotReported, .undeliveredJobKept: "invariant: Job leases"
         case .lateCopyReleasesJob, .repeatedJobReturned: "invariant: Job leases"
         case .earlierDeliveryCounts, .lateSuccessIgnored: "invariant: Answers to jobs"
-        case .missingJobIsDone: "invariant: Job status"
+        case .missingJobIsDone, .purgeLeavesNoOutcome, .lateSuccessTakesID: "invariant: Job status"
+        case .deadJobHoldsPlace, .moveNeedsSpace: "invariant: Draining on a full disk"
+        case .dyingJobsUncounted: "invariant: Job counts"
         case .resultNotLogged: "invariant: Job results"
         case .cancelBeforeCommit, .canceledJobRetried, .keyPurgeSkipsDelayed:
             "invariant: Canceled jobs"

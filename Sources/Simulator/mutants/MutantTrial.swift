@@ -186,10 +186,11 @@ extension Mutant {
             .canceledJobRetried, .keyPurgeSkipsDelayed, .keyRecordsForgotten, .keyWeightIgnored,
             .scheduleRunRepeated, .scheduleRunSkipped, .movedRunOverlooked, .expiredJobStarts,
             .expirySkipsRetries, .uuidFromClock, .duplicateGetsOwnUUID, .firstDeliveryForgotten,
-            .purgeLeavesRunning, .purgeKeepsIDs:
+            .purgeLeavesRunning, .purgeKeepsIDs, .purgeLeavesNoOutcome, .lateSuccessTakesID,
+            .deadJobHoldsPlace, .dyingJobsUncounted:
             .nodes(.jobs)
         case .moveDeletesBeforeCopy, .moveForgetsPosition, .moveIgnoresBackup,
-            .moveRecallsCopiedJob, .moveForgetsRecall:
+            .moveRecallsCopiedJob, .moveForgetsRecall, .moveNeedsSpace:
             .nodes(.redrives)
         case .replacedFormsKept: .nodes(.failover)
         case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed, .sqsDeleteConfirmedEarly,

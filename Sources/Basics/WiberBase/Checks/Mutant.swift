@@ -510,6 +510,16 @@ package enum Mutant: String, CaseIterable, Sendable {
     case repeatedJobReturned
     /// A job that is not found is reported as done.
     case missingJobIsDone
+    /// A purged job leaves no outcome.
+    case purgeLeavesNoOutcome
+    /// The late success of a dead job replaces the outcome of a later job with its ID.
+    case lateSuccessTakesID
+    /// A dead job that a full disk keeps in its ready form holds back other jobs.
+    case deadJobHoldsPlace
+    /// The counts leave out the dead jobs that a full disk keeps in their ready forms.
+    case dyingJobsUncounted
+    /// A job cannot move to its dead-letter queue while publishes are refused.
+    case moveNeedsSpace
     /// A job's result is left out of the entry with its outcome.
     case resultNotLogged
     /// A job's identity omits its key, so that tenants share their IDs.

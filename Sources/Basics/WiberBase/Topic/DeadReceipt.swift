@@ -45,6 +45,13 @@ public struct DeadReceipt: Equatable, Sendable {
         self.init(deliveries: numbers[0], releases: numbers[1], end: end)
     }
 
+    /// Returns the attempts of a dead job, or `nil` if its headers do not state them.
+    public static func attempts(in headers: UnsafeRawBufferPointer?) -> UInt64? {
+        if let receipt = Self(headers: headers) { return receipt.deliveries - receipt.releases }
+        let text = NATSHeaders.text(of: .deadDeliveries, in: headers)
+        return text.flatMap { UInt32($0) }.map { UInt64($0) }
+    }
+
     /// Returns the header's value for a job that was delivered with this sequence and timestamp.
     public func value(sequence: Sequence, time: Timestamp) -> [UInt8] {
         Self.alias(sequence: sequence, time: time).id
@@ -61,6 +68,6 @@ public struct DeadReceipt: Equatable, Sendable {
         guard let value = body.headers.flatMap({ NATSHeaders.value(of: .deadReceipt, in: $0) })
         else { return }
         let id = UnsafeRawBufferPointer(rebasing: value.prefix(64).prefix { $0 != 0x20 })
-        JobIdentity.withName(key: UnsafeRawBufferPointer(start: nil, count: 0), id: id, nil, use)
+        JobIdentity.withName(key: UnsafeRawBufferPointer(start: nil, count: 0), id: id, use)
     }
 }

@@ -6,8 +6,17 @@
 public enum JobDeadline {
     /// Returns the deadline of a ready or delayed job, or `nil` if it has none.
     public static func of(_ job: Message, expireAfter: UInt64) -> Timestamp? {
-        let own = time(.expires, in: job.body)
-        guard expireAfter > 0, let start = firstDue(of: job.body, storedAt: job.time) else {
+        of(job.body, storedAt: job.time, expireAfter: expireAfter)
+    }
+
+    /// Returns the same for the body of a job with the timestamp `stored`.
+    public static func of(
+        _ job: MessageBody,
+        storedAt stored: Timestamp,
+        expireAfter: UInt64
+    ) -> Timestamp? {
+        let own = time(.expires, in: job)
+        guard expireAfter > 0, let start = firstDue(of: job, storedAt: stored) else {
             return own
         }
         let end = end(after: expireAfter, from: start)

@@ -69,17 +69,16 @@ public struct JobIdentity: Hashable, Sendable {
         var name: [UInt8] = []
         key.withUnsafeBytes { key in
             id.withUnsafeBytes { id in
-                Self.withName(key: key, id: id, nil, isDead: isDead) { name = Array($0) }
+                Self.withName(key: key, id: id, isDead: isDead) { name = Array($0) }
             }
         }
         return name
     }
 
-    /// Lends an ``indexName`` to `use`, in which an outcome replaces the dot.
+    /// Lends an ``indexName`` to `use`.
     static func withName(
         key: UnsafeRawBufferPointer,
         id: UnsafeRawBufferPointer,
-        _ outcome: JobOutcome?,
         isDead: Bool = false,
         _ use: (UnsafeRawBufferPointer) -> Void
     ) {
@@ -87,7 +86,7 @@ public struct JobIdentity: Hashable, Sendable {
         if Mutant.jobIDIgnoresKey.isOn { key = UnsafeRawBufferPointer(start: nil, count: 0) }
         let length = key.count + id.count + 2
         withUnsafeTemporaryAllocation(byteCount: length, alignment: 1) { name in
-            name[0] = outcome?.rawValue ?? UInt8(ascii: ".")
+            name[0] = UInt8(ascii: ".")
             UnsafeMutableRawBufferPointer(rebasing: name[1...]).copyMemory(from: key)
             name[key.count + 1] = UInt8(ascii: isDead ? "\t" : " ")
             UnsafeMutableRawBufferPointer(rebasing: name[(key.count + 2)...]).copyMemory(from: id)

@@ -29,6 +29,9 @@ public struct JobQueue: Equatable, Sendable {
     /// Commit c7260db3 has written such backups. The value is `jobs`, `delayed` or `dead`.
     public static let formerPartKey: ByteString = "former_queue_part"
 
+    /// The metadata key that only the queues from SQS's `CreateQueue` have.
+    public static let sqsOriginKey: ByteString = "sqs.state.first_ack_wait"
+
     /// The token of a job's subject that is its key, counted from 1; 0 for no key.
     public var keyToken: UInt8
     /// The time for which dead jobs are kept, in nanoseconds; 0 for no limit.
@@ -60,6 +63,11 @@ public struct JobQueue: Equatable, Sendable {
 
     /// The key as people write it: `subject:N`, or `none`.
     public var keyText: String { keyToken == 0 ? "none" : "subject:\(keyToken)" }
+
+    /// Returns whether a publisher has chosen an ID, so that several jobs can have it.
+    public func mayReuse(id: some Collection<UInt8>) -> Bool {
+        !usesUUIDs && id.first != UInt8(ascii: "@")
+    }
 
     /// Returns why an existing queue with these settings cannot get the `new` ones, or `nil`.
     public func refusal(ofChangeTo new: JobQueue) -> String? {

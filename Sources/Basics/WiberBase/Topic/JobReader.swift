@@ -24,26 +24,13 @@ public struct JobReader: Sendable {
         return identity
     }
 
-    /// Lends the ``JobIdentity/indexName`` of a stored message to `use`, if it is a job.
-    ///
-    /// With an outcome, the name is that of the job's remnant.
-    public func withIndexName(
-        of body: MessageBody,
-        outcome: JobOutcome? = nil,
-        _ use: (UnsafeRawBufferPointer) -> Void
-    ) {
-        guard let id = Self.id(of: body) else { return }
-        withIndexName(of: body, id: id, outcome: outcome, use)
-    }
-
     /// Lends the name of an ID under the key of a stored message or a publish, if it has a key.
     public func withIndexName(
         of body: MessageBody,
         id: UnsafeRawBufferPointer,
-        outcome: JobOutcome? = nil,
         _ use: (UnsafeRawBufferPointer) -> Void
     ) {
-        withKey(of: body) { JobIdentity.withName(key: $0, id: id, outcome, use) }
+        withKey(of: body) { JobIdentity.withName(key: $0, id: id, use) }
     }
 
     /// Lends the further names under which the subject index lists a stored message.
@@ -58,7 +45,7 @@ public struct JobReader: Sendable {
             return JobResult.job(of: body)?.resultName.withUnsafeBytes(use) ?? ()
         }
         withKey(of: body) { key in
-            JobIdentity.withName(key: key, id: id, nil, isDead: body.jobForm == .dead, use)
+            JobIdentity.withName(key: key, id: id, isDead: body.jobForm == .dead, use)
             if body.jobForm == .dead { DeadReceipt.withAlias(of: body, use) }
             ScheduledRun.withListName(of: body, id: id, isUUID: queue.usesUUIDs, use)
             guard !key.isEmpty, body.jobForm == nil else { return }
@@ -103,7 +90,8 @@ public struct JobReader: Sendable {
         return JobIdentity.isValid(key: key) ? key : nil
     }
 
-    private static func id(of body: MessageBody) -> UnsafeRawBufferPointer? {
+    /// Returns the ID of a stored message, or `nil` if it has none.
+    public static func id(of body: MessageBody) -> UnsafeRawBufferPointer? {
         let id = body.headers.flatMap { NATSHeaders.value(of: .jobID, in: $0) }
         return id.flatMap { $0.count <= JobIdentity.idLengthMax ? $0 : nil }
     }

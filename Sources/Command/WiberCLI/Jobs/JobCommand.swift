@@ -52,11 +52,12 @@ struct JobCommand: ParsableCommand {
 
         func absence(_ job: JobStatus) -> String {
             if job.isRemoved {
-                return "Queue \(queue) had the \(text), which may have run. It was purged, expired"
-                    + " as a dead job, or ended while a disk was full."
+                return
+                    "Queue \(queue) had the \(text), which may have run. Its outcome is not known"
+                    + " after `wiber topic purge`, the expiry of a dead job, or a full disk."
             }
             return "Queue \(queue) knows no \(text). It forgets a finished job after its"
-                + " deduplication window, and sooner after a purge or a full disk."
+                + " deduplication window, and sooner after a full disk."
         }
 
         /// Fails a change that has found no job, so that a script does not rely on it.

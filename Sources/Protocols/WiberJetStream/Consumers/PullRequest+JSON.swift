@@ -61,6 +61,7 @@ extension PullRequest {
             if !id.isEmpty { json.field("wiber_id", id) }
             if wantsTimes { json.field("wiber_times", true) }
             if takesKeyBatches { json.field("wiber_key_batches", true) }
+            if diesLate { json.field("wiber_late_death", true) }
         }
         return json.bytes
     }
@@ -119,6 +120,8 @@ private struct PullFields {
             request.wantsTimes = try json.flag() ?? false
         } else if name.isWord("wiber_key_batches") {
             request.takesKeyBatches = try json.flag() ?? false
+        } else if name.isWord("wiber_late_death") {
+            request.diesLate = try json.flag() ?? false
         } else if name.isWord("wiber_id") {
             request.id = try json.byteString() ?? ""
         } else {

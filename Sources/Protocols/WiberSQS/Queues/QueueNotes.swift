@@ -5,7 +5,7 @@ package import WiberBase
 package struct QueueNotes: Sendable {
     private static let tagStart: ByteString = "sqs.tag."
     private static let modifiedKey: ByteString = "sqs.state.modified"
-    private static let timeoutKey: ByteString = "sqs.state.first_ack_wait"
+    private static let timeoutKey: ByteString = JobQueue.sqsOriginKey
     private static let tagsMax = 50
 
     package private(set) var metadata: [ByteString: ByteString]

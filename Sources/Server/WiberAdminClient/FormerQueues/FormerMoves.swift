@@ -124,7 +124,7 @@ struct FormerMoves {
     private func hasEnded(_ job: FormerJob, after time: Timestamp) -> Bool {
         let identity = job.identity
         return JobOutcome.allCases.contains {
-            remnants[identity.digest($0, digester)] ?? .zero > time
+            remnants[identity.digest(of: .ended($0), digester)] ?? .zero > time
         }
     }
 

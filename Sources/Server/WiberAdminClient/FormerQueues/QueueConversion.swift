@@ -173,7 +173,7 @@ private struct MergedMessages {
                 return use(numbered(body, like: old), job.form == .ready ? old.sequence : nil)
             }
             // Only a job's first form has the ID that makes a repeated publish a duplicate.
-            let digest = rules.ids.digest(of: body, rules.digester)
+            let digest = body.id == nil ? nil : rules.ids.digest(of: body, rules.digester)
             digest?.withRemnant { use(numbered($0, like: old), nil) }
         }
     }

@@ -81,10 +81,9 @@ struct QueueReport {
         case .visibleCount: return info.map { $0.jobs.waiting &+ $0.dueRetries }
         case .invisibleCount:
             guard let info else { return nil }
-            // Without the blocked jobs, an alarm on the queue's depth would end while they are here.
-            let blocked = info.moveProblem.isEmpty ? 0 : info.moving
             let waiting = info.jobs.retrying - min(info.dueRetries, info.jobs.retrying)
-            return info.jobs.running &+ waiting &+ blocked
+            // Without the moving jobs, an alarm on the queue's depth would end while they are here.
+            return info.jobs.running &+ waiting &+ info.moving
         case .delayedCount: return info?.jobs.delayed
         case .created: return created
         case .modified: return QueueNotes(topic.stream.metadata).modified ?? created

@@ -30,6 +30,7 @@ final class ReceiveCall {
         request.batch = reader.count
         request.lease = reader.visibility.map { Instant.Span.seconds($0).nanoseconds }
         request.wantsTimes = reader.wantsTimes
+        request.diesLate = true
         let given = reader.attemptID ?? call.invocationID.map { Array($0) }
         let digest =
             given?.withUnsafeBytes(call.shard.digester)

@@ -41,6 +41,7 @@ package final class Backups {
     private let quotas: AccountQuotas
     private let consumerLog: ConsumerLog
     package let finishedJobs: FinishedJobs
+    let departures: DepartureHolds
 
     /// The maximum number of backups in progress.
     static let sessionsMax = 16
@@ -65,7 +66,12 @@ package final class Backups {
     private var startedCount: UInt64 = 0
     private var holdExpiry = HoldExpiry()
 
-    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog, _ policy: ReclaimPolicy) {
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ policy: ReclaimPolicy
+    ) {
         shard = lower.shard
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
@@ -76,6 +82,7 @@ package final class Backups {
         quotas = lower.cluster.quotas
         self.consumerLog = consumerLog
         finishedJobs = FinishedJobs(shard, groups, policy)
+        departures = DepartureHolds(lower, commits, consumerLog, policy)
     }
 
     // MARK: - Commands
@@ -225,6 +232,11 @@ package final class Backups {
             .map { $0.cursor?.start ?? .zero }.min() ?? Sequence(.max)
     }
 
+    /// Returns the first deleted message whose body a standby may still read, or else the maximum.
+    func firstHeld(_ slot: GroupSlot) -> Sequence {
+        min(finishedJobs.firstHeld(slot), departures.firstHeld(slot))
+    }
+
     /// Fails the backups that still wait for their read index, because the local replica is gone.
     package func failWaiting(of group: GroupID, _ text: String) {
         for session in sessions.keys.sorted() {
@@ -305,7 +317,10 @@ package final class Backups {
         let window = groups.withTopic(slot) { IDWindow($0, isWanted: hasIDs) }
         let now = shard.clock.estimate
         var finished = FinishedJobs.Window()
-        if let part, part.hasDeleted { finished = finishedJobs.window(from: part.start, slot) }
+        if let part, part.hasDeleted {
+            finished = finishedJobs.window(from: part.start, slot)
+            departures.didRead(from: part.start, slot)
+        }
         var cursor = BackupSession.Cursor(
             contents,
             consumers,

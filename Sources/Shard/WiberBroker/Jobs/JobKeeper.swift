@@ -5,7 +5,9 @@ import WiberShardContext
 /// The components that keep the jobs of queues (docs/design/jobs.md#one-log).
 package struct JobKeeper {
     package let store: JobStore
+    package let outcomes: JobOutcomes
     package let mover: JobMover
+    package let discarder: JobDiscarder
     package let unfinished: UnfinishedJobs
     package let courier: JobCourier
     package let moveTasks: MoveTaskStore
@@ -14,6 +16,7 @@ package struct JobKeeper {
     let repair: JobRepair
     let expiry: DeadJobExpiry
     let resultExpiry: ResultExpiry
+    private let departures: DepartureHolds
     private let groups: GroupTable
 
     init(
@@ -26,22 +29,27 @@ package struct JobKeeper {
     ) {
         let consumerLog = admission.consumerLog
         groups = lower.replicas.groups
-        store = JobStore(lower, admission, consumerLog, retention, backups.finishedJobs)
+        outcomes = JobOutcomes(lower, admission.commits, consumerLog)
+        store = JobStore(lower, admission, outcomes, retention, backups.finishedJobs)
         mover = JobMover(lower, consumerLog, admission, purger)
         resultExpiry = ResultExpiry(lower.replicas.groups, store)
         unfinished = admission.rewriter.unfinishedJobs
         repair = JobRepair(lower, consumerLog, admission, retention)
-        expiry = DeadJobExpiry(lower, consumerLog, admission.rewriter.recent, retention)
+        discarder = JobDiscarder(lower, admission, retention)
+        expiry = DeadJobExpiry(lower, consumerLog, admission.rewriter.recent, discarder)
         moveTasks = MoveTaskStore(lower, admission, mover)
-        courier = JobCourier(lower, admission, retention, publisher, mover, moveTasks)
+        departures = backups.departures
+        courier = JobCourier(lower, admission, retention, publisher, mover, moveTasks, departures)
         taskRunner = MoveTaskRunner(lower, admission, mover, moveTasks, courier)
         forwarder = DeadJobForwarder(lower, admission, mover)
     }
 
     /// The components with state for each topic.
     var components: [any TopicComponent] {
-        [repair, expiry, resultExpiry, moveTasks, courier, taskRunner, forwarder]
+        [repair, expiry, resultExpiry, moveTasks, courier, taskRunner, forwarder, departures]
     }
+
+    var metrics: [Metric] { courier.metrics + departures.metrics + [discarder.metric] }
 
     /// Continues the work that a queue's leader does without a request.
     func advance(_ slot: GroupSlot) {

@@ -27,6 +27,17 @@ package final class JobMover {
         case taken(for: ByteString)
     }
 
+    /// The reason for a move, which decides how much space it needs
+    /// (docs/design/jobs.md#limits-on-moves).
+    package enum Purpose {
+        /// A client's request, or a move task.
+        case request
+        /// The death of a job that stays in its queue.
+        case death
+        /// The death of a job that goes on to the `dead_queue`, where workers can finish it.
+        case departure
+    }
+
     /// The result of an attempt to move a job.
     package enum Outcome {
         /// The move is in the open chunk.
@@ -86,18 +97,23 @@ package final class JobMover {
     }
 
     /// Returns why a move must wait for an operator, or `nil` if it need not.
-    ///
-    /// A death may use the disk's reserve, because the job would otherwise block its key.
-    package func obstacle(isDeath: Bool, _ slot: GroupSlot) -> String? {
-        let hasSpace = isDeath ? disk.hasSpaceForMoves : disk.fullDisk == nil
+    package func obstacle(to purpose: Purpose, _ slot: GroupSlot) -> String? {
+        var hasSpace = purpose == .departure ? disk.hasSpaceForMoves : disk.fullDisk == nil
+        if Mutant.moveNeedsSpace.isOn { hasSpace = disk.fullDisk == nil }
         if !hasSpace || groups.needsExhaustedReplica(slot) {
             return "A disk of the queue is full. Run `wiber doctor`."
         }
         // An error can be much larger than its job, so a death has the limit of a dead letter.
-        guard isDeath, let allowance = admission.quotas.allowance(slot),
+        guard purpose != .request, let allowance = admission.quotas.allowance(slot),
             !admission.hasSpace(length: 0, isPrivileged: true, within: allowance, slot)
         else { return nil }
         return "The account has no space for more dead jobs. Cancel some with `wiber job cancel`."
+    }
+
+    /// Returns the purpose of the move of a job that has died of a cause.
+    package func purpose(ofDeathBy cause: DeathCause, _ slot: GroupSlot) -> Purpose {
+        let hasDeadQueue = groups.withSettings(slot) { $0.stream.queue?.deadQueue != nil }
+        return hasDeadQueue && !cause.isExpiry ? .departure : .death
     }
 
     /// Starts to load messages that are about to move, so that they share their disk reads.
@@ -112,11 +128,16 @@ package final class JobMover {
 
     /// Replaces a job with another form of it, in the open chunk.
     ///
-    /// - Precondition: A death has no ``obstacle(isDeath:_:)``, and the ``JobCourier`` allows the
+    /// - Precondition: A death has no ``obstacle(to:_:)``, and the ``JobCourier`` allows the
     ///   recall of a departing job.
     package func move(_ sequence: Sequence, to target: Target, _ slot: GroupSlot) -> Outcome {
         guard isLive(sequence, slot) else { return .gone }
         guard mayMove(sequence, slot), let found = recent.message(sequence, slot) else {
+            groups.retryLater(slot)
+            return .later
+        }
+        // The death of a job with a publisher's ID is an event in the deduplication window.
+        guard !target.isDead || groups.withTopic(slot, { $0.ids.hasSpace }) else {
             groups.retryLater(slot)
             return .later
         }
@@ -204,7 +225,7 @@ package final class JobMover {
         var isOfTask = false
         switch target {
         case .ready, .delayed, .staying: return nil
-        case .dead(let letter): if case .expired = letter.cause { return nil }
+        case .dead(let letter): if letter.cause.isExpiry { return nil }
         case .forwarded: break
         case .taken(let name):
             destination = name

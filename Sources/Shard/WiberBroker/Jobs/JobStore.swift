@@ -9,30 +9,12 @@ package import WiberTopic
 
 /// Finds and ends the jobs of a queue, in any form (docs/design/jobs.md#job-identity).
 package final class JobStore {
-    /// The last event of a job that its queue's deduplication window has.
-    package struct Trace: Equatable {
-        /// The job's end, or `nil` if the last event is its publish.
-        package var outcome: JobOutcome?
-        /// The time of the event.
-        package var time: Timestamp
-        /// The message with the event, unless only the leader's memory has it.
-        package var sequence: Sequence?
-        /// For an end, the time of the publish, if the window still has that.
-        package var created: Timestamp?
-
-        package init(outcome: JobOutcome? = nil, time: Timestamp, sequence: Sequence? = nil) {
-            self.outcome = outcome
-            self.time = time
-            self.sequence = sequence
-        }
-    }
-
     /// The messages that a lookup is for.
-    package enum Goal {
+    package enum Goal: Equatable {
         /// The stored jobs, or else the last event.
         case jobs
-        /// The last end, even if a later job has the same identity.
-        case end
+        /// The end of the job that was published at this time, or else the last end of its ID.
+        case end(created: Timestamp)
         /// The stored results.
         case results
     }
@@ -42,7 +24,7 @@ package final class JobStore {
         /// The stored jobs or results with the identity, oldest first, but dead forms before all.
         package var sequences: [Sequence] = []
         /// The last event, which is looked up only if all stored jobs are dead.
-        package var trace: Trace?
+        package var trace: JobTrace?
     }
 
     private final class Lookup {
@@ -77,26 +59,24 @@ package final class JobStore {
     private static let lookupsMax = 1_024
     private static let searchSteps = 4_096
     private static let timeout = Instant.Span.seconds(5)
-    private static let events: [JobOutcome?] = [nil, .done, .canceled]
 
     private let shard: ShardContext
     private let disk: DiskHealth
     private let groups: GroupTable
     private let topics: TopicWriter
     private let clocks: TopicClocks
-    private let ids: IDStore
     private let admission: PublishAdmission
     private let consumerLog: ConsumerLog
     private let retention: Retention
     private let finishedJobs: FinishedJobs
+    private let outcomes: JobOutcomes
     /// The lookups in progress, by token.
     private var lookups: [UInt64: Lookup] = [:]
-    private var unlogged = UnloggedOutcomes()
 
     init(
         _ lower: BrokerDependencies,
         _ admission: PublishAdmission,
-        _ consumerLog: ConsumerLog,
+        _ outcomes: JobOutcomes,
         _ retention: Retention,
         _ finishedJobs: FinishedJobs
     ) {
@@ -105,9 +85,9 @@ package final class JobStore {
         groups = lower.replicas.groups
         topics = lower.topics
         clocks = lower.replicas.clocks
-        ids = lower.replicas.ids
         self.admission = admission
-        self.consumerLog = consumerLog
+        consumerLog = admission.consumerLog
+        self.outcomes = outcomes
         self.retention = retention
         self.finishedJobs = finishedJobs
     }
@@ -121,7 +101,7 @@ package final class JobStore {
     /// - Returns: The number of first jobs that are handled. The others must be passed again later.
     package func remove(_ jobs: [EndedJob], _ slot: GroupSlot) -> Int {
         var rest = jobs[...]
-        while !rest.isEmpty, consumerLog.mayAppend(slot), !consumerLog.awaitsJobRepair(slot) {
+        while !rest.isEmpty, mayEndJobs(slot) {
             guard groups.withTopic(slot, { $0.isBuilderEmpty }) else {
                 admission.commits.finishChunk(slot)
                 continue
@@ -132,6 +112,13 @@ package final class JobStore {
             groups.markDirty(slot)
         }
         return jobs.count - rest.count
+    }
+
+    /// A queue that has just been closed logs its last acknowledgements, which precede its fence.
+    private func mayEndJobs(_ slot: GroupSlot) -> Bool {
+        consumerLog.mayAppend(slot) && !consumerLog.awaitsJobRepair(slot)
+            && groups.withSettings(slot) { !$0.isInert || $0.isFrozen }
+            && !groups.withTopic(slot) { $0.tail.isFenced }
     }
 
     /// Returns the jobs for one entry, without the results for which the account has no space.
@@ -181,10 +168,7 @@ package final class JobStore {
             let time = isTrusted ? clocks.messageTime(slot) : clocks.logTime(slot)
             topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time) }
         } else {
-            let time = max(shard.clock.estimate, groups.withTopic(slot) { $0.newestTime.next })
-            for job in jobs where groups.withTopic(slot, { $0.isLive(job.sequence) }) {
-                unlogged.add(key(job.digest, slot), at: job.summary.timestamp(from: time))
-            }
+            outcomes.keepInMemory(jobs, slot)
             for job in jobs { topics[slot].remove(job.sequence, length: job.length) }
         }
         retention.logRemovals(slot)
@@ -217,14 +201,9 @@ package final class JobStore {
         return true
     }
 
-    private func key(_ digest: Digest128, _ slot: GroupSlot) -> UnloggedOutcomes.Key {
-        UnloggedOutcomes.Key(group: groups[slot].id, term: groups[slot].term, digest: digest)
-    }
-
     /// Whether the log takes messages; jobs must also end while a disk is full, to free its space.
     private func takesRemnants(_ slot: GroupSlot) -> Bool {
         disk.fullDisk == nil && !groups.needsExhaustedReplica(slot)
-            && !groups[slot].configuration.isInert && !groups.withTopic(slot) { $0.tail.isFenced }
     }
 
     // MARK: Finding a job
@@ -271,7 +250,7 @@ package final class JobStore {
         guard let slot = groups.slotOfGroup[lookup.group], groups[slot].raft != nil else {
             return finish(token, nil)
         }
-        guard lookup.goal != .end else { return findTrace(lookup, Found(), token, slot) }
+        if case .end = lookup.goal { return findTrace(lookup, Found(), token, slot) }
         guard search(lookup, token, slot) else { return }
         let sequences = lookup.sequences.sorted()
         lookup.sequences = []
@@ -322,32 +301,16 @@ package final class JobStore {
 
     /// Reads the window as of the moment at which the search has found no unfinished job.
     private func findTrace(_ lookup: Lookup, _ found: Found, _ token: UInt64, _ slot: GroupSlot) {
-        // An idle topic frees its IDs late.
-        let now = shard.clock.estimate.rawValue
-        let windowStart = Timestamp(now - min(now, groups[slot].configuration.dedupWindow))
-        let start = max(windowStart, groups.withTopic(slot) { $0.ids.expiredBefore })
-        let digests = Self.events.map { lookup.job.digest($0, shard.digester) }
-        let inMemory = zip(Self.events, digests).compactMap { event, digest in
-            unlogged[key(digest, slot)].map { Trace(outcome: event, time: $0) }
-        }
-        // The window has no event for the publish of such a job, but the ID has its time.
-        let usesUUIDs = groups.withSettings(slot) { JobReader($0)?.queue.usesUUIDs == true }
         lookup.isReadingIDs = true
-        ids.find(digests, slot) { [unowned self] records in
+        let done: (JobOutcomes.Answer) -> Void = { [unowned self] answer in
             lookup.isReadingIDs = false
-            guard let records else { return }  // The next sweep starts again.
-            let traces = zip(Self.events, records).compactMap { event, record in
-                record.map { Trace(outcome: event, time: $0.time, sequence: $0.sequence) }
-            }
-            let events = (traces + inMemory).filter { $0.time >= start }
-            var newest = events.filter { lookup.goal == .jobs || $0.outcome != nil }
-                .max { $0.time < $1.time }
-            if let end = newest, end.outcome != nil {
-                newest?.created = events.first { $0.outcome == nil && $0.time < end.time }?.time
-                if usesUUIDs { newest?.created = JobUUID(text: lookup.job.id)?.created }
-            }
-            finish(token, Found(sequences: found.sequences, trace: newest))
+            guard case .known(let trace) = answer else { return }  // The next sweep starts again.
+            finish(token, Found(sequences: found.sequences, trace: trace))
         }
+        guard case .end(let created) = lookup.goal else {
+            return outcomes.findNewest(lookup.job, slot, then: done)
+        }
+        outcomes.findEnd(of: lookup.job, created: created, slot, then: done)
     }
 
     private func finish(_ token: UInt64, _ found: Found?) {

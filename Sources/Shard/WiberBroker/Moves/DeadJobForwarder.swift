@@ -40,7 +40,7 @@ final class DeadJobForwarder: TopicComponent {
     /// Continues as the topic's leader.
     func advance(_ slot: GroupSlot) {
         while let sequence = nextJob(slot), mover.mayWrite(slot),
-            mover.obstacle(isDeath: false, slot) == nil,
+            mover.obstacle(to: .departure, slot) == nil,
             groups.withTopic(slot, { $0.isLive(sequence) })
         {
             guard !shard.work.isExhausted else { return groups.markDirty(slot) }
@@ -70,8 +70,7 @@ final class DeadJobForwarder: TopicComponent {
             return false
         }
         shard.work.charge(bytes: 512 + job.body.length)
-        let reason = job.body.withBody { NATSHeaders.text(of: .deadReason, in: $0.headers) }
-        guard reason == DeathCause.expired("").reason else {
+        guard job.body.withBody(DeathCause.isExpiry(of:)) else {
             return mover.move(sequence, to: .forwarded, slot) != .later
         }
         recent.forget(sequence, slot)

@@ -73,6 +73,7 @@ package final class JobCourier: TopicComponent {
     private let mover: JobMover
     private let tasks: MoveTaskStore
     private let epochs: RouteEpochs
+    private let departures: DepartureHolds
     private var queues: [GroupSlot: Queue] = [:]
     private var movedCount: UInt64 = 0
     private var failureCount: UInt64 = 0
@@ -83,7 +84,8 @@ package final class JobCourier: TopicComponent {
         _ retention: Retention,
         _ publisher: InternalPublisher,
         _ mover: JobMover,
-        _ tasks: MoveTaskStore
+        _ tasks: MoveTaskStore,
+        _ departures: DepartureHolds
     ) {
         self.lower = lower
         shard = lower.shard
@@ -94,6 +96,7 @@ package final class JobCourier: TopicComponent {
         self.publisher = publisher
         self.mover = mover
         self.tasks = tasks
+        self.departures = departures
         epochs = RouteEpochs(lower.shard, admission)
     }
 
@@ -459,7 +462,10 @@ package final class JobCourier: TopicComponent {
             }
         }
         var count = 0
-        while count < Self.waitingMax, let sequence = route.copied.popFree(holds) {
+        while count < Self.waitingMax, consumerLog.mayAppend(slot),
+            let sequence = route.copied.popFree(holds)
+        {
+            departures.willDelete(sequence, slot)
             remove(sequence, slot)
             count += 1
         }

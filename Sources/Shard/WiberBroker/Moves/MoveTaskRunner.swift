@@ -136,7 +136,7 @@ package final class MoveTaskRunner: TopicComponent {
             walk.problem = text
             return true
         }
-        guard mover.obstacle(isDeath: false, slot) == nil else { return false }
+        guard mover.obstacle(to: .request, slot) == nil else { return false }
         if shard.now.since(min(walk.dueAt, shard.now)) > Self.slack { walk.dueAt = shard.now }
         var count = 0
         while let sequence = job(from: walk.next, of: task, slot) {

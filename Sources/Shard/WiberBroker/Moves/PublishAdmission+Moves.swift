@@ -79,7 +79,7 @@ extension PublishAdmission {
     /// Only its last batch could be repeated, and only if its leader has not learned the outcome yet.
     private func makeRoomForSource(_ slot: GroupSlot) {
         let positions = consumerLog.appendedPositions(slot)
-        let keys = positions.keys.filter { $0 < DeadJobsMark.key }
+        let keys = positions.keys.filter { $0 < DeparturesMark.key }
         guard keys.count >= Self.sourcesMax else { return }
         let oldest = keys.min {
             positions[$0]?.lastTime ?? .zero < positions[$1]?.lastTime ?? .zero

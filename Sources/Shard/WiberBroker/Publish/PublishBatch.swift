@@ -62,6 +62,19 @@ struct PublishBatch {
     /// The size of the bodies in bytes, without their length prefixes.
     var byteCount: Int { max(0, bodies.count - 4 * count) }
 
+    /// Whether each publish has jobs that another queue sends, and will delete afterwards.
+    var hasOnlyMovedJobs: Bool {
+        var isMove = true
+        bodies.withUnsafeBytes { bytes in
+            visitBodies(in: bytes) { encoded in
+                guard isMove else { return }
+                let body = encoded.flatMap { try? MessageBody.decode($0) }
+                isMove = body?.isBatch == true && body?.internalID?.count == MoveClaim.length
+            }
+        }
+        return isMove
+    }
+
     /// The run that the next publish may extend.
     var newestRun: Run? {
         if case .clients(let runs) = target { return runs.last }

@@ -242,7 +242,11 @@ package final class Publisher: TopicComponent {
                 outboxes[slot].removeFirst()
                 perform(requests: batch, slot)
             } else if isLocal, !batch.isRequests,
-                admission.mayAdmit(slot, isUrgent: isUrgent(batch, slot))
+                admission.mayAdmit(
+                    slot,
+                    isUrgent: isUrgent(batch, slot),
+                    isMove: disk.fullDisk != nil && batch.hasOnlyMovedJobs
+                )
             {
                 guard admitFirst(batch, slot) else {
                     return admission.subjects.prefetch(&outboxes[slot].batches, slot)

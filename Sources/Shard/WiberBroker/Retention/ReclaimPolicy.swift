@@ -26,6 +26,8 @@ final class ReclaimPolicy: TopicComponent {
 
     /// The fraction of a full segment that is worth freeing on a disk that lacks space.
     private static let fullDiskDivisor = 64
+    /// The fraction of a full segment that ready jobs may share with departing ones on such a disk.
+    private static let mixedDivisor = 16
     /// The least that is worth freeing in an account or on a disk that lacks space, in bytes.
     private static let urgentBytesMin: UInt64 = 16 << 10
     /// The time without a new or deleted message after which a replica stops waiting for its leader.
@@ -133,26 +135,43 @@ final class ReclaimPolicy: TopicComponent {
         return true
     }
 
-    /// Returns whether a full disk would store the due jobs of a queue beside its delayed ones.
+    /// Returns whether a full disk would store moving jobs in a segment with jobs that stay longer.
     ///
-    /// Their segment could then not be freed when they are done
+    /// That segment could then not be freed when they are gone
     /// (docs/design/jobs.md#limits-on-moves).
     func wouldMixJobs(_ slot: GroupSlot) -> Bool {
         guard disk.lacksSpace else { return false }
+        guard !hasOpenDelayedJobs(slot) else { return true }
+        let start = log.groups.openSequence(groups[slot].id)
+        return hasDeadQueue(slot) && openBytes(slot) >= log.groups.segmentSize / Self.mixedDivisor
+            && groups.withTopic(slot) {
+                $0.firstReady(from: start ?? .zero) < $0.appliedNextSequence
+            }
+    }
+
+    private func hasOpenDelayedJobs(_ slot: GroupSlot) -> Bool {
         let start = log.groups.openSequence(groups[slot].id) ?? .zero
         return groups.withTopic(slot) { $0.forms.delayed.first(from: start) } != nil
     }
 
-    /// Returns whether a queue must close its newest segment to work off delayed jobs on a full disk.
-    func needsSegmentForDueJobs(_ slot: GroupSlot) -> Bool {
-        guard disk.lacksSpace, groups.withTopic(slot, { $0.forms.delayed.count }) > 0 else {
-            return false
-        }
-        if wouldMixJobs(slot) { return disk.hasSpaceForMoves }
-        let id = groups[slot].id
-        let size = log.groups.storedBytes(id) - log.groups.closedBytes(id, from: .zero)
-        guard size >= log.groups.segmentSize / Self.fullDiskDivisor,
-            let start = log.groups.openSequence(id)
+    private func hasDeadQueue(_ slot: GroupSlot) -> Bool {
+        groups.withSettings(slot) { $0.stream.queue?.deadQueue != nil }
+    }
+
+    private func openBytes(_ slot: GroupSlot) -> Int {
+        log.groups.storedBytes(groups[slot].id)
+            - log.groups.closedBytes(groups[slot].id, from: .zero)
+    }
+
+    /// Returns whether a queue must close its newest segment to keep moving jobs on a full disk.
+    func needsSegmentForMoves(_ slot: GroupSlot) -> Bool {
+        guard disk.lacksSpace,
+            hasDeadQueue(slot) || groups.withTopic(slot, { $0.forms.delayed.count }) > 0
+        else { return false }
+        if wouldMixJobs(slot), disk.hasSpaceForMoves { return true }
+        guard !hasOpenDelayedJobs(slot),
+            openBytes(slot) >= log.groups.segmentSize / Self.fullDiskDivisor,
+            let start = log.groups.openSequence(groups[slot].id)
         else { return false }
         return groups.withTopic(slot) { topic in
             let end = max(start, topic.appliedNextSequence)

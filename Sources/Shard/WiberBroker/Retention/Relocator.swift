@@ -23,7 +23,7 @@ package final class Relocator: TopicComponent {
     private let consensus: RaftDriver
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
-    private let finishedJobs: FinishedJobs
+    private let backups: Backups
     private let policy: ReclaimPolicy
     private let closer: SegmentCloser
 
@@ -59,7 +59,7 @@ package final class Relocator: TopicComponent {
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
-        _ finishedJobs: FinishedJobs,
+        _ backups: Backups,
         _ retention: Retention
     ) {
         shard = lower.shard
@@ -71,7 +71,7 @@ package final class Relocator: TopicComponent {
         consensus = lower.replicas.consensus
         self.commits = commits
         self.consumerLog = consumerLog
-        self.finishedJobs = finishedJobs
+        self.backups = backups
         policy = retention.policy
         closer = retention.closer
     }
@@ -126,7 +126,7 @@ package final class Relocator: TopicComponent {
 
         // Consumer state keeps its segments in any case.
         let limit = stateFrom > .zero ? min(group.applied, stateFrom) : group.applied
-        let held = finishedJobs.firstHeld(slot)
+        let held = backups.firstHeld(slot)
         let segments = log.groups.closedSegments(id, from: .zero, to: Sequence(.max))
             .prefix { $0.indices.upperBound < limit && $0.nextSequence <= held }
             .prefix { $0.indices.upperBound < erasureEnd ?? limit }

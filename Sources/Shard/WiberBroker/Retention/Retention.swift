@@ -204,7 +204,7 @@ package final class Retention: TopicComponent {
     @discardableResult
     private func announceIfDue(_ slot: GroupSlot) -> Bool {
         guard groups[slot].raft?.refusal == nil, isAnnouncementDue(slot) else { return false }
-        let isUrgent = policy.goal(slot)?.isUrgent == true
+        let isUrgent = policy.goal(slot)?.isUrgent == true || policy.needsSegmentForMoves(slot)
         let pause = isUrgent ? Self.urgentPause : Self.announcementPause
         guard shard.now.since(states[slot].lastAnnouncement) > pause else { return false }
         announceReplicated(slot)
@@ -393,6 +393,7 @@ package final class Retention: TopicComponent {
         let (id, through) = (groups[slot].id, states[slot].replicatedTo)
         var first = groups.withTopic(slot) { $0.firstNeeded }
         if Mutant.idsTrimmed.isOn { first = groups[slot].topic.firstSequence }
+        first = min(first, backups.departures.firstHeld(slot))
         log.segments.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: through)
 
         let relocations = groups.withTopic(slot) { $0.relocations }

@@ -49,7 +49,7 @@ final class SegmentCloser {
     func isDue(_ slot: GroupSlot, stateFrom: LogIndex) -> Bool {
         let isErasing = eraser.entryToOutlive(slot).map { $0 > lastStart(slot) } == true
         let goal = policy.goal(slot)
-        let isNeeded = isErasing || policy.needsSegmentForDueJobs(slot)
+        let isNeeded = isErasing || policy.needsSegmentForMoves(slot)
         guard isNeeded || goal != nil, !groups[slot].configuration.isRestoring else {
             return false
         }

@@ -10,6 +10,17 @@ extension TopicCommand {
         }
     }
 
+    /// Returns whether the command may delete ready jobs of a queue, which then leave no outcomes.
+    func mayDeleteJobs(in topic: borrowing TopicState) -> Bool {
+        guard topic.configuration.isJobQueue else { return false }
+        switch plain {
+        case .remove(let sequence), .erase(let sequence): return topic.isLive(sequence)
+        case .purge, .keep, .purgeSubject:
+            return topic.firstReady(from: .zero) < topic.admittedNextSequence
+        case .eraseCopied, .erasureStep, .importBlock: return false
+        }
+    }
+
     /// Turns a purge of a job queue's head into one by subject, which deletes only ready jobs.
     func sparingForms(in topic: borrowing TopicState) -> TopicCommand {
         guard topic.configuration.intended.isJobQueue else { return self }

@@ -192,7 +192,10 @@ final class JobExpirer: Routine {
     private func giveUpOverdue(_ workers: ConsumerRunner?) -> Bool {
         guard !overdue.isEmpty else { return true }
         // A reservation of a moved job then follows the move in the log, so it is never sent.
-        defer { context.lower.broker.commits.finishChunk(slot) }
+        defer {
+            context.lower.broker.commits.finishChunk(slot)
+            context.lower.broker.jobs.discarder.logRemovals(slot)
+        }
         while let sequence = overdue.first {
             guard context.scheduler.hasBudget else {
                 context.scheduler.yield(self)
@@ -210,22 +213,34 @@ final class JobExpirer: Routine {
 
     /// Handles one job, or returns the pause after which to try again.
     private func giveUp(_ sequence: Sequence, _ workers: ConsumerRunner?) -> Instant.Span? {
-        let mover = context.lower.broker.jobs.mover
+        let jobs = context.lower.broker.jobs
         guard groups.withTopic(slot, { $0.isLive(sequence) }) else { return nil }
-        guard mover.obstacle(isDeath: true, slot) == nil else { return Self.pause }
+        let moves =
+            jobs.mover.obstacle(to: .death, slot) == nil && !jobs.discarder.dropsExpired(slot)
         if let workers, !groups.withTopic(slot, { $0.forms.delayed.contains(sequence) }) {
-            guard workers.progress.deadCount < Self.batchMax else { return Self.movePause }
+            if moves, workers.progress.deadCount >= Self.batchMax { return Self.movePause }
             if workers.expire(sequence) { return nil }
         }
         let letter = DeadLetter(cause: .expired(""), deliveries: 0)
-        switch mover.move(sequence, to: .dead(letter), slot) {
-        case .moved: context.counters.deadLetters += 1
-        case .gone: break
-        case .later:
-            mover.prefetch((0..<overdue.count).map { overdue[$0] }, slot)
-            return Self.movePause
+        if moves {
+            switch jobs.mover.move(sequence, to: .dead(letter), slot) {
+            case .moved: context.counters.deadLetters += 1
+            case .gone: break
+            case .later: return loadOverdue()
+            }
+            return nil
         }
-        return nil
+        switch jobs.discarder.discard(sequence, cause: letter.cause, after: .seconds(0), slot) {
+        case .removed: return nil
+        case .kept: return Self.pause
+        case .later: return loadOverdue()
+        }
+    }
+
+    /// Starts to load the overdue jobs, and returns the pause for that.
+    private func loadOverdue() -> Instant.Span {
+        context.lower.broker.jobs.mover.prefetch((0..<overdue.count).map { overdue[$0] }, slot)
+        return Self.movePause
     }
 }
 

@@ -5,7 +5,7 @@ import WiberShardContext
 import WiberTopic
 
 /// Replaces the jobs that a queue's consumer has finished with remnants or results
-/// (docs/design/jobs.md#job-identity).
+/// (docs/design/jobs.md#outcomes).
 ///
 /// The consumer knows only sequences, so each job is read again for its identity.
 final class JobReaper {
@@ -90,21 +90,13 @@ final class JobReaper {
 
     private func note(_ message: Message, _ entry: Entry) {
         let outcome = entry.outcome
-        var digest: Digest128?
-        let digester = context.shard.digester
-        reader.withIndexName(of: message.body, outcome: outcome) { digest = digester($0) }
-        guard let digest else {
+        let rule = context.lower.broker.jobs.outcomes.rule(for: reader)
+        guard var ended = EndedJob(message, outcome: outcome, rule) else {
             // An imported message has not passed the checks of a publish.
             notes.forgetResult(of: message.sequence)
             let length = UInt32(clamping: message.length)
             return context.lower.broker.purger.remove(message.sequence, length: length, slot)
         }
-        var ended = EndedJob(
-            digest,
-            sequence: message.sequence,
-            length: message.length,
-            outcome: outcome
-        )
         ended.summary.attempts = UInt64(entry.attempts)
         if outcome == .done, let result = notes.result(of: message.sequence) {
             ended.add(result: result.value, releases: result.releases, of: message, reader)

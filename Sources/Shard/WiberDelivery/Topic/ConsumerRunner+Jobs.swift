@@ -3,8 +3,12 @@ import WiberCluster
 package import WiberConsumer
 import WiberJetStream
 import WiberShardContext
+import WiberStorage
 
 extension ConsumerRunner {
+    /// The number of dead jobs from which a full disk keeps no further long errors.
+    private static let deadErrorsMax: Int = 4_096
+
     /// Makes the running attempt of a job its last one, which holds once the state is committed.
     package func cancel(running sequence: Sequence) {
         dispatcher.cancel(running: sequence, at: context.shard.now)
@@ -80,6 +84,12 @@ extension ConsumerRunner {
     private func storable(_ error: String) -> String {
         let text = "(dropped: the account is full)"
         guard error.utf8.count > text.utf8.count else { return error }
+        // The consumer's state keeps the errors of all jobs that die while the disk is full.
+        if isOfQueue, progress.deadCount >= Self.deadErrorsMax,
+            context.lower.storage.disk.lacksSpace
+        {
+            return "(dropped: the disk is full)"
+        }
         return context.lower.cluster.quotas.space(topic.slot)?.isFull == true ? text : error
     }
 

@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberClientProtocols
+import WiberCluster
 package import WiberConsumer
 package import WiberJetStream
 import WiberPeerProtocol
@@ -204,7 +205,11 @@ package final class ConsumerRunner: Routine {
     }
 
     /// Serves a pull request, which waits if it cannot be filled at once.
-    package func pull(_ request: PullRequest, inbox: [UInt8]) {
+    package func pull(_ given: PullRequest, inbox: [UInt8]) {
+        var request = given
+        if request.diesLate, context.lower.cluster.meta.level < .release05 {
+            request.diesLate = false
+        }
         meter.notePull(at: context.shard.now)
         dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
         chargePulls()

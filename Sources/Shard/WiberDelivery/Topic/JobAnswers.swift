@@ -30,6 +30,8 @@ final class JobAnswers: Routine {
         case idle
         case running
         case found(Sequence?)
+        /// The job is done after all, and a later job has had its ID, or has not.
+        case checked(Sequence, isOutdated: Bool)
     }
 
     /// Beyond this size, a late answer is dropped, and its worker must repeat it.
@@ -162,7 +164,12 @@ final class JobAnswers: Routine {
     private func settle(_ sent: Sent) -> AnswerOutcome? {
         context.scheduler.charge(steps: 64)
         if case .idle = search { findDeadJob(of: sent.delivery) }
-        guard case .found(let found) = search else { return nil }
+        var found: Sequence?
+        switch search {
+        case .idle, .running: return nil
+        case .found(let sequence): found = sequence
+        case .checked(let sequence, _): found = sequence
+        }
         guard let sequence = found, groups.withTopic(slot, { $0.isLive(sequence) }) else {
             // An earlier copy of the answer may have finished the job.
             guard !sent.isForeign, consumer.progress.isFinished(sent.delivery.sequence) else {
@@ -176,11 +183,47 @@ final class JobAnswers: Routine {
         else { return nil }
         cursor.move(to: sequence)
         var outcome: AnswerOutcome?
-        var ended: EndedJob?
-        _ = cursor.withMessage(of: slot, in: groups) { (outcome, ended) = judge(sent, $0) }
-        if let ended, !finish(ended, by: sent) { outcome = nil }
+        var end: (job: EndedJob, identity: JobIdentity, died: Timestamp)?
+        _ = cursor.withMessage(of: slot, in: groups) { message in
+            let verdict = judge(sent, message)
+            outcome = verdict.outcome
+            guard let job = verdict.end, let identity = reader?.identity(of: message.body) else {
+                return
+            }
+            end = (job, identity, message.time)
+        }
+        if let (_, identity, died) = end, var job = end?.job {
+            guard case .checked(_, let isOutdated) = search else {
+                findLaterJob(than: sequence, died: died, identity)
+                return nil
+            }
+            if isOutdated { job.yieldID() }
+            if !finish(job, by: sent) {
+                outcome = nil
+                search = .found(sequence)
+            }
+        }
         if outcome == nil { runLater() }
         return outcome
+    }
+
+    private var reader: JobReader? { groups.withSettings(slot) { JobReader($0) } }
+
+    /// Finds out whether another job has taken the ID since a job has died.
+    private func findLaterJob(than sequence: Sequence, died: Timestamp, _ identity: JobIdentity) {
+        search = .running
+        context.lower.broker.jobs.store.find(identity, slot) { [self] found in
+            guard !isCancelled else { return }
+            guard let found else {
+                search = .idle
+                return runLater()
+            }
+            var isOutdated =
+                found.sequences.last != sequence || found.trace?.newestAt ?? .zero > died
+            if Mutant.lateSuccessTakesID.isOn { isOutdated = false }
+            search = .checked(sequence, isOutdated: isOutdated)
+            context.scheduler.wake(self)
+        }
     }
 
     private func findDeadJob(of delivery: Delivery) {
@@ -194,7 +237,7 @@ final class JobAnswers: Routine {
     }
 
     /// Returns the outcome of an answer to a dead job, and the job's end if it is now done.
-    private func judge(_ sent: Sent, _ job: Message) -> (AnswerOutcome, EndedJob?) {
+    private func judge(_ sent: Sent, _ job: Message) -> (outcome: AnswerOutcome, end: EndedJob?) {
         guard let receipt = DeadReceipt(headers: job.body.headers) else { return (.stale, nil) }
         let step = JobMachine.step(
             JobMachine.State(deadAfter: receipt.end),
@@ -204,10 +247,9 @@ final class JobAnswers: Routine {
         )
         if Mutant.lateSuccessIgnored.isOn { return (step.outcome, nil) }
         guard step.effect == .finish else { return (step.outcome, nil) }
-        guard let reader = groups.withSettings(slot, { JobReader($0) }),
-            let digest = reader.identity(of: job.body)?.digest(.done, context.shard.digester)
+        let outcomes = context.lower.broker.jobs.outcomes
+        guard let reader, var ended = EndedJob(job, outcome: .done, outcomes.rule(for: reader))
         else { return (.stale, nil) }
-        var ended = EndedJob(digest, sequence: job.sequence, length: job.length, outcome: .done)
         ended.summary.attempts = receipt.deliveries - receipt.releases
         if case .done(let result?) = sent.answer {
             ended.add(result: result, releases: receipt.releases, of: job, reader)

@@ -30,16 +30,12 @@ struct JobActions {
     ///
     /// The consumer may still reserve such a job, but that entry follows the removal in the log.
     func remove(_ jobs: [StoredJob]) -> Int {
-        let ended = jobs.map { job in
-            var end = EndedJob(
-                job.identity.digest(.canceled, task.shard.digester),
-                sequence: job.sequence,
-                length: job.length,
-                outcome: .canceled
-            )
-            end.summary.attempts = job.status(in: task.progress)?.attempts
+        let ended = jobs.compactMap { job in
+            var end = job.cancellation
+            end?.summary.attempts = job.status(in: task.progress)?.attempts
             return end
         }
+        invariant(ended.count == jobs.count, "a task cancels a job that it has read for a status")
         return task.broker.jobs.store.remove(ended, task.slot)
     }
 
@@ -69,7 +65,7 @@ struct JobActions {
     }
 
     private func awaitDeadForm(of job: StoredJob) -> Outcome {
-        if let text = task.broker.jobs.mover.obstacle(isDeath: true, task.slot) {
+        if let text = task.broker.jobs.mover.obstacle(to: .death, task.slot) {
             return .refused(.noSpaceForJob(text))
         }
         return .blocked { StoredJobs(task: task).isRemoved(job.sequence) }
@@ -77,7 +73,7 @@ struct JobActions {
 
     private func move(_ job: StoredJob, to target: JobMover.Target) -> Outcome {
         let (mover, slot) = (task.broker.jobs.mover, task.slot)
-        if let text = mover.obstacle(isDeath: false, slot) { return .refused(.noSpaceForJob(text)) }
+        if let text = mover.obstacle(to: .request, slot) { return .refused(.noSpaceForJob(text)) }
         if case .delayed = target,
             task.shard.ownWrites.isOverRate(.request, in: task.groups[slot].account)
         {

@@ -59,9 +59,10 @@ final class JobBatch {
 
     func start() {
         pageEnd = task.shard.now + Self.pageTime
+        task.cancels = order.cancels
         // A job that its consumer has just given up gets a new sequence, which must be in the range.
         guard order.before == 0, order.states.contains(.dead), task.refusalOfChanges == nil,
-            task.broker.jobs.mover.obstacle(isDeath: true, task.slot) == nil,
+            task.broker.jobs.mover.obstacle(to: .death, task.slot) == nil,
             let dying = task.progress?.jobs(in: [.dead], from: .zero, limit: 8 * Self.roundMax)
         else { return begin() }
         task.wait(

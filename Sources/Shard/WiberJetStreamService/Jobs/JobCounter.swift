@@ -36,6 +36,7 @@ final class JobCounter {
         info.jobs.dead = forms.dead.count + forms.departing.count
         info.moving = forms.departing.count
         info.moveProblem = task.broker.jobs.courier.problem(task.slot) ?? ""
+        addWaitingDepartures()
         info.jobs.retrying = UInt64(task.progress?.retryingCount ?? 0)
         var known = forms.count + info.jobs.retrying
         info.dueRetries = UInt64(task.progress?.dueWaitingRetryCount ?? 0)
@@ -47,6 +48,17 @@ final class JobCounter {
         task.shard.work.charge(bytes: 8 * Int(info.jobs.running))
         info.jobs.waiting += live - min(live, known)
         readOldest()
+    }
+
+    /// Adds the dead jobs that will move to the `dead_queue`, and have not begun to.
+    private func addWaitingDepartures() {
+        guard task.reader.queue.deadQueue != nil, let count = task.progress?.failedDeadCount,
+            count > 0
+        else { return }
+        info.moving += UInt64(count)
+        if info.moveProblem.isEmpty {
+            info.moveProblem = task.broker.jobs.mover.obstacle(to: .departure, task.slot) ?? ""
+        }
     }
 
     private func readOldest() {
@@ -107,7 +119,9 @@ final class JobCounter {
         case .waiting: info.jobs.waiting += 1
         case .running, .canceling: info.jobs.running += 1
         case .retrying: info.jobs.retrying += 1
-        case .dead: info.jobs.dead += 1
+        case .dead:
+            if Mutant.dyingJobsUncounted.isOn { break }
+            info.jobs.dead += 1
         case .finished: break
         }
     }

@@ -7,7 +7,7 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Removes the jobs of a key or of a whole queue, in all forms and without leaving outcomes.
+/// Removes the jobs of a key or of a whole queue, in all forms, and leaves them `canceled`.
 ///
 /// Unlike the purge of a topic, it leaves the running jobs their places, unless it is asked to
 /// remove them. Each small batch waits for its commit, so that the jobs of other keys go on.
@@ -16,7 +16,7 @@ final class JobPurge {
 
     /// The most jobs of one pass, which limits its memory and its time.
     private static let rowsMax = 32_768
-    private static let batchMax = 2_048
+    private static let batchMax = 2 * EndedJob.countMax
 
     private let options: QueuePurgeRequest
     private let task: QueueTask
@@ -93,43 +93,66 @@ final class JobPurge {
 
     private func removeBatch() {
         guard !rows.isEmpty else { return finishPass() }
-        if let error = task.refusalOfChanges { return task.fail(error) }
-        let broker = task.broker
-        guard broker.consumerLog.mayAppend(task.slot) else { return task.later(removeBatch) }
         let batch = rows.prefix(Self.batchMax)
         rows = rows.dropFirst(batch.count)
         task.extendDeadline()
+        if Mutant.purgeLeavesNoOutcome.isOn { return remove(batch, ends: [:]) }
+        task.readCancels(of: batch.map(\.sequence)) { [self] in remove(batch, ends: $0) }
+    }
+
+    /// Removes the jobs of a batch that no worker has by now.
+    private func remove(_ batch: ArraySlice<Row>, ends: [Sequence: EndedJob]) {
+        if let error = task.refusalOfChanges { return task.fail(error) }
+        let broker = task.broker
+        guard broker.consumerLog.mayAppend(task.slot) else {
+            return task.later { [self] in remove(batch, ends: ends) }
+        }
         task.shard.work.charge(steps: 4 * batch.count)
         broker.backups.finishedJobs.willPerform(.purge(before: range.upperBound), task.slot)
         var leaving: [Sequence] = []
-        for (row, phase) in zip(batch, phases(of: batch)) {
-            switch phase {
+        var canceled: [EndedJob] = []
+        for (row, job) in zip(batch, progress(of: batch)) {
+            switch job.phase {
             case .running where !options.removesRunning, .canceling where !options.removesRunning:
                 task.workers?.cancel(running: row.sequence)
                 cancelingCount += 1
-                continue
             case .waiting, .running, .canceling, .retrying, .dead:
+                if var end = ends[row.sequence] {
+                    if job.attempts > 0 { end.summary.attempts = job.attempts }
+                    canceled.append(end)
+                    continue
+                }
+                // An imported message has not passed the checks of a publish.
                 broker.purger.remove(row.sequence, length: row.length, task.slot)
                 total.removed += 1
-            case .finished: break
+                leaving.append(row.sequence)
+            case .finished: leaving.append(row.sequence)
             }
-            leaving.append(row.sequence)
         }
-        broker.retention.logRemovals(task.slot)
-        task.wait(
-            until: { [topic, leaving] in leaving.allSatisfy(topic.isRemoved) },
-            then: removeBatch
-        )
+        let count = broker.jobs.store.remove(canceled, task.slot)
+        total.removed += UInt64(count)
+        leaving += canceled[..<count].map(\.sequence)
+        if broker.consumerLog.mayAppend(task.slot) { broker.retention.logRemovals(task.slot) }
+        let left = Set(canceled[count...].map(\.sequence))
+        task.wait(until: { [topic, leaving] in leaving.allSatisfy(topic.isRemoved) }) { [self] in
+            guard !left.isEmpty else { return removeBatch() }
+            let rest = batch.filter { left.contains($0.sequence) }
+            task.later { [self] in remove(rest[...], ends: ends) }
+        }
     }
 
-    /// Returns the phases of jobs, where a form counts as waiting and a leaving one as finished.
-    private func phases(of batch: ArraySlice<Row>) -> [JobProgress.Phase] {
+    /// Returns the progress of jobs, where a form counts as waiting and a leaving one as finished.
+    private func progress(
+        of batch: ArraySlice<Row>
+    ) -> [(phase: JobProgress.Phase, attempts: UInt64)] {
         let progress = task.progress
         return task.groups.withTopic(task.slot) { topic in
             batch.map { row in
-                guard topic.isLive(row.sequence) else { return .finished }
-                guard topic.forms.form(of: row.sequence) == nil else { return .waiting }
-                return progress?.job(row.sequence).phase ?? .waiting
+                guard topic.isLive(row.sequence) else { return (.finished, 0) }
+                guard topic.forms.form(of: row.sequence) == nil,
+                    let job = progress?.job(row.sequence)
+                else { return (.waiting, 0) }
+                return (job.phase, job.attempts)
             }
         }
     }

@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberJetStream
 import WiberShardContext
+import WiberTopic
 
 /// Finds the stored jobs with one ID, or else the last that their queue remembers of it.
 ///
@@ -27,7 +28,7 @@ final class JobSearch {
     private let followed: StoredJob?
     private let completion: (Result) -> Void
     private var jobs: [StoredJob] = []
-    private var trace: JobStore.Trace?
+    private var trace: JobTrace?
 
     /// Prepares a search for the newest `limit` jobs with an ID.
     ///
@@ -82,8 +83,8 @@ final class JobSearch {
             matches.append((job, status))
         }
         if let followed { matches.removeAll { $0.job.origin != followed.origin } }
-        if let start = followed?.status.stored ?? created {
-            guard let match = matches.last else { return findEnd(after: start) }
+        if let wanted {
+            guard let match = matches.last else { return findEnd(ofJobCreated: wanted) }
             return completion(Result(matches: matches, status: match.status))
         }
         // A move gives an older job a higher sequence.
@@ -91,35 +92,53 @@ final class JobSearch {
             (match.status.state == .dead ? 0 : 1, match.job.origin)
         }
         matches.sort { rank($0) < rank($1) }
-        var newest = matches.last?.status
+        guard let newest = matches.last else { return report(trace, besides: []) }
         // A dead job frees its ID, so a later job with that ID may have ended since.
-        if let trace, trace.outcome != nil,
-            jobs.allSatisfy({ $0.status.stored ?? .zero < trace.time })
-        {
-            newest = nil
-        }
-        guard let newest else { return report(trace, besides: matches) }
-        completion(Result(matches: matches, status: newest))
+        guard let trace, trace.outcome != nil, task.reader.queue.mayReuse(id: identity.id),
+            jobs.allSatisfy({ $0.status.stored ?? .zero < trace.newestAt })
+        else { return completion(Result(matches: matches, status: newest.status)) }
+        choose(between: trace, and: matches)
     }
 
-    private func findEnd(after start: Timestamp) {
-        task.broker.jobs.store.find(identity, task.slot, for: .end) { [self] found in
-            task.then { [self] in
+    /// The time at which the only job that is meant was published.
+    private var wanted: Timestamp? { followed?.status.created ?? created }
+
+    /// Reports an end instead of the last of some dead jobs, unless it is that job's own.
+    ///
+    /// A standby can have the end of a job without its removal, and the end then does not count.
+    private func choose(between end: JobTrace, and matches: [Match]) {
+        guard let dead = matches.last, let created = dead.status.created else { return }
+        lookUpEnd(ofJobCreated: created) { [self] own in
+            guard topic.isLive(dead.job.sequence) else { return restart(after: dead.job.sequence) }
+            guard own?.created == created, own?.isSameEnd(as: end) == true else {
+                return report(end, besides: matches)
+            }
+            completion(Result(matches: matches, status: dead.status))
+        }
+    }
+
+    private func findEnd(ofJobCreated created: Timestamp) {
+        lookUpEnd(ofJobCreated: created) { [self] end in
+            let start = followed?.status.stored ?? created
+            report(end.flatMap { $0.time > start ? $0 : nil } ?? JobTrace(time: start), besides: [])
+        }
+    }
+
+    private func lookUpEnd(ofJobCreated time: Timestamp, then next: @escaping (JobTrace?) -> Void) {
+        task.broker.jobs.store.find(identity, task.slot, for: .end(created: time)) { [task] found in
+            task.then {
                 guard let found else { return task.abandon() }
-                let stored = JobStore.Trace(time: start)
-                report(
-                    found.trace.flatMap { $0.time > stored.time ? $0 : nil } ?? stored,
-                    besides: []
-                )
+                next(found.trace)
             }
         }
     }
 
     /// Completes the search with the status of a job that is no longer stored.
-    private func report(_ trace: JobStore.Trace?, besides matches: [Match]) {
+    private func report(_ trace: JobTrace?, besides matches: [Match]) {
         let status = JobStatus(of: identity, after: trace)
+        let needsProof = trace?.needsProof == true
         guard status.isResultDropped, let sequence = trace?.sequence, topic.isLive(sequence) else {
-            return complete(with: status, besides: matches)
+            return complete(with: status, needsProof: needsProof, besides: matches)
         }
         topic.read(sequence) { message in
             JobResult(message.body)
@@ -128,20 +147,22 @@ final class JobSearch {
                 return restart(after: gone.job.sequence)
             }
             var status = status
-            if let result { status.add(result) }
+            // A job that has yielded its ID has no row for its result.
+            if let result, result.job == identity,
+                result.created == status.created ?? result.created
+            {
+                status.add(result)
+            }
             task.shard.work.charge(formatted: status.result?.count ?? 0)
-            complete(with: status, besides: matches)
+            complete(with: status, needsProof: needsProof, besides: matches)
         }
     }
 
-    /// Completes the search with an end, unless that is known to be the end of another job.
-    ///
-    /// The queue remembers only the last end for each ID.
-    private func complete(with end: JobStatus, besides matches: [Match]) {
-        guard let start = followed?.status.stored ?? created, let published = end.created,
-            published > start || published != created ?? published
+    /// Completes the search with an end, unless that may be the end of another job.
+    private func complete(with end: JobStatus, needsProof: Bool, besides matches: [Match]) {
+        guard let wanted, end.state != .unknown, end.created.map({ $0 != wanted }) ?? needsProof
         else { return completion(Result(matches: matches, status: end)) }
-        report(JobStore.Trace(time: start), besides: [])
+        report(JobTrace(time: wanted), besides: [])
     }
 
     private func restart(after sequence: Sequence) {

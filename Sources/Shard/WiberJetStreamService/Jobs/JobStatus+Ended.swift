@@ -7,7 +7,7 @@ import WiberTopic
 /// The status of a job that its queue no longer stores (docs/design/jobs.md#results).
 extension JobStatus {
     /// Describes a job by its last event, with a result that counts as dropped until it is added.
-    init(of job: JobIdentity, after trace: JobStore.Trace?) {
+    init(of job: JobIdentity, after trace: JobTrace?) {
         self.init()
         id = ByteString(bytes: job.id).text
         key = ByteString(bytes: job.key).text

@@ -104,7 +104,7 @@ struct MoveRequests {
 
     /// Repeats a step that could not write, unless that needs an operator.
     private func wait(then step: @escaping QueueTask.Step) {
-        guard let text = task.broker.jobs.mover.obstacle(isDeath: false, task.slot) else {
+        guard let text = task.broker.jobs.mover.obstacle(to: .request, task.slot) else {
             return task.later(step)
         }
         task.fail(.noSpaceForJob(text))

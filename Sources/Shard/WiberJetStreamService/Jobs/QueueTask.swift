@@ -40,6 +40,8 @@ final class QueueTask {
     let reader: JobReader
     /// The error for a timeout or for a change of leader.
     var interruption = APIError.unavailable
+    /// Whether the task may cancel the jobs that it reads.
+    var cancels = false
     private(set) var deadline: Instant
     /// The time until which the request waits for its job's end; `nil` for other requests.
     private(set) var waitEnd: Instant?
@@ -126,6 +128,16 @@ final class QueueTask {
         guard let workers else { return then(step) }
         consumers.whenCommitted([workers]) { [self] isCommitted in
             then { [self] in isCommitted ? step() : abandon() }
+        }
+    }
+
+    /// Runs a step with the ends that a cancel would give the jobs at some sorted sequences.
+    func readCancels(of sequences: [Sequence], then next: @escaping ([Sequence: EndedJob]) -> Void)
+    {
+        consumers.readCancels(of: sequences, reader) { [self] in
+            isActive
+        } completion: { [self] ends in
+            then { next(ends) }
         }
     }
 

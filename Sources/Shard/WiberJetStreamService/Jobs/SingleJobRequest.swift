@@ -139,6 +139,7 @@ final class SingleJobRequest {
 
     /// Removes the jobs that no worker has, and makes the attempts of the others their last ones.
     func cancel() {
+        task.cancels = true
         find(limit: .max) { [self] found in
             guard actions.mayCancel(found.matches.map(\.job), orElse: cancel) else { return }
             var running = found.matches.filter(\.status.state.isRunning)
@@ -187,6 +188,7 @@ final class SingleJobRequest {
     ///
     /// Nothing leads to a job's earlier forms, or to a job that has already ended.
     func erase() {
+        task.cancels = true
         task.extendDeadline()
         find(limit: .max) { [self] found in
             remove(found.matches, orElse: erase) { [self] in

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberTopic
 
 /// The facts that a job's message states.
 struct StoredJob {
@@ -8,8 +9,8 @@ struct StoredJob {
     let sequence: Sequence
     /// The sequence at which the job was published.
     let origin: Sequence
-    /// The size of the message's body, in bytes.
-    let length: Int
+    /// The remnants that a cancel would leave; `nil` unless its task ``QueueTask/cancels``.
+    let cancellation: EndedJob?
     let form: JobForm?
     /// Whether the job was published over MQTT, whose topics may have a copy.
     let isFromMQTT: Bool
@@ -19,7 +20,7 @@ struct StoredJob {
     private(set) var status = JobStatus()
 
     /// Describes a message, or returns `nil` if it is not a job.
-    init?(_ message: Message, _ reader: JobReader) {
+    init?(_ message: Message, _ reader: JobReader, cancellation: EndedJob? = nil) {
         guard let identity = reader.identity(of: message.body) else { return nil }
         func header(_ name: Header) -> String? {
             NATSHeaders.text(of: name, in: message.body.headers)
@@ -27,7 +28,7 @@ struct StoredJob {
         self.identity = identity
         sequence = message.sequence
         origin = message.body.jobOrigin ?? message.sequence
-        length = message.length
+        self.cancellation = cancellation
         form = message.body.jobForm
         isFromMQTT = header(.mqttID) != nil
         isScheduled = header(.jobSchedule) != nil
@@ -43,11 +44,8 @@ struct StoredJob {
         status.sourceError = header(.movedError).map(JobErrorText.error(inHeader:)) ?? ""
         if form == .dead {
             status.state = .dead
-            let receipt = DeadReceipt(headers: message.body.headers)
-            status.releases = receipt?.releases ?? 0
-            status.attempts =
-                receipt.map { $0.deliveries - $0.releases }
-                ?? header(.deadDeliveries).flatMap { UInt32($0) }.map { UInt64($0) }
+            status.releases = DeadReceipt(headers: message.body.headers)?.releases ?? 0
+            status.attempts = DeadReceipt.attempts(in: message.body.headers)
             status.lastError =
                 header(.deadDetail).map(JobErrorText.error(inHeader:)) ?? header(.deadReason) ?? ""
             let expiry = DeathCause.expired("").reason

@@ -34,7 +34,13 @@ struct StoredJobs {
 
     /// Reads a job, which is `nil` if the message is gone or is not a job.
     func read(_ sequence: Sequence, then next: @escaping (StoredJob?) -> Void) {
-        read(sequence, as: { StoredJob($0, task.reader) }, then: next)
+        let rule = task.cancels ? task.broker.jobs.outcomes.rule(for: task.reader) : nil
+        read(sequence) { message in
+            let end = rule.flatMap { EndedJob(message, outcome: .canceled, $0) }
+            return StoredJob(message, task.reader, cancellation: end)
+        } then: {
+            next($0)
+        }
     }
 
     /// Reads a message, and passes on what `convert` makes of it.

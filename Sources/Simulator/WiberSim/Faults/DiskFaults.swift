@@ -35,6 +35,7 @@ struct DiskFaults {
         case .failedSync: machine.disk.failsNextSync = true
         case .fullDisk:
             machine.disk.isFull = true
+            world.diskSpace.noteFull(until: world.now + fault.length)
             world.after(fault.length) { $0.machines[machineIndex].disk.isFull = false }
         case .unreadable:
             machine.disk.unreadable = random.pick(

@@ -134,6 +134,7 @@ struct FaultInjector {
     func healAll() {
         world.areFaultsOver = true
         world.writeCrashes = [:]
+        world.diskSpace.free(world)
         for machineIndex in world.machines.indices {
             world.machines[machineIndex].effectsUntilCrash = nil
             world.machines[machineIndex].diskSlowness = 1

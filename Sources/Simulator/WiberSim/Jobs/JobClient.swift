@@ -56,6 +56,7 @@ final class JobClient {
         case 97...99 where queue.hasKey:
             let (request, state) = random.pick(Self.bulkRequests) ?? (.cancel, nil)
             sendForMany(request, state, of: PlannedQueue.bulkTenant, world) {}
+        case 100...102: count(world) { _ in }
         default: askForStatus(of: job, world)
         }
     }
@@ -230,6 +231,15 @@ final class JobClient {
             [checker] page, world in
             let own = checker.jobs.filter { $0.tenant == tenant || !checker.queue.hasKey }
             replies.listed(page, as: query.state, among: own, world)
+        }
+    }
+
+    /// Checks the queue's counts, and passes them on.
+    func count(_ world: World, then: @escaping (JobCounts) -> Void) {
+        let replies = JobReplyChecker(start: world.now)
+        call("QUEUE.INFO.\(queue.name)", [], QueueInfo.table, world) { [checker] info, world in
+            replies.counted(info.jobs, of: checker.jobs, world)
+            then(info.jobs)
         }
     }
 

@@ -13,6 +13,9 @@ final class JobWorker {
         case reliable
     }
 
+    /// The tenant of whose jobs a reliable worker terminates three in four.
+    static let doomedTenant = "doomed"
+
     /// A delivery, and the subject for its answers.
     private struct Receipt {
         let subject: String
@@ -70,6 +73,7 @@ final class JobWorker {
         request.expiry = random.draw(500_000_000...1_500_000_000)
         guard mode == .random else { return send(JobPull(request, on: session.link), world) }
 
+        request.diesLate = random.chance(perMille: 200)
         let givesUp = random.chance(perMille: 200)
         // Only a long lease shows that a job was lost, so some seeds have few others.
         if random.chance(perMille: givesUp || world.settings.seed % 3 == 2 ? 600 : 150) {
@@ -183,6 +187,9 @@ final class JobWorker {
     private func work(on receipt: Receipt, _ world: World) {
         let delivery = receipt.delivery
         guard mode == .random else {
+            guard delivery.job.tenant != Self.doomedTenant || delivery.job.number % 4 == 3 else {
+                return send(.terminate(error: ""), receipt, world)
+            }
             let fails = delivery.job.tenant.hasPrefix(Self.failingPrefix) && delivery.attempt == 1
             let failure = JobAnswer.failed(delay: 600_000_000_000, error: "")
             return send(fails ? failure : .done(result: nil), receipt, world)
@@ -190,7 +197,7 @@ final class JobWorker {
         // The job of a repeated pull is already being worked on.
         guard delivery.requests.count(where: { $0.answer == nil }) == 1 else { return }
         if random.chance(perMille: 80) { client.cancel(delivery.job, world) }
-        if delivery.job.number % 16 == 3, !receipt.hasLongLease {
+        if delivery.job.number % (delivery.job.isShared ? 4 : 16) == 3, !receipt.hasLongLease {
             // This job succeeds only after its last lease has ended.
             guard delivery.attempt == PlannedQueue.attemptsMax else { return }
             let wait = (delivery.pull?.lease ?? 0) + drawSpan()

@@ -106,6 +106,7 @@ final class JobWorkload {
         }
         if queue == .keyed, world.settings.network.isCalm { checkWeights(world) }
         checkLongWaitsExpire(world)
+        checkFullDiskDrains(world)
         let failed = checkRetriesBlockNothing(world)
         if queue == .keyed, world.settings.network.isCalm { checkRateIsReached(world) }
 
@@ -140,6 +141,29 @@ final class JobWorkload {
             if job.phase == .absent { client.publish(job, delay: delay, world) }
             return job.wasDead || job.phase == .ended
         }
+    }
+
+    /// Lets more jobs die on a full disk than may run at once (docs/design/jobs.md#draining-on-a-full-disk).
+    private func checkFullDiskDrains(_ world: World) {
+        pause()
+        world.run(until: world.now + 2_000_000_000)  // The workers' pulls expire.
+        let jobs = (0..<2 * PlannedQueue.runningMax).map { _ in
+            client.newJob(for: JobWorker.doomedTenant, world)
+        }
+        wait(for: jobs, "is not stored", world) { job in
+            if job.phase == .absent { client.publish(job, world) }
+            return job.phase != .absent
+        }
+        world.diskSpace.set(.exhausted, world)
+        world.run(until: world.now + 200_000_000)
+        for worker in workers { worker.mode = .reliable }
+        wait(for: jobs, "does not end on a full disk", world) {
+            [.dying, .dead, .ended].contains($0.phase)
+        }
+        steps.append { [client] world, done in client.count(world) { _ in done() } }
+        awaitSteps(world)
+        world.diskSpace.free(world)
+        wait(for: jobs, "gets no dead form", world) { $0.phase != .dying }
     }
 
     /// Lets more jobs wait for a retry than may run at once, and returns them.
@@ -186,9 +210,9 @@ final class JobWorkload {
 
     private func checkCounts(_ world: World) {
         var counts: JobCounts?
-        steps.append { [client, queue] world, done in
-            client.call("QUEUE.INFO.\(queue.name)", [], QueueInfo.table, world) { info, _ in
-                counts = info.jobs
+        steps.append { [client] world, done in
+            client.count(world) { found in
+                counts = found
                 if counts == JobCounts() { done() }
             }
         }

@@ -18,11 +18,29 @@ final class UniqueJobClient {
     func live(_ world: World) {
         guard !world.areFaultsOver else { return }
         world.after(random.draw(20_000_000...500_000_000)) { [self] in live($0) }
+        askForStatus(world)
         guard random.chance(perMille: 850) else {
             return client.sendForMany(.retry, .dead, of: UniqueJobChecker.tenant, world) {}
         }
         let id = "u\(random.draw(0...2))"
         for _ in 0..<random.draw(1...2) { publish(id, world) }
+    }
+
+    /// Asks for a job that has been stored, and for the newest one with its ID.
+    private func askForStatus(_ world: World) {
+        let checker = client.checker
+        let stored = checker.jobs.filter { $0.isShared && $0.created != nil }
+        guard let job = random.pick(Array(stored.suffix(8))) else { return }
+        let (start, endpoint) = (world.now, "JOB.INFO.\(job.queue.scope(of: job.tenant))")
+        var request = JobRequest()
+        request.id = job.id
+        client.call(endpoint, JobRequest.table.encode(request), JobStatus.table, world) {
+            UniqueJobChecker.reported($0, among: checker.jobs, since: start, $1)
+        }
+        request.created = job.created
+        client.call(endpoint, JobRequest.table.encode(request), JobStatus.table, world) {
+            JobReplyChecker(start: start).reported($0, of: job, $1)
+        }
     }
 
     private func publish(_ id: String, _ world: World) {

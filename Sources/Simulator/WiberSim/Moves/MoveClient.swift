@@ -1,15 +1,18 @@
 import WiberBase
+import WiberConsumer
 import WiberJSON
 import WiberJetStream
 import WiberMeta
 
 /// The publisher, the worker and the operator of the ``MoveQueue``s of one cluster.
 final class MoveClient {
-    enum Mode {
+    enum Mode: Equatable {
         /// Sends random requests.
         case busy
         /// Only removes the quotas, so that all moves must end by themselves.
         case waiting
+        /// Terminates every job of one queue.
+        case failing(MoveQueue)
         /// Also retries the dead jobs, and finishes every job.
         case draining
     }
@@ -62,6 +65,7 @@ final class MoveClient {
         switch mode {
         case .busy: if random.chance(perMille: 800) { work(on: queue) } else { operate(queue) }
         case .waiting: edit(queue, ["quota_messages": "none"])
+        case .failing(let source): pull(from: source, count: 50)
         case .draining:
             guard let job = checker.log(of: queue, in: world).entries.first else { return }
             if job.form == .dead { retryAll(in: queue) }
@@ -107,7 +111,7 @@ final class MoveClient {
     }
 
     /// Publishes each number only once, so that any second copy is the server's.
-    private func publish(to queue: MoveQueue) {
+    func publish(to queue: MoveQueue) {
         jobCount += 1
         let number = failover?.checker.newMessage(isDelayed: false) ?? jobCount
         checker.willPublish(number)
@@ -122,8 +126,11 @@ final class MoveClient {
 
     private func pull(from queue: MoveQueue, count: UInt64) {
         let subject = "$JS.API.CONSUMER.MSG.NEXT.\(queue.name).\(JobQueue.consumerName)"
-        let request = Array(#"{"batch":\#(count),"no_wait":true}"#.utf8)
-        session.publish(subject, request, reply: inboxes[queue] ?? "", world)
+        var request = PullRequest()
+        request.batch = count
+        request.isNoWait = true
+        request.diesLate = count.isMultiple(of: 3)
+        session.publish(subject, request.json, reply: inboxes[queue] ?? "", world)
     }
 
     private func answer(_ job: NATSSession.Message, from queue: MoveQueue) {
@@ -131,6 +138,7 @@ final class MoveClient {
         guard let number = StandbyChecker.job(in: job.payload),
             job.subject == "\(queue.name).k\(number % 5)"
         else { return checker.fail("a worker of \(queue.name) gets a job on \(job.subject)") }
+        if case .failing = mode { return session.publish(receipt, Array("+TERM".utf8), world) }
         switch mode == .draining ? 0 : random.draw(0...19) {
         case 0...4: finish(number, in: queue, receipt)
         case 5:

@@ -53,10 +53,31 @@ final class MoveWorkload {
         world.awaitNone(MoveChecker.check) {
             checker.unfinishedMove(in: world).map { "\($0). Last refusal: \(client.refusal)" }
         }
+        checkFullDiskMoves(world)
         client.mode = .draining
         world.awaitNone(MoveChecker.check) { checker.remainingJob(in: world) }
         for backup in backups where backup.promised != nil && world.checker.violation == nil {
             QueueRestore(backup, from: world, checker).run()
         }
+    }
+
+    /// Lets all jobs of a queue die while publishes are refused
+    /// (docs/design/jobs.md#draining-on-a-full-disk).
+    private func checkFullDiskMoves(_ world: World) {
+        let source = MoveQueue.allCases.first {
+            $0.isSource && $0.record(in: world)?.configuration.stream.queue?.deadQueue != nil
+        }
+        guard let source else { return }
+        for _ in 0..<5 { client.publish(to: source) }
+        world.run(until: world.now + 1_000 * Self.millisecond)
+        world.diskSpace.set(.low, world)
+        world.run(until: world.now + 200 * Self.millisecond)
+        client.mode = .failing(source)
+        world.awaitNone(MoveChecker.check) {
+            checker.log(of: source, in: world).entries.first.map {
+                "job \($0.number) does not leave \(source.name) on a full disk"
+            }
+        }
+        world.diskSpace.free(world)
     }
 }

@@ -81,6 +81,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// An event store and two buckets outgrow `subject_memory`, while their index files are damaged.
     case index
     /// Tenants publish, cancel and retry the jobs of queues, whose workers fail, stall and die.
+    ///
+    /// In every third seed, all disks fill up now and then, and so they do in ``redrives``.
     case jobs
     /// An admin adds and removes stored users, while clients log in with current and old passwords.
     case users
@@ -203,8 +205,9 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .transfer, .transfer, .transfer, .transfer, .move,
             ]
         case .index: Self.indexKinds
-        case .jobs: Self.jobKinds
-        case .sqs, .redrives: Self.jobKinds + [.clockJump, .clockJump]
+        case .jobs: Self.jobKinds + [.fullDisk]
+        case .sqs: Self.jobKinds + [.clockJump, .clockJump]
+        case .redrives: Self.jobKinds + [.clockJump, .clockJump, .fullDisk]
         case .users: Self.userKinds
         case .spread: [.shutdown, .shutdown, .kill, .powerCut, .pause, .isolate, .partial, .drain]
         case .scale: [.kill, .kill, .pause, .pause, .pause, .isolate, .partial, .reset, .shutdown]
@@ -230,7 +233,6 @@ package enum Scenario: String, CaseIterable, Sendable {
         .stall, .slowDisk, .fullDisk, .transfer, .transfer, .transfer,
     ]
 
-    /// A full disk is missing, because jobs then end without an outcome.
     private static let jobKinds: [Fault.Kind] = [
         .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
         .isolate, .oneWay, .split, .partial, .reset, .stall, .stall, .hungDisk, .cutAtInstall,

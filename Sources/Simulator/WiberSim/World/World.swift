@@ -30,6 +30,7 @@ package final class World {
     let sharing: SharingPlan?
     var references = ReferenceNodes()
     let archive = SimArchive()
+    let diskSpace = DiskSpace()
     var archiveFaults: ArchiveFaults
     let history: ClientHistory
     var trace: TraceRecorder

@@ -26,6 +26,12 @@ extension DeliveryPass {
             }
         case .deliverOpen(let position):
             let open = consumer.tracker.progress.open[position]
+            if consumer.redelivery.policy.diesAtNextPull(open) {
+                consumer.redelivery.giveUp(at: position, &consumer.tracker, host)
+                consumer.keys?.dropTurn(&consumer.tracker, now: now)
+                budget -= 64
+                return true
+            }
             let readsAhead =
                 consumer.keys?.readsAhead(for: open.sequence)
                 ?? (open.deliveries == 0 || consumer.redelivery.dueCount > 8)
@@ -58,7 +64,7 @@ extension DeliveryPass {
     ) {
         func mark(_ open: inout OpenMessage) {
             (open.stage, open.wait, open.dueAt) = (.reserved, .send, .zero)
-            open.terms.lease = claim?.pull.request.lease
+            open.terms.adopt(claim?.pull.request)
         }
         // The next leader must accept the acknowledgement.
         consumer.tracker.updateMarks(.now) { $0.oldestTime = min($0.oldestTime, oldest) }

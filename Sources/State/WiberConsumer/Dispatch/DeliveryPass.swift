@@ -184,12 +184,7 @@ struct DeliveryPass {
     }
 
     private func limitOnFirstDeliveries(_ consumer: Dispatcher) -> DeliveryStop? {
-        var ackPending =
-            UInt64(consumer.tracker.progress.open.deliveredCount) + consumer.reservations.count
-        // A job can expire without a delivery, and then needs a place until it has moved.
-        if consumer.jobs != nil {
-            ackPending = max(ackPending, UInt64(consumer.progress.deadCount))
-        }
+        var ackPending = UInt64(consumer.tracker.placeCount) + consumer.reservations.count
         if Mutant.retryHoldsPlace.isOn, consumer.dueRetryCount == 0 {
             ackPending += UInt64(consumer.progress.retryingCount)
         }

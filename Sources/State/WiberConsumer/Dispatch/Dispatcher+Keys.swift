@@ -52,7 +52,7 @@ extension Dispatcher {
     /// Describes the keys that have messages to deliver, in a time that follows their number.
     public func keyReport(_ host: any DispatchHost) -> KeyReport {
         let most = definition.configuration.ackPendingMax
-        let isFull = most > 0 && tracker.progress.open.deliveredCount >= most
+        let isFull = most > 0 && tracker.placeCount >= most
         let isThrottled = isRateLimited || pacer?.isExhausted(at: host.now) == true
         let limit: KeyBacklog.Limit = isFull ? .ackPending : isThrottled ? .rate : .none
         return keys?.report(tracker.progress, unread: unreadCount(host), limit, host) ?? KeyReport()

@@ -24,7 +24,7 @@ extension Dispatcher {
         since takeover: Instant,
         _ host: any DispatchHost
     ) -> [UnackedMessage] {
-        let (count, most) = (tracker.progress.open.deliveredCount, configuration.ackPendingMax)
+        let (count, most) = (tracker.placeCount, configuration.ackPendingMax)
         let isFull = most > 0 && count >= most && pendingCount(host) > 0
         let list = UnackedList(progress, redelivery.policy, keys, isFull: isFull)
         return list.page(from: start, limit: limit, since: takeover, host)

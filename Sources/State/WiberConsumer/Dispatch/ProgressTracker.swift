@@ -32,9 +32,11 @@ struct ProgressTracker {
     var counter: OutcomeCounter
     /// The attempts of jobs that this leader has seen fail.
     var failedAttempts: UInt64 = 0
+    private let isOfQueue: Bool
 
     init(_ progress: ConsumerProgress, isOfQueue: Bool = false) {
         self.progress = progress
+        self.isOfQueue = isOfQueue
         self.progress.retryTable.unlistAll()  // It may have the pages of an earlier term's leader.
         logged = progress.marks
         newDeaths = progress.open.deadSequences
@@ -46,6 +48,12 @@ struct ProgressTracker {
 
     /// The consumer sequence of the last delivery that was written.
     var loggedDelivery: UInt64 { logged.delivered.consumer }
+
+    /// The number of delivered messages that count toward `max_ack_pending`.
+    var placeCount: Int {
+        if Mutant.deadJobHoldsPlace.isOn { return progress.open.deliveredCount }
+        return progress.open.deliveredCount - (isOfQueue ? progress.open.deadDeliveredCount : 0)
+    }
 
     var memoryBytes: Int {
         progress.open.memoryBytes + progress.exhausted.memoryBytes + progress.waitingBytes
@@ -142,10 +150,14 @@ struct ProgressTracker {
     }
 
     /// Stops delivering an open message, which stays open until it has a copy.
+    ///
+    /// A job gives up its place at once, because a full disk can hold up its copy.
     mutating func markDead(at position: Int, _ cause: DeathCause) {
         update(at: position, .now) { ($0.wait, $0.dueAt) = (.ack, .zero) }
         progress.open.markDead(at: position, cause)
         newDeaths.append(progress.open[position].sequence)
+        if Mutant.deadJobHoldsPlace.isOn { return }
+        if isOfQueue { closed?.append(progress.open[position].sequence) }
     }
 
     mutating func takeNewDeaths() -> [Sequence] {

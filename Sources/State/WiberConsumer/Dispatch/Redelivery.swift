@@ -100,6 +100,10 @@ struct Redelivery {
         else { return }
         var delay = delay
         let open = tracker.progress.open[position]
+        if policy.diesAtNextPull(open) {
+            tracker.setError(reason, at: position, host)
+            return retry(at: position, after: 0, &tracker, host)
+        }
         if policy.tracksFailures {
             guard !policy.isLastDelivery(open) else {
                 return giveUp(at: position, error: reason.isEmpty ? "nak" : reason, &tracker, host)
@@ -304,15 +308,20 @@ struct Redelivery {
     ) {
         guard !tracker.finishIfCanceling(at: position) else { return }
         let open = tracker.progress.open[position]
-        guard !policy.isLastDelivery(open) else {
-            let error = tracker.progress.lastError(of: open.sequence)?.text
-            return giveUp(at: position, error: error, &tracker, host)
+        guard !policy.isLastDelivery(open) || policy.diesAtNextPull(open) else {
+            return giveUp(at: position, &tracker, host)
         }
         guard open.stage != .due else { return }
         queue(at: position, &tracker)
         guard due.count > 2 * tracker.progress.open.count + 64 else { return }
         due = Heap()
         tracker.progress.open.visitAll { if $0.stage == .due { due.insert($0.sequence) } }
+    }
+
+    /// Gives up on a message that has no delivery left, with the error of its last one.
+    func giveUp(at position: Int, _ tracker: inout ProgressTracker, _ host: any DispatchHost) {
+        let error = tracker.progress.lastError(of: tracker.progress.open[position].sequence)?.text
+        giveUp(at: position, error: error, &tracker, host)
     }
 
     private func giveUp(

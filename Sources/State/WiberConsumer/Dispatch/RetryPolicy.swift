@@ -71,6 +71,13 @@ struct RetryPolicy {
         deliveriesMax > 0 && open.attempts >= deliveriesMax
     }
 
+    /// Returns whether a job without a further attempt stays due until a pull would get it.
+    ///
+    /// Its worker can succeed meanwhile, which is too late once the job is in a dead-letter queue.
+    func diesAtNextPull(_ open: OpenMessage) -> Bool {
+        open.terms.diesLate && open.terms.end == .timeout && isLastDelivery(open)
+    }
+
     /// Returns how soon the next delivery of an open message must be in the log.
     ///
     /// A redelivery after a plain ack wait is logged only when its count doubles, unless a setting

@@ -419,7 +419,7 @@ final class JobLeases {
             }
             queue.tracker.update(at: position, .now) { job in
                 if job.stage != .reserved { job.terms.isRepeat = true }
-                job.terms.lease = pull.request.lease
+                job.terms.adopt(pull.request)
                 job.stage = .reserved
                 job.wait = .send
             }

@@ -7,8 +7,11 @@ public import WiberBase
 struct JobTerms: Equatable, Sendable {
     /// The number of deliveries that were handed back.
     var releases: UInt32 = 0
-    /// From the lowest bit: the ``end`` (3 bits), ``isRepeat``, and the lease in milliseconds plus 1.
+    /// From the lowest bit: the ``end`` (3 bits), ``isRepeat``, the lease in milliseconds plus 1
+    /// (27 bits), and ``diesLate``.
     private var packed: UInt32 = 0
+
+    private static let lateDeathBit: UInt32 = 1 << 31
 
     init() {}
 
@@ -30,11 +33,27 @@ struct JobTerms: Equatable, Sendable {
     ///
     /// It is at least 1, because an ack wait of 0 has no limit.
     var lease: UInt64? {
-        get { packed < 16 ? nil : max(1, UInt64(packed >> 4 - 1) * 1_000_000) }
+        get {
+            let stored = (packed & ~Self.lateDeathBit) >> 4
+            return stored == 0 ? nil : max(1, UInt64(stored - 1) * 1_000_000)
+        }
         set {
             let milliseconds = newValue.map { (min($0, JobAnswer.leaseMax) + 999_999) / 1_000_000 }
-            packed = packed & 15 | UInt32(milliseconds.map { $0 + 1 } ?? 0) << 4
+            let stored = UInt32(milliseconds.map { $0 + 1 } ?? 0)
+            packed = packed & (Self.lateDeathBit | 15) | stored << 4
         }
+    }
+
+    /// Whether the job's last pull has asked for ``PullRequest/diesLate``; from feature level 2 on.
+    var diesLate: Bool {
+        get { packed & Self.lateDeathBit != 0 }
+        set { packed = newValue ? packed | Self.lateDeathBit : packed & ~Self.lateDeathBit }
+    }
+
+    /// Takes the lease and the other terms that a pull asks for.
+    mutating func adopt(_ request: PullRequest?) {
+        lease = request?.lease
+        diesLate = request?.diesLate == true
     }
 
     init(from reader: inout ByteReader) throws(CodecError) {

@@ -19,6 +19,14 @@ public enum DeathCause: Equatable, Sendable {
         }
     }
 
+    /// Whether a job has missed its deadline.
+    public var isExpiry: Bool { if case .expired = self { true } else { false } }
+
+    /// Returns whether the stored form of a dead job says that it has missed its deadline.
+    public static func isExpiry(of job: MessageBody) -> Bool {
+        NATSHeaders.text(of: .deadReason, in: job.headers) == Self.expired("").reason
+    }
+
     /// The value of `Wiber-Dead-Reason`.
     public var reason: String {
         switch self {

@@ -37,6 +37,8 @@ public struct PullRequest: Equatable, Sendable {
     public var wantsTimes = false
     /// Whether a pull with an ID takes several jobs of a FIFO queue's key (`wiber_key_batches`).
     public var takesKeyBatches = false
+    /// Whether a job whose last lease ends dies only once a pull would get it (`wiber_late_death`).
+    public var diesLate = false
     /// The facts that the worker's node adds, which are not a part of the payload.
     public var origin = PullOrigin()
     /// The ID under which a queue's leader lists the worker, or 0; also not a part of the payload.

@@ -153,6 +153,12 @@ final class ReadAhead {
         noteEnded(&tracker, now: now)
     }
 
+    /// Ends a step in which a job has died instead of having its turn.
+    func dropTurn(_ tracker: inout ProgressTracker, now: Instant) {
+        turn = nil
+        noteEnded(&tracker, now: now)
+    }
+
     /// Moves the job of a redelivery to the table, and returns `true`, if its key has no place for it.
     ///
     /// A revived lease can exceed the key's limit, but the next delivery must not.
@@ -341,6 +347,10 @@ final class ReadAhead {
                 return .complete
             }
             let open = progress.open[position]
+            if open.stage == .dead, host.isJobQueue, !Mutant.deadJobHoldsPlace.isOn {
+                openFrom = open.sequence.next
+                continue
+            }
             let isRead = host.withKey(at: open.sequence, readsAhead: false) {
                 scheduler.add(inFlight: open.sequence, $0, now: host.now)
             }

@@ -26,6 +26,8 @@ public struct JobProgress: Equatable, Sendable {
     public var releases: UInt64 = 0
     /// The end of the lease or of the delay; zero if there is none.
     public var dueAt = Timestamp.zero
+    /// Whether the job's last pull has asked for ``PullRequest/diesLate``.
+    public var diesLate = false
 }
 
 extension OpenMessage {
@@ -48,7 +50,8 @@ extension ConsumerProgress {
             phase: job.phase,
             attempts: UInt64(job.attempts),
             releases: UInt64(job.terms.releases),
-            dueAt: job.dueAt
+            dueAt: job.dueAt,
+            diesLate: job.terms.diesLate
         )
     }
 
@@ -92,6 +95,9 @@ extension ConsumerProgress {
     public func forEachOpenPhase(_ visit: (JobProgress.Phase, _ isDue: Bool) -> Void) {
         open.visitAll { visit($0.phase, $0.stage == .due) }
     }
+
+    /// The number of dead jobs that have not moved to their dead forms yet, and have not expired.
+    public var failedDeadCount: Int { open.deadCount { !$0.isExpiry } }
 
     /// The number of waiting retries that the leader has found due.
     public var dueWaitingRetryCount: Int { retryTable.listedCount }

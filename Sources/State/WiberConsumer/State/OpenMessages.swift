@@ -87,6 +87,8 @@ struct OpenMessages: Sendable {
     private(set) var heldCount = 0
     /// The number of messages that were delivered more than once.
     private(set) var redeliveredCount = 0
+    /// The number of dead messages that were delivered.
+    private(set) var deadDeliveredCount = 0
     /// The causes of the dead messages.
     private var deaths: [Sequence: DeathCause] = [:]
     /// The approximate memory that ``deaths`` needs, in bytes.
@@ -113,6 +115,10 @@ struct OpenMessages: Sendable {
     subscript(position: Int) -> OpenMessage { entries[position] }
 
     func cause(ofDeath sequence: Sequence) -> DeathCause? { deaths[sequence] }
+
+    func deadCount(where isCounted: (DeathCause) -> Bool) -> Int {
+        deaths.values.count(where: isCounted)
+    }
 
     func error(of sequence: Sequence) -> ErrorID { errors[sequence] ?? .absent }
 
@@ -186,7 +192,7 @@ struct OpenMessages: Sendable {
     /// Makes a message dead, which it stays until it is removed or replaced.
     mutating func markDead(at position: Int, _ cause: DeathCause) {
         guard entries[position].stage != .dead else { return }
-        (entries[position].stage, entries[position].deadline) = (.dead, .distantFuture)
+        update(at: position) { ($0.stage, $0.deadline) = (.dead, .distantFuture) }
         deaths[entries[position].sequence] = cause
         deathBytes += cause.memoryBytes
     }
@@ -224,6 +230,7 @@ struct OpenMessages: Sendable {
         count += step
         if message.deliveries == 0 { heldCount += step }
         if message.deliveries > 1 { redeliveredCount += step }
+        if message.stage == .dead, message.deliveries > 0 { deadDeliveredCount += step }
     }
 
     private mutating func dropTombstones() {
@@ -283,6 +290,7 @@ extension OpenMessages {
         }
         checkCount("open messages", kept: count, found: found.count)
         checkCount("held messages", kept: heldCount, found: found.heldCount)
+        checkCount("dead deliveries", kept: deadDeliveredCount, found: found.deadDeliveredCount)
         checkCount("redelivered messages", kept: redeliveredCount, found: found.redeliveredCount)
         checkCount("dead messages", kept: deaths.count, found: dead)
         checkCount("failed messages", kept: errors.count, found: failed)

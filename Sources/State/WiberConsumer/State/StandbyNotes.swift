@@ -136,6 +136,37 @@ public enum DeadJobsMark {
     public static let key = FreedIDsMark.key - 1
 }
 
+/// The time up to which a job queue may have removed jobs without an outcome
+/// (docs/design/jobs.md#outcomes).
+///
+/// An earlier outcome may not be that of the newest job with its ID.
+public enum LostOutcomesMark {
+    /// The key of the position, which outlines carry like that of an origin.
+    public static let key = DeadJobsMark.key - 1
+
+    /// Returns the position that stores a mark.
+    public static func position(at time: Timestamp) -> CopyPosition {
+        CopyPosition(next: Sequence(1), lastTime: time)
+    }
+
+    /// Returns the mark among a job queue's positions, or zero.
+    public static func time(in positions: CopyPositions) -> Timestamp {
+        positions[key]?.lastTime ?? .zero
+    }
+}
+
+/// The note that a standby reads a job queue, and may lack jobs that have left for other queues
+/// (docs/design/jobs.md#dead-letter-queues).
+///
+///     field     meaning
+///     origin    a number that stands for the queue's log, so that no copy takes the mark for its own
+///     next      the first sequence whose bytes are kept, or 1 if none are
+///     lastTime  the time of the standby's last progress, or 0 if no bytes are kept
+public enum DeparturesMark {
+    /// The key of the position, which is the lowest one of a mark.
+    public static let key = LostOutcomesMark.key - 1
+}
+
 extension CopyPositions {
     /// The sorted keys, without those of the ``ErasureList`` and the ``OutlineMark``.
     public var originKeys: [UInt64] { keys.filter { $0 < ErasureList.singleKeys.lowerBound } }

@@ -5,7 +5,7 @@ public import WiberBase
 /// In a job queue, a digest also covers the job's key, so that tenants share no IDs
 /// (docs/design/jobs.md#job-identity). A queue with `dedup_scope: queue` leaves the key out.
 public struct DedupRule {
-    /// The first byte of the name of an ID that only deduplicates, which no ``JobOutcome`` has.
+    /// The first byte of the name of an ID that only deduplicates, which no ``JobEvent`` has.
     ///
     /// A publish can therefore not pass for an event of the job whose UUID it has as its ID.
     private static let plainIDMark: UInt8 = 3
@@ -28,9 +28,9 @@ public struct DedupRule {
     /// Returns the digest of a publish or a stored message, or `nil` if it is not deduplicated.
     public func digest(of body: MessageBody, _ digester: Digester) -> Digest128? {
         guard let jobs, !body.isRemnant else { return key.digest(of: body, digester) }
-        // A job that has moved has no ID in its body, so only its first form has a digest.
-        guard let id = body.id else { return nil }
-        if let job = JobResult.job(of: body) { return job.digest(.done, digester) }
+        // A job that has moved has no ID in its body, so only its first form can be repeated.
+        guard let id = body.id else { return Self.digest(ofDeath: body, jobs, digester) }
+        if let job = JobResult.job(of: body) { return job.digest(of: .ended(.done), digester) }
         var digest: Digest128?
         jobs.withIndexName(of: body, id: id) { name in
             guard jobs.queue.usesUUIDs else {
@@ -54,6 +54,17 @@ public struct DedupRule {
     }
 
     private static func digest(
+        ofDeath body: MessageBody,
+        _ jobs: JobReader,
+        _ digester: Digester
+    ) -> Digest128? {
+        guard body.jobForm == .dead, let job = jobs.identity(of: body),
+            jobs.queue.mayReuse(id: job.id)
+        else { return nil }
+        return job.digest(of: .died, digester)
+    }
+
+    private static func digest(
         name: UnsafeRawBufferPointer,
         id: UnsafeRawBufferPointer,
         in scope: JobQueue.DedupScope,
@@ -61,16 +72,5 @@ public struct DedupRule {
     ) -> Digest128 {
         let bytes = scope == .key ? [plainIDMark] + name.dropFirst() : [sharedIDMark] + id[...]
         return bytes.withUnsafeBytes(digester)
-    }
-}
-
-extension JobIdentity {
-    /// Returns the digest of the job's publish or, with an outcome, of its remnant.
-    ///
-    /// The outcome replaces the first byte of ``indexName``, which no client can choose.
-    public func digest(_ outcome: JobOutcome?, _ digester: Digester) -> Digest128 {
-        var name = indexName
-        if let outcome { name[0] = outcome.rawValue }
-        return name.withUnsafeBytes(digester)
     }
 }

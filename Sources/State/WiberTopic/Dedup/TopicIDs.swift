@@ -108,7 +108,7 @@ public struct TopicIDs {
     func areDue(at time: Timestamp) -> Bool { lastTime.map { $0 < windowStart(time) } ?? false }
 
     /// The timestamp of the newest message with an ID in the window.
-    var lastTime: Timestamp? { recent.last?.time ?? spilled.lastTime }
+    public var lastTime: Timestamp? { recent.last?.time ?? spilled.lastTime }
 
     /// Forgets the IDs of the entries from `index` on, which were removed from the log.
     mutating func truncate(from index: LogIndex) {

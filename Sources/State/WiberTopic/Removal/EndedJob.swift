@@ -1,11 +1,27 @@
 public import WiberBase
 import WiberSubject
 
-/// A stored job that a remnant with its outcome is about to replace
-/// (docs/design/jobs.md#job-identity).
+/// A stored job that the remnants with its outcome are about to replace
+/// (docs/design/jobs.md#outcomes).
 public struct EndedJob: Sendable {
+    /// The facts about a queue that decide which remnants a job leaves.
+    public struct Rule {
+        /// The reader of the queue's jobs.
+        public let reader: JobReader
+        let digester: Digester
+        /// Whether the outcome of a job with a publisher's ID names its job; not at feature level 1.
+        let namesJobs: Bool
+
+        /// Creates the rule of a queue.
+        public init(_ reader: JobReader, _ digester: @escaping Digester, namesJobs: Bool) {
+            self.reader = reader
+            self.digester = digester
+            self.namesJobs = namesJobs
+        }
+    }
+
     /// The number of jobs whose removals and remnants are certain to fit one chunk.
-    public static let countMax = ChunkHeader.countMax / 2
+    public static let countMax = ChunkHeader.countMax / 4
     /// The size of the results in one chunk, in bytes.
     public static let resultBytesMax = ChunkHeader.bodiesTarget / 2
 
@@ -15,21 +31,41 @@ public struct EndedJob: Sendable {
     public let length: UInt32
     /// The way in which the job has ended.
     public let outcome: JobOutcome
-    /// The digest of the job's remnant.
-    public let digest: Digest128
-    /// The facts that the remnant's timestamp has.
+    /// Whether only the job's end can show that an earlier outcome of its ID is outdated.
+    public let leavesNoOtherEvent: Bool
+    /// The facts that the timestamps of the remnants have.
     public var summary = JobSummary()
-    /// The message that is stored in place of the remnant; `nil` also if the result is dropped.
+    /// The message that is stored in place of the last remnant; `nil` also if the result is dropped.
     public var result: JobResult?
+    /// The digests of the remnants, in the order of their rows.
+    private var digests: (death: Digest128?, job: Digest128?, id: Digest128?) = (nil, nil, nil)
 
-    /// Describes the end of the message at `sequence`, whose encoded body has `length` bytes.
-    ///
-    /// `digest` is that of the job's identity with `outcome`.
-    public init(_ digest: Digest128, sequence: Sequence, length: Int, outcome: JobOutcome) {
-        self.digest = digest
-        self.sequence = sequence
-        self.length = UInt32(clamping: length)
+    /// Describes the end of a stored job, or returns `nil` if the message is not a job.
+    public init?(_ job: Message, outcome: JobOutcome, _ rule: Rule) {
+        guard let id = JobReader.id(of: job.body) else { return nil }
+        let isShared: Bool = rule.namesJobs && rule.reader.queue.mayReuse(id: id)
+        let isDead: Bool = isShared && job.body.jobForm == .dead
+        sequence = job.sequence
+        length = UInt32(clamping: job.length)
         self.outcome = outcome
+        leavesNoOtherEvent = isShared && !isDead && job.body.id?.elementsEqual(id) != true
+        var found = digests
+        rule.reader.withIndexName(of: job.body, id: id) { name in
+            func digest(_ event: JobEvent) -> Digest128 {
+                event.digest(ofName: name, rule.digester)
+            }
+            if isShared {
+                found.job = digest(.endedJob(outcome, created: job.body.jobCreated ?? job.time))
+            }
+            if isDead, outcome == .canceled {
+                found.death = digest(.canceledDeadJob(died: job.time))
+                found.id = digest(.canceledWhileDead)
+            } else {
+                found.id = digest(.ended(outcome))
+            }
+        }
+        guard found.id != nil else { return nil }
+        digests = found
     }
 
     /// Adds the result of the job in `message`, which is `nil` if it is already dropped.
@@ -48,7 +84,19 @@ public struct EndedJob: Sendable {
         result?.releases = releases
     }
 
-    /// Fills the open chunk with the removal of each live job, and its remnant or result.
+    /// Leaves the outcome and the result of the job's ID to a later job that has had it.
+    public mutating func yieldID() {
+        guard digests.job != nil else { return }
+        digests.id = nil
+        result = nil
+    }
+
+    /// Calls `visit` with the digest of each remnant.
+    public func forEachDigest(_ visit: (Digest128) -> Void) {
+        for case let digest? in [digests.death, digests.job, digests.id] { visit(digest) }
+    }
+
+    /// Fills the open chunk with the removal of each live job, its remnants and its result.
     ///
     /// The same chunk removes the remnants, so that no reader ever sees one.
     ///
@@ -62,27 +110,44 @@ public struct EndedJob: Sendable {
         invariant(topic.isBuilderEmpty, "remnants beside open messages")
         invariant(jobs.count <= countMax, "\(jobs.count) remnants in one chunk")
         var remnants: [MessageIndex.Row] = []
-        remnants.reserveCapacity(jobs.count)
+        remnants.reserveCapacity(2 * jobs.count)
         for ended in jobs where ended.result == nil && topic.isLive(ended.sequence) {
-            let row = ended.digest.withRemnant { ended.replace(with: $0, in: &topic, wall: wall) }
-            if let row { remnants.append(row) }
+            ended.replace(in: &topic, wall: wall, remnants: &remnants)
         }
         for ended in jobs where ended.result != nil && topic.isLive(ended.sequence) {
-            _ = ended.result?.withBody { ended.replace(with: $0, in: &topic, wall: wall) }
+            ended.replace(in: &topic, wall: wall, remnants: &remnants)
         }
-        // In this order, all remnants share one range of removals.
+        // In this order, the remnants of all jobs without results share one range of removals.
         for row in remnants { topic.removals.addRolledUp(row) }
         topic.subjects.index?.goneFromWithin()
     }
 
     private func replace(
-        with body: MessageBody,
         in topic: inout TopicState,
+        wall: Timestamp,
+        remnants: inout [MessageIndex.Row]
+    ) {
+        func addRemnant(_ digest: Digest128?) {
+            guard let digest,
+                let row = digest.withRemnant({ append($0, digest, to: &topic, wall: wall) })
+            else { return }
+            remnants.append(row)
+        }
+        topic.removals.addRolledUp(MessageIndex.Row(sequence: sequence, length: length))
+        addRemnant(digests.death)
+        addRemnant(digests.job)
+        guard let result, let digest = digests.id else { return addRemnant(digests.id) }
+        _ = result.withBody { append($0, digest, to: &topic, wall: wall) }
+    }
+
+    private func append(
+        _ body: MessageBody,
+        _ digest: Digest128,
+        to topic: inout TopicState,
         wall: Timestamp
     ) -> MessageIndex.Row? {
         var conditions = PublishConditions()
         conditions.isExempt = true
-        topic.removals.addRolledUp(.init(sequence: sequence, length: length))
         let time = summary.timestamp(from: topic.openChunk.nextTime(at: wall))
         let admission = topic.admit(body, digest: digest, wall: time, conditions: conditions)
         guard case .accepted(let new, _) = admission else { return nil }

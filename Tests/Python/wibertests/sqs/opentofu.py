@@ -29,6 +29,7 @@ def check_queue(site, name, receives, timeout):
     sent = queue.send(f"dies after {receives} receives", **group)
     for _ in range(receives):
         queue.hide(queue.take(), 0)
+    expect(queue.receive(), [])
     moved = dead.take()
     expect(moved["MessageId"], sent["MessageId"])
     dead.finish(moved)

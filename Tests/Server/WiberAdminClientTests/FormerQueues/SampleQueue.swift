@@ -151,7 +151,8 @@ struct SampleQueue {
     }
 
     static func digest(_ id: String, _ outcome: JobOutcome? = nil) -> Digest128 {
-        JobIdentity(key: "acme".utf8, id: id.utf8).digest(outcome, digester)
+        JobIdentity(key: "acme".utf8, id: id.utf8)
+            .digest(of: outcome.map { .ended($0) } ?? .published, digester)
     }
 
     // MARK: Blocks

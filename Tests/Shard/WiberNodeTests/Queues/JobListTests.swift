@@ -68,7 +68,7 @@ struct JobListTests {
         #expect(purge.removed == 4)
         #expect(purge.canceling == 1)
         for state in Self.states {
-            let expected: JobState = state == .running ? .canceling : .unknown
+            let expected: JobState = state == .running ? .canceling : .canceled
             #expect(desk.state(state.rawValue) == expected)
             #expect(desk.state(state.rawValue, key: "other") == state)
         }

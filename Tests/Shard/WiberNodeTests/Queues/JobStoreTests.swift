@@ -160,7 +160,10 @@ struct JobStoreTests {
         #expect(counts?.outcomes.deleted == 0)
 
         var remnant: [UInt8] = []
-        let digest = JobIdentity(key: "acme".utf8, id: "@1".utf8).digest(.done, core.shard.digester)
+        let digest = JobIdentity(key: "acme".utf8, id: "@1".utf8).digest(
+            of: .ended(.done),
+            core.shard.digester
+        )
         digest.withRemnant { $0.encode(into: &remnant) }
         #expect(Array(harness.backUp("mail", at: leader).joined()).contains(remnant))
 
@@ -206,7 +209,8 @@ struct JobStoreTests {
             #expect(harness.becomesReady(0))
             #expect(try find("1", harness).trace?.outcome == .done)
             for number in [11, 200, 400] as [UInt64] {
-                #expect(try find("\(number)", harness).sequences == [Sequence(number + 10)])
+                // Each of the ten finished jobs has left two remnants.
+                #expect(try find("\(number)", harness).sequences == [Sequence(number + 20)])
             }
             #expect(harness.streams("INFO.mail").number(of: "num_subjects") == 1)
             let late = harness.natsClient(0)

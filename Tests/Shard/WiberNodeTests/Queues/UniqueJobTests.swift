@@ -81,7 +81,7 @@ struct UniqueJobTests {
         let newest = desk.job("INFO", "a")
         desk.work(1, #"+ACK {"result":7}"#)
         #expect(send("INFO", newest)?.result == Array("7".utf8))
-        #expect(send("INFO", dead[0])?.state == .unknown)
+        #expect(send("INFO", dead[0])?.state == .canceled)
         #expect(send("RETRY", dead[1])?.state == .waiting)
         #expect(desk.job("INFO", "a")?.created == dead[1].created)
     }

@@ -24,8 +24,9 @@ struct DeadQueueTests {
         let id = sqs.send("one", more).json.text("MessageId")
         let all = #""VisibilityTimeout":0,"AttributeNames":["All"],"MessageAttributeNames":["All"]"#
         let before = sqs.receive(all).messages.first?.object("Attributes")
+        #expect(sqs.receive().bodies.isEmpty)
         harness.run(for: .seconds(2))
-        #expect(desk.counts == [0, 1] && sqs.receive().bodies.isEmpty)
+        #expect(desk.counts == [0, 1])
         let moved = sqs.receive(all, queue: "dlq").messages.first
         let after = moved?.object("Attributes")
         #expect(moved?.text("MessageId") == id && after?.text("MessageGroupId") == "a.b")
@@ -33,6 +34,28 @@ struct DeadQueueTests {
         #expect(after?.text("ApproximateReceiveCount") == "2")
         #expect(after?.text("SentTimestamp") == before?.text("SentTimestamp"))
         #expect(after?.text("DeadLetterQueueSourceArn") == Desk.arn("q"))
+    }
+
+    @Test(arguments: [false, true])
+    func `a message can be deleted until a receive would get it again`(hasElection: Bool) {
+        sqs.send("slow")
+        let receipt = sqs.receive(#""VisibilityTimeout":1"#).receipt
+        harness.run(for: .seconds(3))
+        if hasElection { desk.lead("q", on: harness.leader("q") == 0 ? 1 : 0) }
+        harness.run(for: .seconds(3))
+        #expect(desk.counts == [0, 0] && sqs.counts == ["1", "0", "0"])
+        #expect(sqs.call("DeleteMessage", receipt).outcome == "OK")
+        #expect(sqs.receive().bodies.isEmpty)
+        harness.run(for: .seconds(2))
+        #expect(desk.counts == [0, 0] && sqs.counts == ["0", "0", "0"])
+    }
+
+    @Test func `the receive that moves a message gets the next one`() {
+        for body in ["a", "b"] { sqs.send(body) }
+        #expect(sqs.receive(#""VisibilityTimeout":0"#).bodies == ["a"])
+        #expect(sqs.receive().bodies == ["b"])
+        harness.run(for: .seconds(2))
+        #expect(desk.counts == [0, 1])
     }
 
     @Test func `a policy reads back as it was set, and names its sources`() {
@@ -124,6 +147,7 @@ struct DeadQueueTests {
         sqs.call("CreateQueue", queue: "other")
         harness.run(for: .seconds(2))
         #expect(sqs.call("SetQueueAttributes", Desk.policy("other")).outcome == "OK")
+        #expect(sqs.receive().bodies.isEmpty)
         harness.run(for: .seconds(3))
         #expect(desk.counts == [0, 1] && sqs.receive(queue: "other").bodies == ["b", "c"])
     }

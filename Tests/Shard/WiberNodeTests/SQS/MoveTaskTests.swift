@@ -141,6 +141,7 @@ struct MoveTaskTests {
         #expect(sqs.call("SetQueueAttributes", Desk.policy("last"), queue: "dlq").outcome == "OK")
         desk.kill(["a"])
         #expect(sqs.receive(#""VisibilityTimeout":0"#, queue: "dlq").bodies == ["a"])
+        #expect(sqs.receive(queue: "dlq").bodies.isEmpty)
         for source in ["last", "dlq"] {
             harness.run(for: .seconds(2))
             #expect(sqs.call("StartMessageMoveTask", #""SourceArn":"\#(source)""#).outcome == "OK")

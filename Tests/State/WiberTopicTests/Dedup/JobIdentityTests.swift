@@ -50,7 +50,7 @@ struct JobIdentityTests {
         let digests = ["mail.acme", "$JOB.delayed.acme", "mail.zeta"].map { subject in
             withBody(subject) { rule.digest(of: $0, digester) }
         }
-        #expect(digests[0] == job.digest(nil, digester))
+        #expect(digests[0] == job.digest(of: .published, digester))
         #expect(digests[1] == digests[0])
         #expect(digests[2] != digests[0])
     }

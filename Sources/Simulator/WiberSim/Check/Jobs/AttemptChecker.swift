@@ -52,7 +52,7 @@ final class AttemptChecker {
             job.require(hasCause, Self.retryCheck, "dies with attempts left", world)
         }
         guard case .retrying(let count, let due) = phase, !job.mayBeWithdrawn else { return }
-        let hasNext = count < PlannedQueue.attemptsMax
+        let hasNext = count < PlannedQueue.attemptsMax || logged.diesLate
         job.require(hasNext, Self.retryCheck, "waits after its last attempt", world)
         let asked = job.has(.reschedule) ? PlannedQueue.delayMax : 0
         let delayMax = max(asked, job.delivery?.delayMax ?? 0)

@@ -129,6 +129,7 @@ final class JobChecker {
             return world.checker.require(false, Self.check, text)
         }
         if job.id.isEmpty { job.id = "@\(sequence)" }
+        job.created = job.created ?? message.time
         job.require(id == job.id, Self.check, "gets the ID \(id ?? "")", world)
         if job.tenant == ScheduleChecker.tenant, body.jobOrigin == nil {
             schedule.stored(job, world)
@@ -199,6 +200,8 @@ final class JobChecker {
         guard let index = messages.firstIndex(where: { $0.sequence == sequence }) else { return }
         let job = messages.remove(at: index).job
         guard job.sequence == sequence else { return }  // The job has moved.
+        if job.mayBeDiscarded(world) { job.expiresAt = world.now }
+        job.mayLackOutcome = world.diskSpace.wasFull(before: world.now)
         if !job.mayBeWithdrawn, !job.mayExpire(world) {
             job.succeededAt = job.phase.isReady ? sequence : job.timedOutAt ?? 0
             if job.phase == .dead { world.statistics.features.jobs.lateSuccesses += 1 }

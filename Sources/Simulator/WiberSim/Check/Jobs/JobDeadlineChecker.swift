@@ -48,6 +48,7 @@ enum JobDeadlineChecker {
     static func committed(_ jobs: [JobRecord], at time: UInt64, since: UInt64, _ world: World) {
         guard since + latenessMax < time else { return }
         let start = time - latenessMax
+        guard !world.diskSpace.wasFull(before: start) else { return }
         for job in jobs where job.phase != .dead {
             guard let deadline = job.deadline, deadline < start else { continue }
             job.require(

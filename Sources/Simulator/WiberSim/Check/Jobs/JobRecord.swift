@@ -45,6 +45,10 @@ final class JobRecord {
     /// The first final state that a reply has reported.
     var outcome: JobState?
     var results = ResultChecker()
+    /// The timestamp of the job's first message.
+    var created: Timestamp?
+    /// Whether the job has ended on a full disk, which keeps its outcome only in memory.
+    var mayLackOutcome = false
 
     /// A request counts from the moment it is sent, because it may take effect without a reply.
     private var requests: Set<Request> = []
@@ -82,6 +86,23 @@ final class JobRecord {
     /// Whether the job's dead form is old enough to be deleted.
     func mayExpire(_ world: World) -> Bool { world.now + AttemptChecker.timeError >= expiresAt }
 
+    /// Whether a job without space for its dead form would have outlived that form by now.
+    func mayBeDiscarded(_ world: World) -> Bool {
+        guard let age = queue.deadMaxAge, world.diskSpace.wasFull(before: world.now) else {
+            return false
+        }
+        let died: UInt64? = phase == .dying ? timeline.last?.start : nil
+        guard let since = [died, deadline].compactMap(\.self).min() else { return false }
+        return since + age <= world.now + AttemptChecker.timeError
+    }
+
+    /// The times at which the job has taken its ID: its publish, and each return from the dead.
+    var claimTimes: [UInt64] {
+        zip(timeline, timeline.dropFirst())
+            .filter { [.absent, .dead].contains($0.phase) && $1.phase != .ended }
+            .map(\.1.start)
+    }
+
     func has(_ request: Request) -> Bool { requests.contains(request) }
 
     func mayHaveSucceeded(at sequence: UInt64) -> Bool {
@@ -117,7 +138,7 @@ final class JobRecord {
     private func mayReport(_ state: JobState, in phase: JobPhase, _ world: World) -> Bool {
         switch state {
         case .unknown:
-            return phase == .absent || phase == .ended && (has(.purge) || mayExpire(world))
+            return phase == .absent || phase == .ended && (mayLackOutcome || mayExpire(world))
         case .delayed: return phase == .delayed
         case .waiting, .running:
             if case .retrying(_, let due) = phase {

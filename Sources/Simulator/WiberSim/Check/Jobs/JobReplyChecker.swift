@@ -5,6 +5,7 @@ import WiberJetStream
 /// docs/design/jobs.md#canceled-jobs).
 struct JobReplyChecker {
     static let statusCheck = "job status"
+    static let countCheck = "job counts"
     static let cancelCheck = "canceled jobs"
 
     /// The true time at which the request was sent, in nanoseconds.
@@ -30,7 +31,9 @@ struct JobReplyChecker {
         let attempts = status.attempts ?? 0
         require(attempts <= job.attemptsMax + 1, "has not had \(attempts) attempts")
         require(status.releases <= job.deliveries.count, "has not had \(status.releases) releases")
-        if let problem = job.results.problem(in: status, mayBeErased: job.has(.erase)) {
+        // The late success of a dead job has no result if another job has had its ID since.
+        let mayBeDropped = job.has(.erase) || job.mayLackOutcome || job.isShared && job.wasDead
+        if let problem = job.results.problem(in: status, mayBeDropped: mayBeDropped) {
             job.require(false, ResultChecker.check, problem, world)
         }
         guard state == .done || state == .canceled else { return }
@@ -94,6 +97,19 @@ struct JobReplyChecker {
         job.isStopped = true
         let mayBeCanceling = job.phase.isReady && job.attemptsMax > 0
         job.require(!job.isStored || mayBeCanceling, Self.cancelCheck, "is not removed", world)
+    }
+
+    /// Checks that the counts of a queue add up to the jobs that it has stored at some time.
+    func counted(_ counts: JobCounts, of jobs: [JobRecord], _ world: World) {
+        let stored = jobs.map { $0.phases(since: start).map { $0 != .absent && $0 != .ended } }
+        let least = stored.count { !$0.contains(false) }
+        let most = stored.count { $0.contains(true) }
+        let sum = counts.delayed + counts.waiting + counts.running + counts.retrying + counts.dead
+        world.checker.require(
+            (least...most).contains(Int(sum)),
+            Self.countCheck,
+            "the request from \(start / 1_000_000) ms counts \(counts) of \(least) to \(most) jobs"
+        )
     }
 
     /// Checks the first page of a list, which may have only the given `jobs`.

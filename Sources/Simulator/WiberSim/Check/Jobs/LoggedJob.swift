@@ -13,6 +13,8 @@ struct LoggedJob {
     var deadline = Timestamp.zero
     /// Whether a worker has given up on the job.
     var isTerminated = false
+    /// Whether the job outlasts its last lease, until a pull would get it.
+    var diesLate = false
 }
 
 extension LoggedJob {
@@ -30,6 +32,7 @@ extension LoggedJob {
         releases = job.releases
         if last.isReserved { reservedLease = last.lease ?? PlannedQueue.ackWait }
         deadline = job.dueAt
+        diesLate = job.diesLate
         isTerminated = progress.deadLetter(sequence)?.receipt?.end == .termination
     }
 }

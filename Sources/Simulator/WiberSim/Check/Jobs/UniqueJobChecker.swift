@@ -1,3 +1,5 @@
+import WiberJetStream
+
 /// Checks that an ID belongs to one unfinished job at a time (docs/design/jobs.md#unique-jobs).
 enum UniqueJobChecker {
     static let check = "unique jobs"
@@ -10,6 +12,31 @@ enum UniqueJobChecker {
             let other = jobs.first(where: { $0.sharesID(with: job) && $0.phase.isUnfinished })
         else { return }
         job.require(false, check, "has the ID of another unfinished job. \(other.history)", world)
+    }
+
+    /// Checks that the outcome of an ID is that of its newest job (docs/design/jobs.md#job-status).
+    static func reported(
+        _ status: JobStatus,
+        among jobs: [JobRecord],
+        since start: UInt64,
+        _ world: World
+    ) {
+        guard status.state == .done || status.state == .canceled else { return }
+        let claims = jobs.filter { $0.isShared && $0.id == status.id }
+            .flatMap { job in job.claimTimes.map { (time: $0, job: job) } }
+        let first = claims.map(\.time).filter { $0 < start }.max() ?? 0
+        let newest = claims.filter { $0.time >= first }.map(\.job)
+        let isOfNewest = newest.contains { job in
+            job.mayReport(status.state, since: start, world)
+                && status.result.map(job.results.hasSent) != false
+                && job.created == status.created ?? job.created
+        }
+        let histories = newest.map(\.history).joined(separator: " ")
+        world.checker.require(
+            isOfNewest,
+            JobReplyChecker.statusCheck,
+            "the request from \(start / 1_000_000) ms reports \(status) of an older job. \(histories)"
+        )
     }
 
     /// Checks a publish that was sent at `start`, and was reported as a duplicate.
@@ -29,7 +56,7 @@ enum UniqueJobChecker {
 }
 
 extension JobRecord {
-    /// Whether other jobs may have the job's key and ID, so that no request can name it.
+    /// Whether other jobs may have the job's key and ID, so that only `created` names it.
     var isShared: Bool { tenant == UniqueJobChecker.tenant }
 
     fileprivate func sharesID(with other: JobRecord) -> Bool {

@@ -31,6 +31,7 @@ def kill(queue, dead, *bodies):
     ids = [queue.send(body)["MessageId"] for body in bodies]
     for message in queue.take_many(len(bodies)):
         queue.hide(message, 0)
+    expect(queue.receive(), [])
     until(lambda: dead.counts()[0] == before + len(bodies), f"the messages in {dead.name}")
     return ids
 
@@ -50,6 +51,8 @@ def case_dead_letter(site):
     first = queue.take()
     queue.hide(first, 0)
     assert "DeadLetterQueueSourceArn" not in queue.take(VisibilityTimeout=1)["Attributes"]
+    until(lambda: queue.counts() == (1, 0, 0), "the end of the last visibility timeout")
+    expect((dead.counts(), queue.receive()), ((0, 0, 0), []))
     moved = dead.take()
     expect((moved["MessageId"], moved["Body"], moved["MessageAttributes"]), (sent["MessageId"], "é", attributes))
     wanted = {
@@ -59,7 +62,7 @@ def case_dead_letter(site):
         "SentTimestamp": first["Attributes"]["SentTimestamp"],
     }
     expect({name: moved["Attributes"].get(name) for name in wanted}, wanted)
-    expect((queue.counts(), queue.receive()), ((0, 0, 0), []))
+    until(lambda: queue.counts() == (0, 0, 0), "the deletion of the moved message")
     dead.finish(moved)
     expect(dead.counts(), (0, 0, 0))
 

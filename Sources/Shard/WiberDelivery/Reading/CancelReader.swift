@@ -1,0 +1,93 @@
+package import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberReplica
+import WiberShardContext
+package import WiberTopic
+
+/// Reads many stored jobs for the remnants that their cancellation would leave.
+final class CancelReader: Routine {
+    /// The ends of the jobs, without those that are gone or are not jobs.
+    typealias Completion = ([Sequence: EndedJob]) -> Void
+
+    private let context: DeliveryContext
+    private let groups: GroupTable
+    private let slot: GroupSlot
+    private let rule: EndedJob.Rule
+    private let isWanted: () -> Bool
+    private let completion: Completion
+    private var unread: ArraySlice<Sequence>
+    private var ends: [Sequence: EndedJob] = [:]
+
+    init(
+        _ sequences: [Sequence],
+        _ reader: JobReader,
+        in topic: TopicConsumers,
+        while isWanted: @escaping () -> Bool,
+        completion: @escaping Completion
+    ) {
+        context = topic.context
+        groups = context.lower.replicas.groups
+        slot = topic.slot
+        rule = context.lower.broker.jobs.outcomes.rule(for: reader)
+        self.isWanted = isWanted
+        self.completion = completion
+        unread = sequences[...]
+        super.init()
+        owner = topic.account
+    }
+
+    override func run() {
+        guard isWanted() else { return context.scheduler.cancel(self) }
+        var cursor: MessageCursor?
+        while let sequence = unread.first {
+            guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
+            guard read(sequence, &cursor) else { return }
+            unread.removeFirst()
+        }
+        context.scheduler.cancel(self)
+        completion(ends)
+    }
+
+    /// Reads one job, or returns `false` and runs again once it is loaded.
+    private func read(_ sequence: Sequence, _ cursor: inout MessageCursor?) -> Bool {
+        guard groups.withTopic(slot, { $0.isLive(sequence) }) else { return true }
+        if cursor?.contains(sequence) != true {
+            cursor = context.cache.cursor(at: sequence, slot, readsAhead: isDense, for: self)
+            guard cursor != nil else { return false }
+        }
+        cursor?.move(to: sequence)
+        let isRead: Bool? = cursor?.withMessage(of: slot, in: groups) { message in
+            context.scheduler.charge(bytes: 256 + (message.body.headers?.count ?? 0))
+            guard var end = EndedJob(message, outcome: .canceled, rule) else { return }
+            if message.body.jobForm == .dead {
+                end.summary.attempts = DeadReceipt.attempts(in: message.body.headers)
+            }
+            ends[sequence] = end
+        }
+        if isRead != true { context.cache.retryLater(self) }
+        return isRead == true
+    }
+
+    /// Whether the remaining jobs are so close together that larger reads pay.
+    private var isDense: Bool {
+        guard let first = unread.first, let last = unread.last else { return false }
+        return unread.count > 8 && last.rawValue - first.rawValue < 16 * UInt64(unread.count)
+    }
+}
+
+extension TopicConsumers {
+    /// Reads the jobs at sorted sequences, and passes on the ends that a cancel would give them.
+    ///
+    /// `completion` is not called if `isWanted` returns `false` first.
+    package func readCancels(
+        of sequences: [Sequence],
+        _ reader: JobReader,
+        while isWanted: @escaping () -> Bool,
+        completion: @escaping ([Sequence: EndedJob]) -> Void
+    ) {
+        context.scheduler.wake(
+            CancelReader(sequences, reader, in: self, while: isWanted, completion: completion)
+        )
+    }
+}

@@ -85,12 +85,15 @@ public struct ScheduleInfo: Equatable, Sendable {
 public struct ScheduleQuery: Equatable, Sendable {
     /// The ``SchedulePage/next`` of the previous page, or nothing.
     public var after = ""
+    /// For the check of a plan, the length of a schedule for which the queue needs space; or 0.
+    public var plannedLength: UInt64 = 0
 
     /// The fields in JSON.
     public static let table = FieldTable(
         ScheduleQuery(),
         [
-            Field("after", \.after, .text)
+            Field("after", \.after, .text),
+            Field("wiber_planned_length", \.plannedLength, .unsigned),
         ]
     )
 

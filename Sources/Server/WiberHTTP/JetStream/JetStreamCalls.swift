@@ -15,6 +15,8 @@ final class JetStreamCalls: Sendable {
     struct Slice: Equatable, Sendable {
         let topic: ByteString
         var range = 0..<Int.max
+        /// Whether the leader also reports the facts on which a change of a consumer depends.
+        var isForEdit = false
     }
 
     /// The encoded consumers of a slice, and the number of all consumers of its topic.
@@ -115,7 +117,8 @@ final class JetStreamCalls: Sendable {
                     topic: slice.topic.text,
                     offset: offset,
                     limit: slice.range.upperBound - offset,
-                    explains: explains
+                    explains: explains,
+                    isForEdit: slice.isForEdit
                 )
             )
             let found = reply.elements("consumers").prefix(slice.range.upperBound - offset)

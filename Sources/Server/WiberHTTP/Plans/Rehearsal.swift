@@ -39,9 +39,21 @@ final class Rehearsal: Sendable {
     func refusal(of step: PlanStep) async throws -> APIFailure? {
         if [.createConsumer, .updateConsumer, .deleteConsumer].contains(step.action) {
             try await loadConsumers(of: ByteString(step.topic))
+        } else if step.action == .setSchedule || step.action == .deleteSchedule {
+            try await loadSchedules(of: step.topic)
+            try await loadSpace(for: step)
         }
+        return try await refusal { try await perform(step) }
+    }
+
+    /// Does the same for the changes of one topic.
+    func refusal(of changes: TopicChanges, in topic: String) async throws -> APIFailure? {
+        try await refusal { try await perform(changes, in: topic) }
+    }
+
+    private func refusal(by body: () async throws -> Void) async throws -> APIFailure? {
         do {
-            try await perform(step)
+            try await body()
             return nil
         } catch let refusal as CommandRefusal {
             return APIFailure(refusal.code, refusal.text)
@@ -62,9 +74,7 @@ final class Rehearsal: Sendable {
         case .createTopic:
             try await perform(.createTopic(TopicRoutes.parse(body, with: TopicRequest.topic)))
         case .updateTopic:
-            let changes = try TopicRoutes.parse(body, with: TopicRequest.changes)
-            try await perform(.updateTopic(name: topic, changes))
-            try await checkQueue(topic, changes)
+            try await perform(TopicRoutes.parse(body, with: TopicRequest.changes), in: topic)
         case .setReplicas:
             try await perform(.setReplicas(name: topic, TopicReplicaCount(checking: body).replicas))
         case .deleteTopic: try await perform(.deleteTopic(name: topic))
@@ -86,8 +96,9 @@ final class Rehearsal: Sendable {
         }
     }
 
-    /// Applies the rules that depend on a queue's jobs and schedules, which the copy lacks.
-    private func checkQueue(_ name: String, _ changes: TopicChanges) async throws {
+    private func perform(_ changes: TopicChanges, in name: String) async throws {
+        try await perform(.updateTopic(name: name, changes))
+        // Further rules depend on a queue's jobs, which the copy lacks.
         let schedules: Set<ByteString> = replaced.withLock { $0[name] ?? [] }
         let command: AdminCommand = .checkQueue(name: name, changes, replaced: schedules)
         let outcome: AdminOutcome = try await host.administer(command, in: Caller.current.account)
@@ -117,12 +128,42 @@ final class Rehearsal: Sendable {
     private func loadConsumers(of topic: ByteString) async throws {
         guard state.withLock({ $0.lacksConsumers(of: topic) }) else { return }
         var found: [ByteString: PlannedState.Consumer] = [:]
-        for bytes in try await api.consumers(in: JetStreamCalls.Slice(topic: topic)).consumers {
-            guard let info = JSONObject(bytes), let config = info["config"],
-                let settings = try? ConsumerCreateRequest.reportedSettings(config)
+        let all = JetStreamCalls.Slice(topic: topic, isForEdit: true)
+        for bytes in try await api.consumers(in: all).consumers {
+            guard let consumer = JSONObject(bytes).flatMap(PlannedState.Consumer.init(listed:))
             else { throw APIFailure(.badReply, "The consumers of topic \(topic) cannot be read.") }
-            found[settings.name] = .init(settings, isPushBound: info.flag("push_bound") == true)
+            found[consumer.settings.name] = consumer
         }
         state.withLock { $0.consumers[topic] = found }
+    }
+
+    /// Asks a queue's leader for its schedules, unless the copy has them.
+    private func loadSchedules(of queue: String) async throws {
+        guard state.withLock({ $0.lacksSchedules(of: ByteString(queue)) }) else { return }
+        var (found, query) = (PlannedState.Schedules(), ScheduleQuery())
+        repeat {
+            let page = try SchedulePage.table.decode(await list(query, in: queue).bytes)
+            for schedule in page.schedules { found.settings[schedule.name] = schedule.settings }
+            query.after = page.next
+        } while !query.after.isEmpty
+        state.withLock { $0.schedules[ByteString(queue)] = found }
+    }
+
+    /// Asks a queue's leader whether the schedule of a step fits, unless the copy can tell.
+    private func loadSpace(for step: PlanStep) async throws {
+        let queue = ByteString(step.topic)
+        // The step itself reports an invalid body.
+        guard let new = try? ScheduleRequest.table.decode(step.body?.bytes ?? []),
+            let query = state.withLock({ $0.spaceQuery(for: new, in: queue) })
+        else { return }
+        let response = try await list(query, in: step.topic)
+        state.withLock { $0.note(response, to: query, in: queue) }
+    }
+
+    private func list(_ query: ScheduleQuery, in queue: String) async throws -> JSONObject {
+        let payload = ScheduleQuery.table.encode(query)
+        return try await api.call(
+            ConsumerRequest(.scheduleList, topic: queue, consumer: nil, payload: payload)
+        )
     }
 }

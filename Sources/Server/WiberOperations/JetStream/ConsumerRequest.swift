@@ -49,9 +49,11 @@ package struct ConsumerRequest: Sendable {
         topic: String,
         offset: Int,
         limit: Int? = nil,
-        explains: Bool = true
+        explains: Bool = true,
+        isForEdit: Bool = false
     ) -> Self {
         var fields = [#""offset":\#(offset)"#]
+        if isForEdit { fields.append(#""wiber_current":true"#) }
         if explains { fields.append(#""wiber_explain":true"#) }
         if let limit { fields.append(#""wiber_limit":\#(limit)"#) }
         let payload = "{\(fields.joined(separator: ","))}"

@@ -191,6 +191,11 @@ package final class NamedSchedules: TopicComponent {
         groups.retryLater(slot)
     }
 
+    /// Returns whether a queue has space for a schedule with this ``ScheduleRules/length(of:)``.
+    package func hasSpace(forLength length: Int, _ slot: GroupSlot) -> Bool {
+        writer.hasSpace(forLength: length, slot)
+    }
+
     /// Continues the requests of a queue, until one has to wait.
     func advance(_ slot: GroupSlot) {
         guard !sessions.isEmpty, let session = sessions[slot] else { return }
@@ -322,15 +327,11 @@ package final class NamedSchedules: TopicComponent {
         }
         let new = try changed(old?.info, by: change, name, slot)
         guard new != old?.info else { return new }
-        guard old != nil || session.sequences.count < ScheduleRequest.countMax else {
-            throw .schedule(
-                "The queue has \(ScheduleRequest.countMax) schedules, which is the limit. Delete one."
-            )
-        }
-        let grows = new.settings.payload.utf8.count > old?.info.settings.payload.utf8.count ?? -1
-        guard !grows || writer.hasSpace(for: new.settings, slot) else {
-            throw .schedule("The queue or its account is full. Raise its limit, or remove jobs.")
-        }
+        try ScheduleRules.admit(
+            new.settings,
+            replacing: old?.info.settings,
+            among: session.sequences.count
+        ) { writer.hasSpace(for: new.settings, slot) }
         let account = groups[slot].account
         // A pause only ever reduces the writes.
         let pauses = new.isPaused && old?.info.isPaused == false
@@ -360,12 +361,7 @@ package final class NamedSchedules: TopicComponent {
             new.isPaused = true
             new.nextRun = nil
         case .resume where old != nil: new.isPaused = false
-        case .pause, .resume, .delete:
-            throw APIError(
-                404,
-                APIError.messageNotFound.code,
-                "The queue has no schedule '\(name)'."
-            )
+        case .pause, .resume, .delete: throw .noSchedule(name)
         }
         if !new.isPaused, new.nextRun == nil {
             let times = try writer.check(new.settings, slot)
@@ -402,6 +398,11 @@ package final class NamedSchedules: TopicComponent {
 }
 
 extension APIError {
+    /// The refusal of a change of a schedule that does not exist.
+    package static func noSchedule(_ name: String) -> APIError {
+        APIError(404, messageNotFound.code, "The queue has no schedule '\(name)'.")
+    }
+
     /// The refusal of a change by a user who may not publish to the schedule's present subject.
     package static func foreignSchedule(_ name: String) -> APIError {
         APIError(

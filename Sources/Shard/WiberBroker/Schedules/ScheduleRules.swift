@@ -21,6 +21,28 @@ package struct ScheduleRules {
     /// Refuses settings with which the schedule could not run.
     package func check(_ settings: ScheduleRequest) throws(APIError) { _ = try times(of: settings) }
 
+    /// Returns the bytes for which a queue must have space, before it accepts a schedule or a run.
+    package static func length(of settings: ScheduleRequest) -> Int {
+        settings.subject.utf8.count + settings.payload.utf8.count
+    }
+
+    /// Refuses a new or a longer schedule that does not fit into a queue with `count` schedules.
+    package static func admit(
+        _ new: ScheduleRequest,
+        replacing old: ScheduleRequest?,
+        among count: Int,
+        hasSpace: () -> Bool
+    ) throws(APIError) {
+        guard old != nil || count < ScheduleRequest.countMax else {
+            throw .schedule(
+                "The queue has \(ScheduleRequest.countMax) schedules, which is the limit. Delete one."
+            )
+        }
+        guard new.payload.utf8.count <= old?.payload.utf8.count ?? -1 || hasSpace() else {
+            throw .schedule("The queue or its account is full. Raise its limit, or remove jobs.")
+        }
+    }
+
     /// Checks settings against their queue, and returns their times.
     func times(of settings: ScheduleRequest) throws(APIError) -> Timetable {
         try checkMessage(settings)

@@ -62,7 +62,10 @@ struct ScheduleWriter {
 
     /// Returns whether the queue's quota and its account have space for a run or a new schedule.
     func hasSpace(for settings: ScheduleRequest, _ slot: GroupSlot) -> Bool {
-        let length = settings.subject.utf8.count + settings.payload.utf8.count
+        hasSpace(forLength: ScheduleRules.length(of: settings), slot)
+    }
+
+    func hasSpace(forLength length: Int, _ slot: GroupSlot) -> Bool {
         guard admission.topics[slot].hasQuota(forLength: length) else { return false }
         if admission.hasSpace(length: length, within: admission.quotas.allowance(slot), slot) {
             return true

@@ -306,6 +306,11 @@ package final class AccountQuotas {
         storageLimit(slot).map { measure($0.pool, limit: $0.bytes).space }
     }
 
+    /// Like ``space(_:)``, for a topic of a plan, which need not exist yet.
+    package func space(of topic: TopicConfiguration) -> AccountDiskUse? {
+        storageLimit(of: topic).map { measure($0.pool, limit: $0.bytes).space }
+    }
+
     /// The size that a topic could reach if it were its account's only one; `nil` without a limit.
     package func sizeLimit(_ slot: GroupSlot) -> UInt64? {
         storageLimit(slot).map {
@@ -332,14 +337,19 @@ package final class AccountQuotas {
     }
 
     private func storageLimit(_ slot: GroupSlot) -> (pool: Pool, bytes: UInt64)? {
-        guard shard.tenancy.isEnabled, let account = shard.accounts[groups[slot].account] else {
+        shard.tenancy.isEnabled ? storageLimit(of: groups[slot].configuration) : nil
+    }
+
+    private func storageLimit(
+        of topic: borrowing TopicConfiguration
+    ) -> (pool: Pool, bytes: UInt64)? {
+        guard shard.tenancy.isEnabled, let account = shard.accounts[topic.account] else {
             return nil
         }
-        let pool = Self.pool(of: groups[slot].configuration, account.jetStream ?? JetStreamLimits())
-        guard let limits = account.jetStream?.limits(replicas: groups[slot].configuration.replicas)
-        else {
+        let pool = Self.pool(of: topic, account.jetStream ?? JetStreamLimits())
+        guard let limits = account.jetStream?.limits(replicas: topic.replicas) else {
             // The account has lost JetStream or the tier, unless the operator has declared the topic.
-            let name = groups[slot].qualifiedName
+            let name = topic.qualifiedName
             return shard.configuration.topics.contains { $0.qualifiedName == name }
                 ? nil : (pool, 0)
         }

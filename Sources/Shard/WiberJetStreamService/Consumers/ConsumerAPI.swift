@@ -27,8 +27,6 @@ final class ConsumerAPI {
     private static let pageLimits = (names: 1_024, infos: 256)
     /// The size at which a page is cut, well below the 4 MiB of a frame.
     private static let pageBytes = 2 << 20
-    /// The size up to which settings may grow although a limit is reached, in bytes.
-    private static let ordinarySettingsBytes = 2 << 10
 
     /// The longest name that still has space for a random suffix, in bytes.
     private static let renamedLengthMax = 240
@@ -181,15 +179,12 @@ final class ConsumerAPI {
             try update(existing, wanted, topic, slot)
             return describe(existing, topic, slot, request)
         }
-        guard wanted.action != .update else { throw .consumerDoesNotExist }
         try admission(topic, slot).check(
             new: configuration,
+            action: wanted.action,
             besides: topic.count,
             isStandby: topic.isStandby
         ) { quotas.admits(consumers: $0, slot) }
-        guard topic.hasMemory else { throw .consumerMemoryFull }
-        // Without a first consumer, a full work queue could not be emptied.
-        if topic.count > 0, quotas.space(slot)?.isFull == true { throw .storageFull }
         let (start, latestBefore) =
             (wanted.start ?? foundStart).map { ($0, .zero) }
             ?? start(of: wanted.configuration, horizon: request.horizon, slot)
@@ -207,31 +202,13 @@ final class ConsumerAPI {
         _ topic: TopicConsumers,
         _ slot: GroupSlot
     ) throws(APIError) {
-        let old = consumer.definition.configuration
-        var new = wanted.configuration
-        new.pauseUntil = old.pauseUntil  // Only the pause endpoint changes it.
-        guard new != old else { return }
-        guard wanted.action != .create else { throw .consumerExists }
+        let (old, rules) = (consumer.definition.configuration, admission(topic, slot))
+        guard let new = try rules.update(of: old, by: wanted) else { return }
         if Mutant.refusedUpdateApplied.isOn { topic.update(consumer, to: new) }
-        try admission(topic, slot).check(new, replacing: old) { consumer.info().isPushBound }
-        try checkGrowth(from: old, to: new, topic, slot)
-        if new.filters != old.filters {
-            let count = consumer.progress.waitingCount
-            if let refusal = old.refusal(ofFiltersIn: new, waitingCount: count) { throw refusal }
+        try rules.check(new, replacing: old, waitingCount: consumer.progress.waitingCount) {
+            consumer.info().isPushBound
         }
         topic.update(consumer, to: new)
-    }
-
-    /// Applies the limits for a new consumer to settings that grow beyond an ordinary size.
-    private func checkGrowth(
-        from old: ConsumerConfiguration,
-        to new: ConsumerConfiguration,
-        _ topic: TopicConsumers,
-        _ slot: GroupSlot
-    ) throws(APIError) {
-        guard new.storedBytes > max(old.storedBytes, Self.ordinarySettingsBytes) else { return }
-        guard topic.hasMemory else { throw .consumerMemoryFull }
-        if quotas.space(slot)?.isFull == true { throw .storageFull }
     }
 
     /// Gives the durable consumer of a mirror or a source a new deliver subject, and lets it repeat
@@ -249,16 +226,22 @@ final class ConsumerAPI {
         settings.push.subject = wanted.push.subject
         settings.filterSubject = wanted.filterSubject
         settings.filterSubjects = wanted.filterSubjects
-        try checkGrowth(from: old.definition.configuration, to: settings, topic, slot)
+        try admission(topic, slot).checkGrowth(from: old.definition.configuration, to: settings)
         let consumer = topic.reset(old, to: old.progress.ackFloor.stream.next, settings: settings)
         describe(consumer, topic, slot, request) { _ in consumer.start() }
     }
 
     private func admission(_ topic: TopicConsumers, _ slot: GroupSlot) -> ConsumerAdmission {
-        ConsumerAdmission(topic: groups[slot].configuration, meter: shard.work) { name in
-            let own = topic[name]
-            return topic.all.filter { $0 !== own }.map(\.definition.configuration.filters)
-        }
+        ConsumerAdmission(
+            topic: groups[slot].configuration,
+            meter: shard.work,
+            hasMemory: topic.hasMemory,
+            isStorageFull: { [quotas] in quotas.space(slot)?.isFull == true },
+            otherFilters: { name in
+                let own = topic[name]
+                return topic.all.filter { $0 !== own }.map(\.definition.configuration.filters)
+            }
+        )
     }
 
     /// Returns where a new consumer starts, unless a search by time has found a message.
@@ -386,6 +369,9 @@ final class ConsumerAPI {
                     guard json.bytes.count < Self.pageBytes else { return }
                     json.object {
                         write(consumer, slot, stream, explains: query.explains, into: &$0)
+                        guard query.isForEdit else { return }
+                        $0.field(PlannedState.waitingField, consumer.progress.waitingCount)
+                        $0.field(PlannedState.memoryField, topic.hasMemory)
                     }
                 }
             }

@@ -1,12 +1,20 @@
 import WiberBase
+import WiberBroker
 import WiberConsumer
 import WiberJetStream
 import WiberShardContext
 
 /// Decides whether a topic accepts a new or changed consumer, for real requests and for plans.
 struct ConsumerAdmission {
+    /// The size up to which settings may grow although a limit is reached, in bytes.
+    private static let ordinarySettingsBytes = 2 << 10
+
     let topic: TopicConfiguration
     let meter: WorkMeter
+    /// Whether the topic's consumers may take more memory on its leader.
+    let hasMemory: Bool
+    /// Returns whether the account's storage for the topic is full.
+    let isStorageFull: () -> Bool
     /// Returns the filters of each of the topic's consumers, except the one with this name.
     let otherFilters: (ByteString) -> [[ByteString]]
 
@@ -34,10 +42,12 @@ struct ConsumerAdmission {
     /// Checks a consumer that joins `count` others; `accountAdmits` gets their new number.
     func check(
         new: ConsumerConfiguration,
+        action: ConsumerCreateRequest.Action,
         besides count: Int,
         isStandby: Bool,
         accountAdmits: (Int) -> Bool
     ) throws(APIError) {
+        guard action != .update else { throw .consumerDoesNotExist }
         guard !topic.stream.isDelayQueue else {
             throw APIError(400, 10_003, "a delay queue has no consumers: consume from its topic")
         }
@@ -46,12 +56,28 @@ struct ConsumerAdmission {
         let most = topic.stream.consumersMax
         guard most == 0 || count < most, accountAdmits(count + 1) else { throw .consumerLimit }
         try checkWorkQueue(new)
+        guard hasMemory else { throw .consumerMemoryFull }
+        // Without a first consumer, a full work queue could not be emptied.
+        if count > 0, isStorageFull() { throw .storageFull }
     }
 
-    /// Checks the new settings of an existing consumer.
+    /// Returns the settings that a request gives an existing consumer; `nil` if none changes.
+    func update(
+        of old: ConsumerConfiguration,
+        by wanted: ConsumerCreateRequest
+    ) throws(APIError) -> ConsumerConfiguration? {
+        var new = wanted.configuration
+        new.pauseUntil = old.pauseUntil  // Only the pause endpoint changes it.
+        guard new != old else { return nil }
+        guard wanted.action != .create else { throw .consumerExists }
+        return new
+    }
+
+    /// Checks the new settings of a consumer, in which `waitingCount` messages wait for their turns.
     func check(
         _ new: ConsumerConfiguration,
         replacing old: ConsumerConfiguration,
+        waitingCount: UInt64,
         isPushBound: () -> Bool
     ) throws(APIError) {
         try QueueRules(topic).check(new, replacing: old)
@@ -61,6 +87,19 @@ struct ConsumerAdmission {
         if let refusal = base.refusal(ofUpdateTo: new) { throw refusal }
         if old.push.subject != new.push.subject, isPushBound() { throw .consumerNameInUse }
         if new.filters != old.filters { try checkWorkQueue(new) }
+        try checkGrowth(from: old, to: new)
+        guard new.filters != old.filters else { return }
+        if let refusal = old.refusal(ofFiltersIn: new, waitingCount: waitingCount) { throw refusal }
+    }
+
+    /// Applies the limits for a new consumer to settings that grow beyond an ordinary size.
+    func checkGrowth(
+        from old: ConsumerConfiguration,
+        to new: ConsumerConfiguration
+    ) throws(APIError) {
+        guard new.storedBytes > max(old.storedBytes, Self.ordinarySettingsBytes) else { return }
+        guard hasMemory else { throw .consumerMemoryFull }
+        if isStorageFull() { throw .storageFull }
     }
 
     func checkWorkQueue(_ consumer: ConsumerConfiguration) throws(APIError) {

@@ -66,7 +66,13 @@ package struct PlanChecker {
             throw .streamNotFound
         }
         if request.endpoint.isScheduleRequest {
-            try ScheduleAPI.rehearse(request, in: topic, shard)
+            let known = state.schedules[topic.name] ?? PlannedState.Schedules()
+            var stored = known.settings
+            shard.work.charge(steps: stored.count)
+            try ScheduleAPI.rehearse(request, in: topic, on: &stored, shard) {
+                known.hasSpace(for: $0) && !isStorageFull(for: topic)
+            }
+            state.schedules[topic.name]?.settings = stored
         } else if request.endpoint == .consumerCreate {
             let new = try admit(request, to: topic, among: state.consumers[topic.name] ?? [:])
             state.consumers[topic.name]?[request.consumer] = new
@@ -85,22 +91,40 @@ package struct PlanChecker {
         among all: [ByteString: PlannedState.Consumer]
     ) throws(APIError) -> PlannedState.Consumer {
         let limits = cluster.quotas.limits(in: topic.account, replicas: topic.replicas)
-        let admission = ConsumerAdmission(topic: topic, meter: shard.work) { name in
-            all.keys.sorted().compactMap { $0 == name ? nil : all[$0]?.settings.filters }
-        }
+        let admission = ConsumerAdmission(
+            topic: topic,
+            meter: shard.work,
+            hasMemory: all.values.allSatisfy(\.hasMemory),
+            isStorageFull: { isStorageFull(for: topic) },
+            otherFilters: { name in
+                all.keys.sorted().compactMap { $0 == name ? nil : all[$0]?.settings.filters }
+            }
+        )
         let wanted = try admission.parse(
             request,
             ackPendingMax: limits?.ackPending
         ) { all[$0]?.settings }
-        let new = wanted.configuration
-        guard let old = all[new.name] else {
-            try admission.check(new: new, besides: all.count, isStandby: topic.isInert) {
-                $0 <= limits?.consumers ?? .max
-            }
-            return PlannedState.Consumer(new)
+        guard var consumer = all[wanted.configuration.name] else {
+            try admission.check(
+                new: wanted.configuration,
+                action: wanted.action,
+                besides: all.count,
+                isStandby: topic.isInert
+            ) { $0 <= limits?.consumers ?? .max }
+            return PlannedState.Consumer(wanted.configuration)
         }
-        guard wanted.action != .create || new == old.settings else { throw .consumerExists }
-        try admission.check(new, replacing: old.settings) { old.isPushBound }
-        return PlannedState.Consumer(new, isPushBound: old.isPushBound)
+        guard let new = try admission.update(of: consumer.settings, by: wanted) else {
+            return consumer
+        }
+        try admission.check(new, replacing: consumer.settings, waitingCount: consumer.waitingCount)
+        {
+            consumer.isPushBound
+        }
+        consumer.settings = new
+        return consumer
+    }
+
+    private func isStorageFull(for topic: TopicConfiguration) -> Bool {
+        cluster.quotas.space(of: topic)?.isFull == true
     }
 }

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberBroker
+import WiberJSON
 import WiberJetStream
 import WiberReplica
 import WiberShardContext
@@ -21,12 +22,17 @@ struct ScheduleAPI {
         var request = given
         request.payload = []
         do throws(APIError) {
-            try checkQueue(of: request, slot)
-            try schedules.submit(Self.parse(given, grant), slot) { [request, responder] result in
+            try Self.check(queue: groups[slot].configuration)
+            let wanted = try Self.parse(given, grant)
+            let isFull = try lacksPlannedSpace(given, slot)
+            try schedules.submit(wanted, slot) { [request, responder] result in
                 switch result {
                 case .failure(let error): responder.fail(request, error)
                 case .success(let page) where request.endpoint == .scheduleList:
-                    responder.respond(to: request) { SchedulePage.table.write(page, into: &$0) }
+                    responder.respond(to: request) {
+                        SchedulePage.table.write(page, into: &$0)
+                        if isFull { $0.field(PlannedState.fullField, true) }
+                    }
                 case .success(let page):
                     responder.respond(to: request) {
                         ScheduleInfo.table.write(page.schedules[0], into: &$0)
@@ -38,28 +44,49 @@ struct ScheduleAPI {
         }
     }
 
-    private func checkQueue(of request: APIRequest, _ slot: GroupSlot) throws(APIError) {
-        let topic = groups[slot].configuration
-        guard !topic.isInert else { throw .schedule(topic.inertText) }
-        guard topic.isJobQueue else { throw Self.refusal(ofTopic: request.stream) }
+    /// Returns whether a list asks about the space for a schedule, and the queue lacks it.
+    private func lacksPlannedSpace(
+        _ request: APIRequest,
+        _ slot: GroupSlot
+    ) throws(APIError) -> Bool {
+        guard request.endpoint == .scheduleList else { return false }
+        let length = try ScheduleQuery.table.decodeOptional(request.payload).plannedLength
+        return length > 0 && !schedules.hasSpace(forLength: Int(Int32(clamping: length)), slot)
     }
 
-    /// Checks a step of a plan, as far as it does not depend on the stored schedules.
+    /// Performs a step of a plan on the copy of a queue's schedules.
     static func rehearse(
         _ request: APIRequest,
         in topic: TopicConfiguration,
-        _ shard: ShardContext
+        on stored: inout [String: ScheduleRequest],
+        _ shard: ShardContext,
+        hasSpace: (ScheduleRequest) -> Bool
     ) throws(APIError) {
-        guard topic.isJobQueue else { throw refusal(ofTopic: topic.name) }
-        guard case .change(_, .create(let settings), _) = try parse(request, nil) else { return }
-        try ScheduleRules(topic, shard).check(settings)
+        try Self.check(queue: topic)
+        guard case .change(let name, let change, let check) = try parse(request, nil) else {
+            return
+        }
+        if case .create(let new) = change { try ScheduleRules(topic, shard).check(new) }
+        let old = stored[name]
+        if let refusal = check(old) { throw refusal }
+        switch change {
+        case .create(let new):
+            try ScheduleRules.admit(new, replacing: old, among: stored.count) { hasSpace(new) }
+            stored[name] = new
+        case .pause, .resume, .delete:
+            guard old != nil else { throw .noSchedule(name) }
+            if case .delete = change { stored[name] = nil }
+        }
     }
 
-    private static func refusal(ofTopic name: ByteString) -> APIError {
-        .schedule(
-            "Topic \(name) is not a job queue, so it has no named schedules."
-                + " Create a queue with `wiber queue add`."
-        )
+    private static func check(queue topic: TopicConfiguration) throws(APIError) {
+        guard !topic.isInert else { throw .schedule(topic.inertText) }
+        guard topic.isJobQueue else {
+            throw .schedule(
+                "Topic \(topic.name) is not a job queue, so it has no named schedules."
+                    + " Create a queue with `wiber queue add`."
+            )
+        }
     }
 
     private static func parse(

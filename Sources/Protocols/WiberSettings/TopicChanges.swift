@@ -10,6 +10,9 @@ public struct TopicChanges: Equatable, Sendable {
     /// Whether the changes are refused if they can delete data, because no user has confirmed that.
     public var keepsData = false
     private var values: [String: TopicValue] = [:]
+    /// The values that the user has read, and on which the changes depend.
+    private var expected: [String: TopicValue] = [:]
+    private var expectedOfQueue: [JobQueue.Setting: String] = [:]
 
     /// Creates an empty set of changes.
     public init() {}
@@ -54,6 +57,29 @@ public struct TopicChanges: Equatable, Sendable {
     /// Returns a phrase for the deletion that a user must confirm, if the changes lead to one.
     public func deletionToConfirm(in topic: TopicConfiguration) -> String? {
         topic.deletion(byChangeTo: applied(to: topic))
+    }
+
+    /// Makes the changes depend on the values in `read`, which the topic must still have.
+    public mutating func expect(_ read: TopicChanges) {
+        (expected, expectedOfQueue) = (read.values, read.queue)
+    }
+
+    /// Returns the refusal for a topic that no longer has an expected value.
+    public func conflict(in topic: TopicConfiguration) -> String? {
+        var read = topic
+        let named = TopicSetting.all.filter { expected[$0.path] != nil }
+        for setting in named { read[setting] = expected[setting.path] ?? topic[setting] }
+        let changed =
+            named.first { read[$0] != topic[$0] }?.path
+            ?? JobQueue.Setting.editable.first { setting in
+                expectedOfQueue[setting].map { $0 != topic.stream.queue?.text(of: setting) } == true
+            }?.rawValue
+        return changed.map(Self.conflict(over:))
+    }
+
+    /// The refusal of any edit that would undo another one's change of the same setting.
+    public static func conflict(over setting: String) -> String {
+        "Another edit has changed \(setting) meanwhile. Read the settings, and edit them again."
     }
 
     /// Returns the reason why an existing topic does not accept the changes, if it does not.

@@ -123,6 +123,7 @@ package final class AdminService {
         _ changes: TopicChanges
     ) throws(CommandRefusal) -> MetaCommand {
         guard let before = meta.state.topic(group)?.configuration else { throw .topicDeleted }
+        if let text = changes.conflict(in: before) { throw CommandRefusal(.conflict, text) }
         let after = changes.applied(to: before)
         // A conflict that the topic already has must not prevent every other change.
         let conflict =

@@ -84,11 +84,12 @@ function BucketDialog({ bucket, onClose }: { bucket?: BucketReport; onClose: () 
   const changed = form.changed.filter((setting) => settings.includes(setting));
 
   async function submit() {
-    const body = Object.fromEntries(changed.map((setting) => [setting.key, encode(setting, values[setting.key])]));
+    const bodyOf = (texts: Values) =>
+      Object.fromEntries(changed.map((setting) => [setting.key, encode(setting, texts[setting.key])]));
+    const body = bodyOf(values);
     if (bucket) {
       if (changed.length === 0) return "No setting was changed.";
-      form.checkCurrent();
-      await change("PATCH", endpoint([collection(kind), name]), body);
+      await change("PATCH", endpoint([collection(kind), name]), { ...body, expected: bodyOf(form.initial) });
       return `Saved the settings of ${name}.`;
     }
     await change("POST", endpoint([collection(kind)]), { name, ...body });

@@ -23,12 +23,6 @@ export interface FormSetting {
 
 export const offOn: Choice<string>[] = [["false", "Off"], ["true", "On"]];
 
-/** Throws if another edit has changed one of these settings since the form has read `initial`. */
-export function refuseOverwrite(changed: { key: string; label: string }[], initial: Values, current: Values) {
-  const lost = changed.find(({ key }) => key in current && current[key] !== initial[key]);
-  if (lost) throw new Error(`Another edit has changed “${lost.label}” meanwhile. Open this dialog again.`);
-}
-
 /** Keeps the values of a form. `given` is read once, so that a poll does not disturb the user. */
 export function useSettingsForm<Setting extends FormSetting>(settings: Setting[], given: Values = {}) {
   const [initial] = useState<Values>(() => ({
@@ -45,8 +39,8 @@ export function useSettingsForm<Setting extends FormSetting>(settings: Setting[]
     shown,
     /** The settings to send. The others are left out, so that a request does not undo a concurrent edit. */
     changed,
-    /** Throws if sending them would undo an edit that a poll has shown meanwhile. */
-    checkCurrent: () => refuseOverwrite(changed, initial, given),
+    /** The values that the form has read. An edit names them, so that the node can refuse to undo another edit. */
+    initial,
     fields: (isIncluded: (setting: Setting) => boolean = () => true) => shown.filter(isIncluded).map((setting) => (
       <SettingField
         key={setting.key} setting={setting} value={typed[setting.key]}

@@ -1,4 +1,4 @@
-import { Fragment } from "react";
+import { Fragment, useState } from "react";
 import { change, endpoint } from "../api/client";
 import { ConsumerDocument, ConsumerSettingRow } from "../api/generated";
 import { DialogButton, FormDialog } from "../components/FormDialog";
@@ -34,6 +34,7 @@ export function ConsumerDialog(props: Props) {
 
 function ConsumerForm({ consumer, topic, onClose, rows }: Props & { rows: ConsumerSettingRow[] }) {
   const topics = useTopicNames();
+  const [expected] = useState(consumer?.config);
   const identity = { group: "General", isRequired: true };
   const all: Setting[] = [
     { ...identity, key: "topic", label: "Topic", suggestions: topics, isShown: () => !topic },
@@ -42,17 +43,17 @@ function ConsumerForm({ consumer, topic, onClose, rows }: Props & { rows: Consum
   ];
   const canChange = ({ key, row }: Setting) =>
     row?.effect && (key !== "deliver_subject" || consumer?.config.deliver_subject);
-  const { values, shown, changed, checkCurrent, fields } = useSettingsForm(
+  const { values, shown, changed, fields } = useSettingsForm(
     consumer ? all.filter(canChange) : all,
     consumer ? currentValues(rows, consumer.config) : { topic: topic ?? "" },
   );
 
   async function submit() {
-    const body = requestBody(changed, values, consumer?.config);
+    const body = requestBody(changed, values, expected);
     if (consumer) {
       if (changed.length === 0) return "No setting was changed.";
-      checkCurrent();
-      await change("PATCH", endpoint(["topics", consumer.stream_name, "consumers", consumer.name]), body);
+      const url = endpoint(["topics", consumer.stream_name, "consumers", consumer.name]);
+      await change("PATCH", url, { ...body, expected });
       return `Saved the settings of ${consumer.name}.`;
     }
     await change("POST", endpoint(["topics", values.topic, "consumers"]), { name: values.name, ...body });

@@ -1,10 +1,11 @@
+import { useState } from "react";
 import { change, endpoint, get } from "../api/client";
 import { QueueSettingList, QueueSettingRow } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { capitalize } from "../components/format";
 import { FormDialog } from "../components/FormDialog";
 import { Fact, Facts, Panel } from "../components/Layout";
-import { FormSetting, offOn, useSettingsForm } from "../components/SettingsForm";
+import { FormSetting, offOn, useSettingsForm, Values } from "../components/SettingsForm";
 import { Loaded } from "../components/Status";
 import { href } from "../shell/route";
 
@@ -93,11 +94,11 @@ function EditForm({ queue, rows, onClose }: Props & { rows: QueueSettingRow[] })
     choices: row.flag ? offOn : undefined,
   }));
   const current = editable.map(({ name, value, flag }) => [name, flag ? String(value === "true") : value]);
-  const { values, changed, checkCurrent, fields } = useSettingsForm(settings, Object.fromEntries(current));
+  const { values, changed, fields } = useSettingsForm(settings, Object.fromEntries(current));
+  const [read] = useState<Values>(() => Object.fromEntries(rows.map(({ name, value }) => [name, value])));
   async function save() {
-    const body = Object.fromEntries(changed.map(({ key }) => [key, values[key]]));
-    checkCurrent();
-    await change("PATCH", endpoint(["queues", queue]), body);
+    const bodyOf = (texts: Values) => Object.fromEntries(changed.map(({ key }) => [key, texts[key]]));
+    await change("PATCH", endpoint(["queues", queue]), { ...bodyOf(values), expected: bodyOf(read) });
     return `Saved the settings of ${queue}.`;
   }
   return (

@@ -6,7 +6,7 @@ import { formatCount } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Panel } from "../components/Layout";
 import { ActionButton, DangerButton, useActions } from "../components/RowActions";
-import { FormSetting, useSettingsForm } from "../components/SettingsForm";
+import { FormSetting, useSettingsForm, Values } from "../components/SettingsForm";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
 import { When } from "./jobs";
@@ -103,11 +103,12 @@ const settings: FormSetting[] = [
 
 function ScheduleDialog({ queue, schedule, onClose }: Props & { onClose: () => void }) {
   const shown = settings.slice(schedule ? 1 : 0);
-  const { values, changed, checkCurrent, fields } = useSettingsForm(shown, { ...schedule?.config });
+  const { values, changed, initial, fields } = useSettingsForm(shown, { ...schedule?.config });
   const name = schedule?.name ?? values.name;
   async function save() {
-    const body = Object.fromEntries(changed.filter(({ key }) => key !== "name").map(({ key }) => [key, values[key]]));
-    checkCurrent();
+    const bodyOf = (texts: Values) =>
+      Object.fromEntries(changed.filter(({ key }) => key !== "name").map(({ key }) => [key, texts[key]]));
+    const body = { ...bodyOf(values), expected: schedule && bodyOf(initial) };
     await change(schedule ? "PATCH" : "POST", endpoint(["queues", queue, "schedules", name]), body);
     return `Saved the schedule ${name}.`;
   }

@@ -3,7 +3,6 @@ import { change, endpoint } from "../api/client";
 import { SettingDescription, TopicReport } from "../api/generated";
 import { FormDialog } from "../components/FormDialog";
 import { Field, Select, TextInput } from "../components/Inputs";
-import { refuseOverwrite } from "../components/SettingsForm";
 import { Notice } from "../components/Status";
 import { navigate } from "../shell/route";
 import { choicesOf, initialValues, placeholderOf, requestBody, useSettings, Values } from "./settings";
@@ -32,9 +31,8 @@ function TopicForm({ settings, topic, initialName = "", onClose }: Props & { set
     const body = requestBody(settings, initial, values);
     if (topic) {
       if (Object.keys(body).length === 0) return "No setting was changed.";
-      const changed = settings.filter(({ key }) => values[key].trim() !== initial[key].trim());
-      refuseOverwrite(changed, initial, initialValues(settings, topic));
-      await change("PATCH", endpoint(["topics", topic.name]), body);
+      const expected = requestBody(settings, values, initial);
+      await change("PATCH", endpoint(["topics", topic.name]), { ...body, expected });
       return `Saved the settings of ${topic.name}.`;
     }
     await change("POST", endpoint(["topics"]), { name, ...body });

@@ -129,12 +129,9 @@ struct QueueCommand: ParsableCommand {
 
         func run() async throws {
             try await client.withQueueSetup { setup in
-                if !confirmation.isGiven,
-                    let action = try await setup.deletion(by: options.settings, of: queue)
-                {
-                    try confirmation.require(to: action, output: client.output)
+                try await confirmation.send(for: client) {
+                    try await setup.change(queue, options.settings, isConfirmed: $0 != nil)
                 }
-                try await setup.change(queue, options.settings)
             }
             client.report("Changed queue \(queue).")
             guard options.settings["dead_queue"] != nil || options.settings["attempts"] == "none"

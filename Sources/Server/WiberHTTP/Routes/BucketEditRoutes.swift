@@ -4,6 +4,7 @@ import Synchronization
 import WiberBase
 import WiberClient
 import WiberConfig
+import WiberJSON
 import WiberManagementAPI
 import WiberOperations
 
@@ -24,13 +25,17 @@ struct BucketEditRoutes: Sendable {
                 return try await change(kind, name) { try await $0.create(with: settings) }
             }
             router.respond(to: update) { call in
-                let body = try await call.body()
+                let edit = try await call.edit()
+                let body = try BucketRequest(checking: edit.changes)
+                let expected = try edit.expected.map {
+                    try BucketRequest(checking: $0.bytes).settings()
+                }
                 guard body.name == nil else {
                     throw APIFailure(.badArguments, "A bucket cannot be renamed. Create a new one.")
                 }
                 let settings = try body.settings()
                 return try await change(kind, call.name) { bucket in
-                    try await bucket.update(with: settings) { action in
+                    try await bucket.update(with: settings, expected: expected) { action in
                         if !call.isConfirmed { throw APIFailure.needsConfirmation(to: action) }
                     }
                 }

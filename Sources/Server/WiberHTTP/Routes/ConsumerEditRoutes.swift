@@ -11,12 +11,14 @@ struct ConsumerEditRoutes: Sendable {
     func add(to router: APIRouter) {
         router.respond(to: API.consumers.edit) { call in
             let (topic, consumer) = try call.consumerNames()
-            let edit = try await Self.edit(call.bytes())
+            let body = try await call.edit()
+            let edit = try Self.edit(body.changes)
             return try await calls.answer { client in
                 try await ConsumerClient(client).edit(
                     topic: topic,
                     consumer: consumer,
                     edit,
+                    expected: body.expected,
                     isConfirmed: call.isConfirmed
                 ) {
                     throw APIFailure.needsConfirmation(

@@ -122,7 +122,7 @@ package struct NodeRoutes: Sendable {
         ActivationRoutes(host: host, api: api).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
-        TopicRoutes(host: host, calls: clients).add(to: router)
+        TopicRoutes(host: host, api: api).add(to: router)
         TopicDataRoutes(host: host).add(to: router)
         SearchRoutes(host: host).add(to: router)
         BucketRoutes(host: host).add(to: router)

@@ -24,7 +24,8 @@ struct QueueEditRoutes: Sendable {
         }
         router.respond(to: API.queues.edit) { call in
             let name = try ConsumerRoutes.checked(call.name, "queue")
-            let body = try await call.body().fields
+            let edit = try await call.edit()
+            let body = try QueueEdit(checking: edit.changes).fields
             guard body.text("name") ?? name == name else {
                 throw APIFailure(.badArguments, "A queue cannot be renamed. Create a new one.")
             }
@@ -33,12 +34,10 @@ struct QueueEditRoutes: Sendable {
                 let text = "Give at least one setting. Example: \(QueueEdit.example)"
                 throw APIFailure(.badArguments, text)
             }
+            let expected = QueuePlan.settings(in: edit.expected ?? JSONObject())
             return try await calls.answer { client in
-                let setup = QueueSetup(client)
-                if !call.isConfirmed, let action = try await setup.deletion(by: changes, of: name) {
-                    throw APIFailure.needsConfirmation(to: action)
-                }
-                try await setup.change(name, changes)
+                try await QueueSetup(client)
+                    .change(name, changes, expected: expected, isConfirmed: call.isConfirmed)
                 return Done()
             }
         }

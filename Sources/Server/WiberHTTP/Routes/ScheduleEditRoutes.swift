@@ -12,11 +12,14 @@ struct ScheduleEditRoutes: Sendable {
         router.respond(to: API.schedules.edit) { call in
             let queue = try ConsumerRoutes.checked(call.name, "queue")
             let name = try ConsumerRoutes.checked(call["schedule"], "schedule")
-            let changes = try await call.body()
+            let edit = try await call.edit()
+            let changes = try ScheduleEdit(checking: edit.changes)
+            let expected = try edit.expected.map { try ScheduleEdit(checking: $0.bytes) }
             return try await calls.answer { client in
                 let server = ConsumerClient(client)
                 try await server.sendEdit {
                     let old = try await Self.settings(of: name, in: queue, server)
+                    if let expected { try Self.check(expected, against: old) }
                     return Self.request(changes, to: old, of: name, in: queue)
                 }
                 return Done()
@@ -40,6 +43,17 @@ struct ScheduleEditRoutes: Sendable {
             query.after = page.next
         } while !query.after.isEmpty
         throw APIFailure(.notFound, "Queue \(queue) has no schedule \(name). Create it first.")
+    }
+
+    private static func check(_ read: ScheduleEdit, against old: ScheduleRequest) throws {
+        for field in JSONObject(read.json)?.fields ?? [] {
+            var body = JSONObject(ScheduleRequest.table.encode(old)) ?? JSONObject()
+            body[field.name] = field.value
+            guard (try? ScheduleRequest.table.decode(body.bytes))?.normalized == old.normalized
+            else {
+                throw APIFailure.conflict(over: field.name)
+            }
+        }
     }
 
     private static func request(

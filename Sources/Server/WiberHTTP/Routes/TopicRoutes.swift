@@ -14,7 +14,7 @@ import WiberShardContext
 /// The routes that list, create, change and delete topics.
 struct TopicRoutes: Sendable {
     let host: ShardHost
-    let calls: ClientCalls
+    let api: JetStreamCalls
 
     func add(to router: APIRouter) {
         router.respond(to: API.topics.list) { try await list($0) }
@@ -31,11 +31,7 @@ struct TopicRoutes: Sendable {
             Caller.current.created.withLock { $0 = topic.name.text }
             return try await submit(.createTopic(topic))
         }
-        router.respond(to: API.topics.update) { call in
-            let changes = try Self.changes(in: await call.bytes(), isConfirmed: call.isConfirmed)
-            if !call.isConfirmed { try await host.refuseDeletion(by: changes, in: call.name) }
-            return try await submit(.updateTopic(name: call.name, changes))
-        }
+        router.respond(to: API.topics.update) { try await update($0) }
         router.respond(to: API.topics.delete) { try await submit(.deleteTopic(name: $0.name)) }
         router.respond(to: API.topics.transfer) {
             try await submit(.transfer(topic: $0.name, node: $0.body().node))
@@ -74,10 +70,21 @@ struct TopicRoutes: Sendable {
         try await host.administerForCaller(command).response()
     }
 
-    private static func changes(in body: [UInt8], isConfirmed: Bool) throws -> TopicChanges {
-        var changes = try parse(body, with: TopicRequest.changes)
-        changes.keepsData = !isConfirmed
-        return changes
+    private func update(_ call: APICall<TopicEdit>) async throws -> Response {
+        let edit = try await call.edit()
+        var changes = try Self.parse(edit.changes, with: TopicRequest.changes)
+        if let read = edit.expected, !read.fields.isEmpty {
+            changes.expect(try Self.parse(read.bytes, with: TopicRequest.changes))
+        }
+        do {
+            if !call.isConfirmed { try await host.refuseDeletion(by: changes, in: call.name) }
+        } catch let question as APIFailure where question.code == .needsConfirmation {
+            // No user should confirm an edit that is then refused.
+            let rehearsal = try await Rehearsal(on: host, api: api)
+            throw try await rehearsal.refusal(of: changes, in: call.name) ?? question
+        }
+        changes.keepsData = !call.isConfirmed
+        return try await submit(.updateTopic(name: call.name, changes))
     }
 
     static func parse<Value>(

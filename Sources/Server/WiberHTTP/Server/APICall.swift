@@ -61,14 +61,34 @@ package struct APICall<Body>: Sendable {
     package func bytes(upTo limit: Int = bodyMax) async throws(APIFailure) -> [UInt8] {
         guard request.headers[.contentType]?.hasPrefix("application/json") == true,
             let body = try? await request.body.collect(upTo: limit)
-        else {
-            throw APIFailure(
-                .badArguments,
-                "Send Content-Type: application/json and a JSON object of at most \(limit) bytes."
-                    + " See docs/reference/http-api.md."
-            )
-        }
+        else { throw Self.badBody(limit: limit) }
         return Array(body.readableBytesView)
+    }
+
+    /// Reads the body of an edit, and splits off the values that its client has read.
+    func edit() async throws(APIFailure) -> (changes: [UInt8], expected: JSONObject?) {
+        // The values that were read can be all settings of a consumer.
+        var changes = try await bytes(upTo: 16 * Self.bodyMax)
+        var expected: JSONObject?
+        if var fields = JSONObject(changes), fields[RouteRow.expectedField] != nil {
+            expected = fields.object(RouteRow.expectedField)
+            guard expected != nil else {
+                let text = "Invalid `expected`: give an object with the values that you have read."
+                throw APIFailure(.badArguments, text)
+            }
+            fields[RouteRow.expectedField] = nil
+            changes = fields.bytes
+        }
+        guard changes.count <= Self.bodyMax else { throw Self.badBody(limit: Self.bodyMax) }
+        return (changes, expected)
+    }
+
+    private static func badBody(limit: Int) -> APIFailure {
+        APIFailure(
+            .badArguments,
+            "Send Content-Type: application/json and a JSON object of at most \(limit) bytes."
+                + " See docs/reference/http-api.md."
+        )
     }
 
     /// Reads the body, and checks it as a document of this type.

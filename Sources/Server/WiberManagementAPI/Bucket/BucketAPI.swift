@@ -35,7 +35,8 @@ package struct BucketAPI: Sendable {
         "Changes a key-value bucket's settings.",
         access: .manage,
         query: RouteParameter.confirmation,
-        example: #"{"history":10}"#
+        example: #"{"history":10}"#,
+        edit: "BucketEdit"
     )
     package let deleteKeyValue = Route<NoBody, Done>(
         .delete,
@@ -94,7 +95,8 @@ package struct BucketAPI: Sendable {
         "Changes an object bucket's settings.",
         access: .manage,
         query: RouteParameter.confirmation,
-        example: #"{"ttl":"24h"}"#
+        example: #"{"ttl":"24h"}"#,
+        edit: "BucketEdit"
     )
     package let deleteObjectStore = Route<NoBody, Done>(
         .delete,

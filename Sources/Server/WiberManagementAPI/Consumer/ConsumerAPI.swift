@@ -46,7 +46,8 @@ package struct ConsumerAPI: Sendable {
         "/api/topics/{name}/consumers/{consumer}",
         "Changes some settings of a consumer, and keeps all others.",
         access: .manage,
-        query: RouteParameter.confirmation
+        query: RouteParameter.confirmation,
+        edit: "ConsumerUpdate"
     )
     package let delete = Route<NoBody, Done>(
         .delete,

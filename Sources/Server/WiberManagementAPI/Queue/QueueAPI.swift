@@ -4,6 +4,11 @@ package import WiberJetStream
 /// The routes for job queues, and for their jobs and keys.
 package struct QueueAPI: Sendable {
     private static let key = RouteParameter("key", .text, "The job's key, if the queue has keys.")
+    private static let task = RouteParameter(
+        "task",
+        .flag,
+        "Adds the task of Celery or Dramatiq, if the user may read the payload."
+    )
     private static let created = RouteParameter(
         "created",
         .text,
@@ -40,7 +45,8 @@ package struct QueueAPI: Sendable {
         "/api/queues/{name}",
         "Changes some settings of a queue, and keeps all others.",
         access: .manage,
-        query: RouteParameter.confirmation
+        query: RouteParameter.confirmation,
+        edit: "QueueEdit"
     )
     package let series = Route<NoBody, SeriesHistory>(
         .get,
@@ -134,6 +140,7 @@ package struct QueueAPI: Sendable {
             RouteParameter("key", .text, "Lists only the jobs of this key."),
             RouteParameter("from", .unsigned, "The `next` of the last page."),
             RouteParameter("limit", .unsigned, "From 1 to 256 jobs."),
+            QueueAPI.task,
         ]
     )
     package let job = Route<NoBody, JobStatus>(
@@ -145,6 +152,7 @@ package struct QueueAPI: Sendable {
         query: [
             QueueAPI.key, QueueAPI.created,
             RouteParameter("wait", .text, "The longest wait for the job's end, up to 2m."),
+            QueueAPI.task,
         ]
     )
     package let message = Route<NoBody, StoredMessage>(

@@ -23,7 +23,8 @@ package struct ScheduleAPI: Sendable {
         .patch,
         "/api/queues/{name}/schedules/{schedule}",
         "Changes some settings of a schedule, and keeps all others.",
-        access: .manage
+        access: .manage,
+        edit: "ScheduleEdit"
     )
     package let pause = Route<EmptyRequest, ScheduleInfo>(
         .post,

@@ -1,5 +1,6 @@
 public import WiberBase
 import WiberJSON
+import WiberSettings
 
 /// A failed request, and the body of its response.
 package struct APIFailure: Error, Document, Equatable, CustomStringConvertible {
@@ -30,6 +31,11 @@ package struct APIFailure: Error, Document, Equatable, CustomStringConvertible {
     /// The refusal of a change that would perform `action`, a phrase such as "delete all keys".
     package static func needsConfirmation(to action: String) -> APIFailure {
         APIFailure(.needsConfirmation, question.start + action + question.end)
+    }
+
+    /// The refusal of an edit, because a setting no longer has the value that its client has read.
+    package static func conflict(over setting: String) -> APIFailure {
+        APIFailure(.conflict, TopicChanges.conflict(over: setting))
     }
 
     /// The phrase from ``needsConfirmation(to:)``, for a client that asks in its own words.

@@ -7,6 +7,7 @@ package import WiberJetStream
 package struct Route<Body: Decodable & Sendable, Reply: Sendable>: AnyRoute {
     package let row: RouteRow
 
+    /// Creates a route; the body of an `edit`, which has that name, may also say what was read.
     init(
         _ method: RouteRow.Method,
         _ path: String,
@@ -14,7 +15,8 @@ package struct Route<Body: Decodable & Sendable, Reply: Sendable>: AnyRoute {
         access: RouteAccess,
         query: [RouteParameter] = [],
         options: RouteRow.Options = [],
-        example: String? = nil
+        example: String? = nil,
+        edit: String? = nil
     ) where Reply: Decodable {
         row = RouteRow(
             method: method,
@@ -26,7 +28,12 @@ package struct Route<Body: Decodable & Sendable, Reply: Sendable>: AnyRoute {
             endpoint: nil,
             request: Body.self as? any RequestDocument.Type,
             example: example ?? (Body.self as? any RequestDocument.Type)?.example,
-            body: { Schema(Body.self) },
+            body: {
+                guard let edit, let fields = Schema(Body.self).fields else {
+                    return Schema(Body.self)
+                }
+                return .named(edit, .object(fields + [.init(RouteRow.expectedField, .map(.any))]))
+            },
             reply: { Schema(Reply.self) }
         )
     }
@@ -105,6 +112,9 @@ package struct RouteRow: Sendable {
 
         package init(rawValue: UInt8) { self.rawValue = rawValue }
     }
+
+    /// The field in the body of an edit that has the values which its client has read.
+    package static let expectedField = "expected"
 
     package let method: Method
     /// The path, with its arguments in braces, such as `/api/topics/{name}`.

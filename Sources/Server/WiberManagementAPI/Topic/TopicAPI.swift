@@ -41,7 +41,8 @@ package struct TopicAPI: Sendable {
         "/api/topics/{name}",
         "Changes a topic's settings.",
         access: .manage,
-        query: RouteParameter.confirmation
+        query: RouteParameter.confirmation,
+        edit: "TopicEdit"
     )
     package let delete = Route<NoBody, Done>(
         .delete,

@@ -1,5 +1,6 @@
 import WiberBase
 package import WiberClient
+import WiberManagementAPI
 import WiberSettings
 
 /// The settings for a new bucket, or the changes to an existing one.
@@ -33,12 +34,20 @@ package struct BucketSettings: Equatable, Sendable {
 
 extension Bucket {
     /// Changes some settings, and calls `confirm` with a phrase before a change that deletes data.
+    ///
+    /// It fails if the bucket no longer has one of the `expected` values.
     @discardableResult
     package func update(
         with settings: BucketSettings,
+        expected: BucketSettings? = nil,
         confirm: (_ action: String) throws -> Void
     ) async throws -> Status {
-        try await update(settings.apply) { old, new in
+        try await update { bucket in
+            var read = bucket
+            expected?.apply(to: &read)
+            guard read == bucket else { throw APIFailure.conflict(over: "the same setting") }
+            settings.apply(to: &bucket)
+        } check: { old, new in
             guard let action = limits(in: old).deletion(byChangeTo: limits(in: new)) else { return }
             try confirm(action)
         }

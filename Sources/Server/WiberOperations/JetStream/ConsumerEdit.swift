@@ -76,6 +76,17 @@ package struct ConsumerEdit: Sendable {
         return request("update", topic, consumer, new, condition: condition, isWiber: isWiber)
     }
 
+    /// Refuses to change a setting whose value in `old` is not the one that was read.
+    fileprivate func check(_ read: JSONObject, against old: JSONObject) throws(APIFailure) {
+        let new = changes.applied(to: old)
+        for setting in ConsumerSetting.all {
+            let present = setting.text(in: old)
+            guard setting.text(in: new) == present || setting.text(in: read) == present else {
+                throw .conflict(over: setting.name)
+            }
+        }
+    }
+
     private func request(
         _ action: String,
         _ topic: String,
@@ -115,11 +126,13 @@ extension ConsumerClient {
 
     /// Changes some settings of a consumer, and keeps all others, also those of a simultaneous edit.
     ///
-    /// Unless `isConfirmed`, it calls `confirm` before a change that can delete messages.
+    /// Unless `isConfirmed`, it calls `confirm` before a change that can delete messages. It fails
+    /// if a setting that it changes no longer has its value in the `expected` configuration.
     package func edit(
         topic: String,
         consumer: String,
         _ edit: ConsumerEdit,
+        expected: JSONObject? = nil,
         isConfirmed: Bool,
         confirm: () throws -> Void
     ) async throws {
@@ -135,6 +148,7 @@ extension ConsumerClient {
                 condition: info.text(EditCondition.reportedField),
                 isWiber: explains
             )
+            if let expected { try edit.check(expected, against: old) }
             if !isConfirmed, await mayDeleteMessages(of: topic, by: edit, from: old) {
                 try confirm()
             }

@@ -30,8 +30,20 @@ package struct QueueSetup: Sendable {
     }
 
     /// Changes some settings of a queue, and keeps all others, also those of a simultaneous edit.
-    package func change(_ name: String, _ given: [String: String]) async throws {
-        try await send(QueueSettingsRequest(editing: name, given), name)
+    ///
+    /// Unless `isConfirmed`, a change that can delete jobs fails with `needsConfirmation`. It fails
+    /// with `conflict` if a setting no longer has its `expected` value.
+    package func change(
+        _ name: String,
+        _ given: [String: String],
+        expected: [String: String] = [:],
+        isConfirmed: Bool
+    ) async throws {
+        let conditions = QueueSettingsRequest.Conditions(
+            keepsData: !isConfirmed,
+            expected: expected
+        )
+        try await send(QueueSettingsRequest(editing: name, given, if: conditions), name)
     }
 
     @discardableResult
@@ -59,6 +71,11 @@ package struct QueueSetup: Sendable {
                 + " node that is upgraded, or use the command of 0.4."
             return ClientError.failed(.unsupported, text)
         }
+        if let action = error.unconfirmedAction {
+            let question = APIFailure.needsConfirmation(to: action)
+            return ClientError.failed(question.code, question.error)
+        }
+        if error.status == 412 { return ClientError.failed(.conflict, error.text) }
         // The editor's own refusals are whole sentences, unlike those of JetStream.
         guard error.text.hasSuffix("."), error.status != 403 else {
             let consumer: String = JobQueue.consumerName.text
@@ -83,9 +100,9 @@ package struct QueueSetup: Sendable {
             .replacing("The consumer ", with: "The queue ")
     }
 
-    /// Returns the settings of a queue; with `isCurrent`, the meta leader must confirm them.
-    package func settings(of name: String, isCurrent: Bool = false) async throws -> QueuePlan {
-        let stream = try await stream(name, isCurrent: isCurrent)
+    /// Returns the settings of a queue.
+    package func settings(of name: String) async throws -> QueuePlan {
+        let stream = try await stream(name, isCurrent: false)
         let info = try await server.send(
             .info(topic: name, consumer: JobQueue.consumerName.text, explains: false)
         )

@@ -47,13 +47,17 @@ final class QueueAPI {
         then completion: @escaping QueueEditor.Completion
     ) throws(APIError) {
         shard.work.charge(steps: 256)
-        let given: QueuePlan.Texts = try QueueSettingsRequest.settings(in: request.payload)
+        let (given, conditions) = try QueueSettingsRequest.read(request.payload)
         guard request.endpoint == .streamCreate else {
             let change: QueueEditor.Change = { plan throws(APIError) in
+                let old: QueuePlan = plan
                 do throws(QueuePlan.Invalid) { try plan.change(given) } catch {
                     throw APIError(error)
                 }
+                try old.check(changeTo: plan, expected: conditions.expected)
             }
+            var caller: QueueCaller = caller
+            caller.keepsData = conditions.keepsData
             return editor.edit(request.stream, by: caller, change, then: completion)
         }
         let plan: QueuePlan

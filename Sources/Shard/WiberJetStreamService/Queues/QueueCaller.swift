@@ -10,6 +10,8 @@ package struct QueueCaller {
     private let forbidden: [Endpoint]
     /// Sends the writes as the user's connection, in place of the node.
     package var sender: Requester.Sender?
+    /// Whether an edit that can delete data is refused, because the user has not confirmed it.
+    var keepsData: Bool = false
 
     /// `mayRequest` can forbid further subjects, as those beyond an import.
     package init(

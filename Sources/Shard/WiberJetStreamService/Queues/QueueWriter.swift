@@ -5,6 +5,7 @@ import WiberConsumer
 import WiberJSON
 import WiberJetStream
 import WiberReplica
+import WiberSettings
 import WiberShardContext
 
 /// Checks the halves of a queue for the ``QueueEditor``, and then writes them one after the other.
@@ -59,7 +60,12 @@ final class QueueWriter {
         let target = Target(name: name, group: group, caller: caller, progress: progress)
         guard let old else { return send(halves[...], to: target, verdict) }
         rules.check(old.topic, new.topic, consumer: new.consumer) { [unowned self] refusal in
-            if let refusal { verdict(refusal) } else { send(halves[...], to: target, verdict) }
+            if let refusal { return verdict(refusal) }
+            // This comes last, so that no user confirms an edit that is then refused.
+            if caller.keepsData, let action = old.topic.deletion(byChangeTo: new.topic) {
+                return verdict(.needsConfirmation(to: action))
+            }
+            send(halves[...], to: target, verdict)
         }
     }
 

@@ -3,6 +3,7 @@
 Usage: python -m wibertests.apps.declarations CHECK
 """
 
+import itertools
 import json
 import os
 import pathlib
@@ -13,6 +14,7 @@ import nats
 
 from wibertests.apps.support import start_cluster
 from wibertests.rig.checks import expect, run_check, until
+from wibertests.rig.connection import Connection
 from wibertests.rig.paths import BINARY, ROOT
 from wibertests.rig.tasks import run_async
 from wibertests.rig.web import HTTPClient
@@ -209,6 +211,68 @@ def check_accounts():
     leak = {"republish": {"source": "t.>", "destination": "_INBOX.leak.>"}}
     HTTPClient(cluster.first.http, "r").ok("PATCH /api/topics/t", leak, status=403)
     expect(cluster.run("export", "--all-accounts", "--token", "ops"), everything)
+
+
+def check_consumer_limits():
+    """Only a topic's leader knows its memory and its waiting messages."""
+    users = "[{ user: ops, token: ops, role: admin }, { user: a, token: a, role: operator, account: a }]"
+    accounts = "accounts: [{ name: a, jetstream: { max_disk: 1GiB } }]"
+    settings = f"consumer_memory: 1MiB\n{accounts}\nauthorization: {{ users: {users} }}\n"
+    cluster, login = start_cluster(settings, nodes=3, admin="ops"), ("--token", "a")
+
+    def file(*consumers):
+        return json.dumps({"topics": [{"name": "early"}, {"name": "t", "consumers": consumers}]})
+
+    fair = {"name": "fair", "key": "subject:2", "key_in_flight": 1}
+    apply(cluster, json.dumps({"topics": [{"name": "t", "consumers": [fair]}]}), *login)
+    cluster.run("pub", "t.acme", "x", "--count", "5", *login)
+    cluster.run("consumer", "next", "t", "fair", "--no-ack", *login)
+    refused(cluster, file(fair | {"filter": ["t.globex"]}), "wait for their turns", "--shrink", login=login)
+
+    with Connection(cluster.first.port, auth_token="a").ready() as client:
+        for number in itertools.count():
+            config = {"durable_name": f"c{number}", "ack_policy": "explicit", "metadata": {"a": "x" * 50_000}}
+            body = json.dumps({"stream_name": "t", "config": config})
+            client.send_request(f"$JS.API.CONSUMER.CREATE.t.c{number}", body)
+            if b"consumer_memory" in client.next().payload:
+                break
+            assert number < 100
+    refused(cluster, file({"name": "new"}), "consumer_memory", login=login)
+
+    cluster.run("topic", "rm", "t", "--yes", *login)
+    cluster.run("topic", "add", "filler", *login)
+    pathlib.Path("large").write_bytes(os.urandom(900_000))
+    cluster.run("pub", "filler", "--file", "large", "--count", "20", *login)
+    cluster.reload(settings.replace("1GiB", "1MiB"))
+    refused(cluster, "topics: [{ name: filler, consumers: [{ name: one }, { name: two }] }]", "storage", login=login)
+
+
+def check_schedule_limits():
+    cluster = start_cluster(nodes=3)
+
+    def file(count, **settings):
+        schedules = [{"name": f"s{number}", "cron": "@yearly", "subject": "q"} for number in range(count)]
+        return json.dumps({"queues": [{"name": "q", "schedules": schedules, **settings}]})
+
+    apply(cluster, file(1, quota_messages=1))
+    cluster.run("job", "add", "q", "x")
+    refused(cluster, file(2, quota_messages=1), "is full")
+    apply(cluster, file(2, quota_messages=2))
+    # The file has no more than the limit, but its schedules join those that it does not name.
+    cluster.api("POST", "/api/queues/q/schedules/other", {"cron": "@yearly", "subject": "q"})
+    refused(cluster, file(1_000, quota_messages=2), "1000 schedules")
+    steps = [{"action": "delete_schedule", "topic": "q", "schedule": "other"}] * 2
+    expect(cluster.api("POST", "/api/plans/check", {"steps": steps})["refusal"]["step"], 1)
+
+
+def check_confirmations():
+    """An edit that will be refused asks for no confirmation."""
+    cluster = start_cluster("topics: [{ name: a }, { name: b }]\n")
+    cluster.run("queue", "add", "q")
+    assert "--yes" in cluster.run("queue", "edit", "q", "--expire-after", "1s", status=1)
+    assert "retry delays" in cluster.run("queue", "edit", "q", "--expire-after", "1s", "--retry", "none", status=1)
+    assert "--yes" in cluster.run("topic", "edit", "a", "--max-age", "1s", status=1)
+    assert "--yes" not in cluster.run("topic", "edit", "a", "--max-age", "1s", "--subjects", "b", status=1)
 
 
 def check_features():

@@ -116,6 +116,42 @@ class Steps:
         for method in ("POST", "PATCH", "DELETE"):
             self.expect_audit(method, "kv/config")
 
+    def test_a_dialog_undoes_no_edit_that_comes_just_before_its_own(self):
+        self.cluster.api("POST", "/api/queues", {"name": "mail"})
+        self.cluster.api("POST", "/api/queues/mail/schedules/daily", {"cron": "@daily", "subject": "mail"})
+        self.cluster.api("POST", "/api/kv", {"name": "flags"})
+        billing = "topics/orders/consumers/billing"
+        for page, opener, path, label, same, other in [
+            ("topics/orders/settings", "Edit settings", "topics/orders", "Description", "description", "dedup_window"),
+            ("consumers/orders/billing", "Edit", billing, "Ack wait", "ack_wait", "description"),
+            ("queues/mail/settings", "Edit queue", "queues/mail", "Ack wait", "ack_wait", "description"),
+            ("queues/mail/schedules", "Edit", "queues/mail/schedules/daily", "Payload", "payload", None),
+            ("buckets/flags/keys", "Edit bucket", "kv/flags", "Description", "description", "marker_ttl"),
+        ]:  # fmt: skip
+            self.go(page)
+            self.save_after_rival(opener, {label: "3m"}, path, {same: "5m"})
+            expect(self.dialog.get_by_role("alert")).to_contain_text("Another edit has changed")
+            self.page.reload()
+            self.save_after_rival(opener, {label: "7m"}, path, {other: "9m"} if other else {"cron": "@hourly"})
+            expect(self.dialog).to_have_count(0)
+        for path in "queues/mail", "kv/flags":
+            self.cluster.api("DELETE", "/api/" + path)
+
+    def save_after_rival(self, opener, fields, path, rival):
+        """Lets another edit pass between the dialog's click and its request, so that no poll can see it."""
+
+        def overtake(route):
+            if route.request.method == "PATCH":
+                self.cluster.api("PATCH", f"/api/{path}?confirm=true", rival)
+            route.continue_()
+
+        self.page.route(f"**/api/{path}", overtake)
+        button(self.page, opener).click()
+        fill(self.dialog, fields)
+        with self.page.expect_response(lambda response: response.request.method == "PATCH"):
+            button(self.dialog, "Save").click()
+        self.page.unroute(f"**/api/{path}")
+
     def test_a_single_replica_is_marked_and_fixed(self):
         fields = {"Name": "files", "Kind": "Objects (files)", "Replicas": "1"}
         self.perform("Create bucket", fields, "Create")

@@ -40,6 +40,45 @@ struct QueueEditorTests {
         #expect(desk.text("STREAM.INFO.mail").contains(#"expire_after":"1h""#))
     }
 
+    @Test func `an unconfirmed limit is refused once another edit has made it a lower one`() {
+        let desk = JobDesk(nodes: 3, ["expire_after": "30m"])
+        let client = desk.harness.natsClient(2)
+        let careful = QueueSettingsRequest.Conditions(keepsData: true)
+        // Each of them raises the limit that the queue has when they are sent.
+        for limit in ["2h", "1h"] {
+            let request = QueueSettingsRequest(
+                editing: "mail",
+                ["expire_after": limit],
+                if: careful
+            )
+            let json = String(decoding: request.payload, as: UTF8.self)
+            let line = "PUB $JS.API.\(request.subject) ack.\(client.name) \(json.utf8.count)"
+            desk.harness.send(client, Array("\(line)\r\n\(json)\r\n".utf8))
+        }
+        #expect(desk.harness.run { client.messages.count == 2 })
+        let asks: [Bool] = client.replies.suffix(2).map { $0.contains("needs a confirmation") }
+        #expect(asks == [false, true])
+        #expect(desk.text("STREAM.INFO.mail").contains(#"expire_after":"2h""#))
+    }
+
+    @Test func `an edit that will be refused asks for no confirmation`() {
+        let settings = ["expire_after": "1s", "retry": "none"]
+        let request = QueueSettingsRequest(editing: "mail", settings, if: .init(keepsData: true))
+        #expect(send(request, JobDesk()).contains("retry delays"))
+    }
+
+    @Test func `an edit fails only if another one has changed a setting that it has read`() {
+        let desk = JobDesk()
+        func change(_ name: String, from old: String, to new: String) -> String {
+            let read = QueueSettingsRequest.Conditions(expected: [name: old])
+            return send(QueueSettingsRequest(editing: "mail", [name: new], if: read), desk)
+        }
+        #expect(change("attempts", from: "20", to: "3").contains(#""success":true"#))
+        #expect(change("attempts", from: "20", to: "4").contains("has changed attempts meanwhile"))
+        #expect(change("ack_wait", from: "1m", to: "2m").contains(#""success":true"#))
+        #expect(desk.text("CONSUMER.INFO.mail.workers").number(of: "max_deliver") == 3)
+    }
+
     @Test func `a refused consumer creates no topic`() {
         let desk = JobDesk()
         let reply = send(QueueSettingsRequest(creating: "sms", ["retry": "none"]), desk)

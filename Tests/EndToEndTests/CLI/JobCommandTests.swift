@@ -20,6 +20,17 @@ extension EndToEnd {
             }
         }
 
+        @Test func `a new job is called delayed only if it is not due yet`() throws {
+            try cluster.succeed("wiber queue add later --delay 1h")
+            try expect("job add later x --id a", prints: "Delayed job a in queue later.")
+            try expect(
+                "job add later x --id b --delay 2020-01-01T00:00:00Z",
+                prints: "Stored job b"
+            )
+            try expect("job add later x --id c --delay 5m", prints: "Delayed job c")
+            try expect("job ls later --json", prints: #"{"jobs":[{"id":"b","state":"waiting""#)
+        }
+
         @Test func `an operator finds, retries and cancels jobs, and manages a key`() throws {
             try expect(
                 "queue add mail --key subject:2 --attempts 1 --ack-wait 1h",

@@ -173,6 +173,7 @@ struct Pub: AsyncParsableCommand {
                 format: client.output
             )
             report.isQueue = found?.kind == TopicKind.queue.rawValue
+            report.isJobDelayed = delaysJob(in: found?.queue)
             report.messageID = headers[Header.id.description].flatMap { $0.isEmpty ? nil : $0 }
             report.uniqueID = headers[Header.uniqueID.description]
             // The replies of the text protocol lack a job's UUID.
@@ -186,6 +187,16 @@ struct Pub: AsyncParsableCommand {
             } else {
                 try storeLines(on: node, &report)
             }
+        }
+    }
+
+    /// Whether a job is not due at once; its own delay replaces that of its queue.
+    private func delaysJob(in queue: TopicQueueSettings?) -> Bool {
+        guard let text = headers[Delay.header] else { return queue?.delayMs ?? 0 > 0 }
+        switch Delay(parsing: text) {
+        case .after(let duration): return duration > .zero
+        case .until(let time): return time > .now
+        case nil: return false
         }
     }
 

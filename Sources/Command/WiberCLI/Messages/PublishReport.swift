@@ -19,6 +19,8 @@ struct PublishReport {
     private var isNew: Bool
     /// Whether the topic is a job queue, in which each message has an ID.
     var isQueue = false
+    /// Whether a job is not due at once, because of its own delay or that of its queue.
+    var isJobDelayed = false
     /// The ID that the publisher has chosen.
     var messageID: String?
     /// The value of `Wiber-Unique-Id`, which takes precedence as a job's ID.
@@ -38,7 +40,7 @@ struct PublishReport {
         let outcome = isDuplicate ? "Duplicate: already stored" : "Stored"
         let job = isQueue ? uuid ?? uniqueID ?? messageID ?? "@\(sequence)" : nil
         print(
-            job.map { isDuplicate ? duplicate($0) : "Stored job \($0) in queue \(topic)." }
+            job.map { isDuplicate ? duplicate($0) : added($0) }
                 ?? "\(outcome) in topic \(topic) with sequence \(sequence).",
             Output(sequence: sequence, jobId: job, duplicate: isDuplicate)
         )
@@ -48,11 +50,15 @@ struct PublishReport {
         let outcome = isDuplicate ? "Duplicate: already delayed" : "Delayed"
         let job = isQueue ? uuid ?? uniqueID ?? messageID ?? "@\(id)" : nil
         print(
-            job.map { isDuplicate ? duplicate($0) : "Delayed job \($0) in queue \(topic)." }
+            job.map { isDuplicate ? duplicate($0) : added($0) }
                 ?? "\(outcome) for topic \(topic) with ID \(id).",
             Output(id: id, jobId: job, duplicate: isDuplicate)
         )
     }
+
+    private var jobOutcome: String { isJobDelayed ? "Delayed" : "Stored" }
+
+    private func added(_ job: String) -> String { "\(jobOutcome) job \(job) in queue \(topic)." }
 
     /// The first job may be canceled or dead, so the text must not suggest that it will run.
     private func duplicate(_ job: String) -> String {
@@ -74,7 +80,7 @@ struct PublishReport {
             count == 0
                 ? "Nothing was stored: standard input had no lines."
                 : isQueue
-                    ? "Stored \(Plural.of(count, "job")) in queue \(topic), up to job @\(last)."
+                    ? "\(jobOutcome) \(Plural.of(count, "job")) in queue \(topic), up to job @\(last)."
                     : "Stored \(Plural.of(count, "message")) in topic \(topic), up to sequence \(last).",
             Output(stored: count, lastSequence: last)
         )

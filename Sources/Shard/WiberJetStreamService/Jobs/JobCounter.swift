@@ -84,7 +84,8 @@ final class JobCounter {
             info.isPaused = true
             info.pausedUntil = end < .endOfLongestPause ? end : nil
         } else if let oldest = info.oldest,
-            time.rawValue - min(time, oldest).rawValue >= WorkerSurvey.patience.nanoseconds
+            time.rawValue - min(time, oldest).rawValue >= WorkerSurvey.patience.nanoseconds,
+            survey.trouble != nil, !hasOnlyPausedKeys(workers)
         {
             // Workers that start on demand get the same time as those that restart.
             switch survey.trouble {
@@ -94,6 +95,12 @@ final class JobCounter {
             }
         }
         completion(info)
+    }
+
+    /// Whether no worker could take a job, because all of them wait for paused keys.
+    private func hasOnlyPausedKeys(_ workers: ConsumerRunner) -> Bool {
+        let paused = workers.explainedInfo().activity?.planned.paused ?? 0
+        return paused > 0 && paused >= info.jobs.waiting + info.jobs.retrying + info.jobs.running
     }
 
     /// Counts the forms in the order of the usual moves, so that a moving job is not missed.

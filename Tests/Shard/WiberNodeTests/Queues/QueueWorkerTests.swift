@@ -51,6 +51,17 @@ struct QueueWorkerTests {
         #expect(desk.info.workers == 1 && desk.info.noWorkerSince == nil)
     }
 
+    @Test func `the jobs of a paused key need no worker`() {
+        let desk = JobDesk()
+        desk.add("a")
+        #expect(!desk.text("CONSUMER.KEY.PAUSE.mail.workers", #"{"key":"acme"}"#).contains("error"))
+        desk.harness.run(for: .seconds(65))
+        #expect(desk.info.noWorkerSince == nil)
+        desk.add("b", key: "globex")
+        desk.harness.run(for: .seconds(65))
+        #expect(desk.info.noWorkerSince != nil)
+    }
+
     @Test func `only a job that has been due for a minute needs a worker`() {
         let desk = JobDesk(["ack_wait": "1s", "retry": "1s..2s"])
         desk.add("later", in: .delayed)

@@ -1,8 +1,8 @@
 import { useEffect, useMemo, useState } from "react";
 import { get, getText, hasStatus } from "../api/client";
-import { JobDocument, JobDocumentState, StoredMessage } from "../api/generated";
+import { FrameworkTask, JobDocument, JobDocumentState, StoredMessage } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { formatTime } from "../components/format";
+import { capitalize, formatTime } from "../components/format";
 import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
 import { Empty, Loaded, Notice } from "../components/Status";
 import { bytesOf, prepare, preparePayload, rawFields, visible } from "../messages/payload";
@@ -10,7 +10,9 @@ import { PayloadView } from "../messages/PayloadView";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { EraseButton, JobActions, RescheduleButton } from "./JobActions";
-import { formatAttempts, isRunning, isStored, jobHref, JobName, jobUrl, QueueLink, StateBadge, When } from "./jobs";
+import {
+  formatAttempts, isRunning, isStored, jobHref, JobName, jobTaskUrl, jobUrl, QueueLink, StateBadge, When,
+} from "./jobs";
 import { QueueNotice, useQueue } from "./marks";
 import { useQueueSettings } from "./QueueSettings";
 
@@ -151,8 +153,10 @@ function unescaped(text: string): string {
 
 function Message({ queue, job }: Props) {
   async function load(signal: AbortSignal) {
-    const message = await get<StoredMessage>(jobUrl(queue, job, "message"), signal);
-    return { ...prepare(message), file: new Blob([bytesOf(message)], { type: "application/octet-stream" }) };
+    const [message, { task }] = await Promise.all([
+      get<StoredMessage>(jobUrl(queue, job, "message"), signal), get<JobDocument>(jobTaskUrl(queue, job), signal),
+    ]);
+    return { ...prepare(message), task, file: new Blob([bytesOf(message)], { type: "application/octet-stream" }) };
   }
   // The headers change whenever the job is stored again.
   const polled = usePoll(`${job.created} ${job.stored}`, load, { intervalMs: 60_000 });
@@ -166,9 +170,15 @@ function Message({ queue, job }: Props) {
           .filter(([name]) => !name.startsWith(attributeStart))
           .map(([name, value]): Fact => [visible(name), visible(value)]);
         const attributes = message.headers.filter(([name]) => name.startsWith(attributeStart)).map(attributeOf);
+        const payload = <PayloadView title="Payload" payload={message} downloadUrl={downloadUrl} />;
         return (
           <div className="message-detail">
-            <PayloadView title="Payload" payload={message} downloadUrl={downloadUrl} />
+            {message.task ? (
+              <div className="job-task">
+                <Task task={message.task} />
+                <details><summary>Encoded payload</summary>{payload}</details>
+              </div>
+            ) : payload}
             <div>
               <div className="action-row"><h3>Headers</h3></div>
               {headers.length ? <Facts layout="rows" facts={headers} /> : <small>None</small>}
@@ -183,6 +193,17 @@ function Message({ queue, job }: Props) {
         );
       }}
     </Loaded>
+  );
+}
+
+function Task({ task: { framework, name, args, kwargs, id } }: { task: FrameworkTask }) {
+  const facts = Object.entries({ Name: name, Arguments: args, Keywords: kwargs, "Task ID": id })
+    .flatMap(([label, text]): Fact[] => (text ? [[label, <span className="mono">{visible(text)}</span>]] : []));
+  return (
+    <>
+      <div className="action-row"><h3>{capitalize(framework)} task</h3></div>
+      <Facts layout="rows" facts={facts} />
+    </>
   );
 }
 

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "react";
 import { endpoint, get } from "../api/client";
-import { JobDocument, JobListDocument, QueueDocument } from "../api/generated";
+import { FrameworkTask, JobDocument, JobListDocument, QueueDocument } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { Column, TablePage } from "../components/DataTable";
 import { missing } from "../components/format";
@@ -12,7 +12,7 @@ import { visible } from "../messages/payload";
 import { useSession } from "../shell/session";
 import { BulkActions } from "./BulkActions";
 import { JobActions } from "./JobActions";
-import { formatAttempts, isRunning, JobLink, jobUrl, ListedState, StateBadge, When } from "./jobs";
+import { formatAttempts, isRunning, JobLink, jobTaskUrl, ListedState, StateBadge, When } from "./jobs";
 import { useCursor } from "./useCursor";
 import { useSelection } from "./useSelection";
 
@@ -35,9 +35,9 @@ export function JobTable({ queue, state }: { queue: QueueDocument; state: Listed
   const { position, pager } = useCursor<number>(filter);
 
   async function load(signal: AbortSignal): Promise<JobListDocument> {
-    const query = { state: state.id, key, from: position, limit };
+    const query = { state: state.id, key, from: position, limit, task: "true" };
     if (!id) return get(endpoint(["queues", queue.name, "jobs"], query), signal);
-    const job = await get<JobDocument>(jobUrl(queue.name, { id, key }), signal);
+    const job = await get<JobDocument>(jobTaskUrl(queue.name, { id, key }), signal);
     return { jobs: job.state === "unknown" ? [] : [job] };
   }
   const page = `${filter} ${position}`;
@@ -46,7 +46,8 @@ export function JobTable({ queue, state }: { queue: QueueDocument; state: Listed
   const selection = useSelection(page, rows, rowKey, (job) => job.id);
   const isSelectable = canChange && !id;
   const facts = factColumns.filter(({ title }) =>
-    title === "Key" ? hasKeys : title !== "State" || id !== "" || state.id === "running");
+    title === "Task" ? rows.some(({ task }) => task)
+      : title === "Key" ? hasKeys : title !== "State" || id !== "" || state.id === "running");
   // On a phone, the job's page and the selection have the buttons.
   const columns = useActions(
     [...(isSelectable ? [selection.column] : []), idColumn(queue.name), ...facts],
@@ -98,12 +99,24 @@ const idColumn = (queue: string): Column<JobDocument> => ({
       <small className="clipped" title={job.subject}>{job.subject}</small>
       {job.source && <small className="clipped">From {job.source}</small>}
       {job.moving_to && <small className="clipped">Moving to {job.moving_to}</small>}
+      {job.task && <div className="phone-only"><TaskCell task={job.task} /></div>}
       <div className="phone-only"><small className="job-error">{errorOf(job)}</small></div>
     </>
   ),
 });
 
+function TaskCell({ task: { name, args, kwargs } }: { task: FrameworkTask }) {
+  const given = visible([args, kwargs].filter(Boolean).join(" "));
+  return (
+    <>
+      <span className="clipped mono" title={visible(name)}>{visible(name)}</span>
+      <small className="clipped mono" title={given}>{given}</small>
+    </>
+  );
+}
+
 const factColumns: Column<JobDocument>[] = [
+  { title: "Task", isSecondary: true, cell: ({ task }) => (task ? <TaskCell task={task} /> : missing) },
   { title: "Key", isSecondary: true, cell: ({ key }) => <span className="clipped mono" title={key}>{key}</span> },
   { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
   { title: "Attempts", isNumeric: true, isSecondary: true, cell: (job) => formatAttempts(job) },

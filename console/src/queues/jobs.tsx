@@ -27,6 +27,12 @@ export function jobUrl(queue: string, { id, key, created }: JobName, action?: Ac
   return endpoint(action ? ["queues", queue, "jobs", id, action] : ["queues", queue, "jobs", id], { key, created });
 }
 
+/** The address of a job's status with its task, for which the node reads the payload. */
+export function jobTaskUrl(queue: string, name: JobName): string {
+  const url = jobUrl(queue, name);
+  return `${url}${url.includes("?") ? "&" : "?"}task=true`;
+}
+
 export function jobHref(queue: string, { id, key, created }: JobName): string {
   const query = new URLSearchParams({ ...(key && { key }), ...(created && { created }) }).toString();
   return href("queues", queue, "jobs", id) + (query && `?${query}`);

@@ -23,7 +23,7 @@ extension JobCommand {
         }
 
         private struct Report {
-            let status: JobStatus
+            var status: JobStatus
             var message: StoredMessage?
             var omission: Omission?
         }
@@ -36,7 +36,8 @@ extension JobCommand {
                 It is unknown if the queue never had the job, or no longer remembers it.
 
                 Control characters are escaped, and a payload that is not UTF-8 is shown in Base64. \
-                A terminal gets the first 4 KiB of the payload. For its exact bytes, use --raw.
+                A terminal gets the first 4 KiB of the payload. For its exact bytes, use --raw. \
+                For a job of Celery or Dramatiq, its task and arguments replace the payload.
 
                 A job that is done or canceled no longer has a payload, and a user may lack the \
                 permission to read it. With --json, the field payload_omitted is then `deleted` or \
@@ -89,13 +90,17 @@ extension JobCommand {
             }
             // The job may also have ended between the two requests.
             if report.message == nil { report.omission = .deleted }
+            report.status.task = report.message?.payload.withUnsafeBytes {
+                FrameworkTask(payload: $0)
+            }
             return report
         }
 
         private func print(_ report: Report) {
             let title = "Job \(Terminal.safe(names.id)) in queue \(names.queue)"
+            let (task, cuts) = (report.status.task, Terminal.isOutputInteractive)
             let rest =
-                report.message.map { JobText.contents(of: $0, cuts: Terminal.isOutputInteractive) }
+                report.message.map { JobText.contents(of: $0, task: task, cuts: cuts) }
                 ?? Terminal.safe(absence(in: report))
             DetailSection.print([
                 DetailSection.lines(title, JobText.rows(of: report.status)), [rest],

@@ -79,7 +79,8 @@ struct JobCommand: ParsableCommand {
                 NEXT is the time at which a job is due, or at which a running job's lease ends. \
                 `wiber queue info` counts the jobs in each state. The dead jobs include those that \
                 are moving to another queue. In a dead-letter queue, SOURCE is the queue in which a \
-                job has died, and LAST ERROR can be its error there.
+                job has died, and LAST ERROR can be its error there. A job of Celery or Dramatiq \
+                also has its TASK and the ARGUMENTS, if the user may read its payload.
 
                 Examples:
                   wiber job ls mail
@@ -105,7 +106,11 @@ struct JobCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let page = try await client.connected(as: "job", read)
+                let page = try await client.connected(as: "job") { server in
+                    try await FrameworkTask.ifPermitted {
+                        try await read(with: server, wantsTasks: $0)
+                    }
+                }
                 guard client.output == .text else {
                     return Terminal.say(String(decoding: JobPage.table.encode(page), as: UTF8.self))
                 }
@@ -126,8 +131,9 @@ struct JobCommand: ParsableCommand {
         }
 
         /// Fills one page, because the server's pages can be short although more jobs follow.
-        private func read(with server: WiberClient) async throws -> JobPage {
+        private func read(with server: WiberClient, wantsTasks: Bool) async throws -> JobPage {
             var query = JobQuery()
+            query.wantsTasks = wantsTasks
             query.state = JobState(rawValue: state.rawValue) ?? .waiting
             var all = JobPage()
             all.next = from ?? 0

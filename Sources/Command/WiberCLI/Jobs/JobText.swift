@@ -105,8 +105,12 @@ enum JobText {
 
     /// The headers and the payload, which is in Base64 if it is not UTF-8.
     ///
-    /// With `cuts`, only the start of a long payload is shown.
-    static func contents(of message: StoredMessage, cuts: Bool) -> String {
+    /// With `cuts`, only the start of a long payload is shown. A `task` replaces the payload.
+    static func contents(
+        of message: StoredMessage,
+        task: FrameworkTask? = nil,
+        cuts: Bool
+    ) -> String {
         var message = message
         // The status has the error in its original lines, and only the server reads the others.
         for header in [Header.deadDetail, .deadReceipt, .deadDestination, .movedFrom] {
@@ -120,6 +124,11 @@ enum JobText {
         var end = cuts ? min(payload.count, shownPayloadMax) : payload.count
         while isText, end < payload.count, UTF8.isContinuation(payload[end]) { end -= 1 }
         let size = Units.count(UInt64(payload.count), "byte")
+        if let task {
+            lines += DetailSection.lines("\(task.framework.capitalized) task", rows(of: task))
+            lines += ["", "For the payload (\(size)), use --raw."]
+            return lines.joined(separator: "\n")
+        }
         lines.append("Payload (\(size)\(isText ? "" : ", in Base64"))")
         if !isText {
             lines.append("  " + Data(payload[..<end]).base64EncodedString())
@@ -133,7 +142,20 @@ enum JobText {
         return lines.joined(separator: "\n")
     }
 
+    private static func rows(of task: FrameworkTask) -> [DetailSection.Row] {
+        [
+            ("Name", given(task.name)),
+            ("Arguments", given(task.arguments)),
+            ("Keywords", given(task.keywords)),
+            ("Task ID", given(task.id)),
+        ]
+    }
+
     static func table(of jobs: [JobStatus]) -> Table {
+        let hasTasks = jobs.contains { $0.task != nil }
+        // The tasks need the width of an empty column.
+        let showsErrors =
+            !hasTasks || jobs.contains { error(of: $0) != nil || !$0.sourceError.isEmpty }
         let hasSources = jobs.contains { !$0.source.isEmpty }
         let rows = jobs.map { job -> [String] in
             let state = given(job.movingTo).map { "moving to \($0)" } ?? job.state.rawValue
@@ -142,14 +164,26 @@ enum JobText {
                 job.next.map(relative),
             ]
             if hasSources { cells.append(given(job.source)) }
-            cells.append(error(of: job) ?? given(job.sourceError))
+            if hasTasks {
+                let arguments = [job.task?.arguments, job.task?.keywords].compactMap {
+                    $0.flatMap(given)
+                }
+                cells += [given(job.task?.name ?? ""), given(arguments.joined(separator: " "))]
+            }
+            if showsErrors { cells.append(error(of: job) ?? given(job.sourceError)) }
             return cells.map { $0 ?? "-" }
         }
-        let heading = ["ID", "KEY", "STATE", "ATTEMPTS", "NEXT"] + (hasSources ? ["SOURCE"] : [])
+        var columns: [(title: String, kind: Table.Column)] = [
+            ("ID", .label), ("KEY", hasTasks ? .label : .text), ("STATE", .label),
+            ("ATTEMPTS", .number),
+            ("NEXT", .label),
+        ]
+        if hasSources { columns.append(("SOURCE", .text)) }
+        if hasTasks { columns += [("TASK", .label), ("ARGUMENTS", .summary)] }
+        if showsErrors { columns.append(("LAST ERROR", .summary)) }
         return Table(
-            columns: [.label, .text, .label, .number, .label]
-                + (hasSources ? [.text, .summary] : [.summary]),
-            rows: [heading + ["LAST ERROR"]] + rows
+            columns: columns.map(\.kind),
+            rows: [columns.map(\.title)] + rows
         )
     }
 }

@@ -6,6 +6,8 @@ public struct JobQuery: Equatable, Sendable {
     public var from: UInt64 = 0
     /// The maximum number of jobs, from 1 to 256.
     public var limit: UInt64 = 100
+    /// Whether each job gets its ``JobStatus/task``, which needs the permission for `JOB.GET`.
+    public var wantsTasks = false
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -14,6 +16,7 @@ public struct JobQuery: Equatable, Sendable {
             Field("state", \.state, JobState.kind, .always),
             Field("from", \.from, .unsigned),
             Field("limit", \.limit, .unsigned),
+            Field(FrameworkTask.requestField, \.wantsTasks, .flag),
         ]
     )
 

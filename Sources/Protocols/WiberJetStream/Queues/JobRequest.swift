@@ -16,6 +16,8 @@ public struct JobRequest: Equatable, Sendable {
     public var delay = ""
     /// For `JOB.INFO`, the longest wait for a state that ``JobState/isFinal``, in nanoseconds.
     public var wait: UInt64 = 0
+    /// For `JOB.INFO`, whether the status gets its ``JobStatus/task``.
+    public var wantsTask = false
     /// The state of the jobs to change.
     public var state: JobState?
     /// Whether a cancel ends the jobs in any state, or a retry takes the dead and the retrying ones.
@@ -33,6 +35,7 @@ public struct JobRequest: Equatable, Sendable {
             Field("created", \.created, .optional(.time)),
             Field("delay", \.delay, .text),
             Field("wait", \.wait, .duration),
+            Field(FrameworkTask.requestField, \.wantsTask, .flag),
             Field("state", \.state, .optional(JobState.kind)),
             Field("all", \.isForAll, .flag),
             Field("from", \.from, .unsigned),

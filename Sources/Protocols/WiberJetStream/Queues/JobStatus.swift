@@ -71,6 +71,8 @@ public struct JobStatus: Equatable, Sendable {
     public var source = ""
     /// The main line of the job's last error in its ``source``, or else the reason for its death.
     public var sourceError = ""
+    /// The task in the payload, if the request has asked for it.
+    public var task: FrameworkTask?
     /// After an erasure, the copies that may remain; empty if there can be none.
     public var warning = ""
 
@@ -105,6 +107,7 @@ public struct JobStatus: Equatable, Sendable {
             Field("moving_to", \.movingTo, .text),
             Field("source", \.source, .text),
             Field("source_error", \.sourceError, .text),
+            Field("task", \.task, .optional(.object(FrameworkTask.table))),
             Field("warning", \.warning, .text),
         ]
     )

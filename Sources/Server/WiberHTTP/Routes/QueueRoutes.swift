@@ -66,6 +66,7 @@ struct QueueRoutes: Sendable {
             return try await reply(to: .pause(call.name, until: nil))
         }
         addJobs(to: router)
+        addChanges(to: router)
         addSelections(to: router)
         for row in API.groups.flatMap(\.rows) {
             guard let endpoint = row.endpoint else { continue }
@@ -74,10 +75,14 @@ struct QueueRoutes: Sendable {
     }
 
     private func addJobs(to router: APIRouter) {
-        add(API.queues.jobs, to: router) { call in
-            try .jobs(Self.query(call), key: call.query("key"), in: call.name)
+        router.respond(to: API.queues.jobs) { call in
+            try await respond(to: call) { wantsTasks -> QueueCall<JobPage> in
+                var query = try Self.query(call)
+                query.wantsTasks = wantsTasks
+                return try .jobs(query, key: call.query("key"), in: call.name)
+            }
         }
-        add(API.queues.job, to: router) { call in
+        router.respond(to: API.queues.job) { call in
             guard let wait = DurationText.parse((call.query("wait") ?? "0s").utf8)?.nanoseconds,
                 wait <= JobRequest.waitMax
             else {
@@ -86,7 +91,9 @@ struct QueueRoutes: Sendable {
                     "Invalid `wait`: use a duration such as 30s, up to 2m."
                 )
             }
-            return try Self.job(.jobInfo, call, wait: wait)
+            return try await respond(to: call) {
+                try Self.job(.jobInfo, call, wait: wait, wantsTask: $0)
+            }
         }
         router.respond(to: API.queues.message) { call in
             let (id, key, created) = (call["id"], call.query("key"), try Self.created(call))
@@ -109,6 +116,9 @@ struct QueueRoutes: Sendable {
                 return message
             }
         }
+    }
+
+    private func addChanges(to router: APIRouter) {
         add(API.queues.reschedule, to: router) { call in
             let delay = try Delay(checking: await call.body().delay)
             let key = call.query("key")
@@ -228,6 +238,16 @@ struct QueueRoutes: Sendable {
         router.respond(to: route) { .json(try await fields(of: makeCall($0)).bytes) }
     }
 
+    /// Answers a request for statuses; `makeCall` learns whether they get their tasks.
+    private func respond<Reply>(
+        to call: APICall<NoBody>,
+        _ makeCall: (Bool) throws -> QueueCall<Reply>
+    ) async throws -> Response {
+        try await FrameworkTask.ifPermitted(call.query("task") == "true") {
+            Response.json(try await fields(of: makeCall($0)).bytes)
+        }
+    }
+
     private func reply<Reply>(to call: QueueCall<Reply>) async throws -> Reply {
         try call.decode(await fields(of: call).bytes)
     }
@@ -243,7 +263,8 @@ struct QueueRoutes: Sendable {
         _ endpoint: Endpoint,
         _ call: APICall<Body>,
         delay: Delay? = nil,
-        wait: UInt64 = 0
+        wait: UInt64 = 0,
+        wantsTask: Bool = false
     ) throws -> QueueCall<JobStatus> {
         try .job(
             endpoint,
@@ -252,7 +273,8 @@ struct QueueRoutes: Sendable {
             in: call.name,
             created: created(call),
             delay: delay,
-            wait: wait
+            wait: wait,
+            wantsTask: wantsTask
         )
     }
 

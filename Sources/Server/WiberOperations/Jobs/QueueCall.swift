@@ -129,13 +129,15 @@ extension QueueCall<JobStatus> {
         in queue: String,
         created: Timestamp? = nil,
         delay: Delay? = nil,
-        wait: UInt64 = 0
+        wait: UInt64 = 0,
+        wantsTask: Bool = false
     ) throws -> Self {
         var request = JobRequest()
         request.id = id
         request.created = created
         request.delay = delay?.text ?? ""
         request.wait = wait
+        request.wantsTask = wantsTask
         return try Self(
             endpoint,
             queue,

@@ -97,6 +97,11 @@ extension TopicAccess {
         guard let queue = configuration(of: request.stream)?.intended.stream.queue else { return }
         let filters = queue.filters(forKey: request.consumer.utf8).map { ByteString(bytes: $0) }
         try checkRead(ofJobsIn: request.stream, filters: filters)
+        // A task is a part of a payload.
+        guard FrameworkTask.isWanted(by: request.endpoint, request.payload) else { return }
+        let key: ByteString = request.consumer.isEmpty ? "*" : request.consumer
+        let tokens: [ByteString] = queue.keyToken > 0 ? [request.stream, key] : [request.stream]
+        try checkPublish(toAll: [Endpoint.jobGet.subject(bytes: tokens.map(\.utf8))])
     }
 
     /// Checks an admin command, which needs the permission for its JetStream subject.

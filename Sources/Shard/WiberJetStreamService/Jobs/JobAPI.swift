@@ -3,6 +3,7 @@ import WiberBroker
 import WiberJSON
 import WiberJetStream
 import WiberReplica
+import WiberShardContext
 
 /// Answers `JOB.*`, `QUEUE.*` and `STREAM.REDRIVE` on the leader of a job queue
 /// (docs/design/jobs.md#job-requests).
@@ -30,6 +31,9 @@ final class JobAPI {
         if request.endpoint.isAdministrative {
             if let error = task.refusalOfChanges { throw error }
             task.interruption = .outcomeUnknown
+        }
+        if FrameworkTask.isWanted(by: request.endpoint, payload) {
+            task.frameworks = FrameworkTaskReader(task.shard.work)
         }
         let start: QueueTask.Step
         switch request.endpoint {

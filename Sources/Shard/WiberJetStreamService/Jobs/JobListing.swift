@@ -43,6 +43,7 @@ final class JobListing {
                 for text in [status.id, status.key, status.subject, status.lastError] {
                     textBytes += text.utf8.count
                 }
+                textBytes += status.task?.byteCount ?? 0
                 page.jobs.append(status)
             }
             read(unread.dropFirst(), until: deadline)

@@ -38,6 +38,8 @@ final class QueueTask {
     /// The only key that the task may see; empty for all keys.
     let key: ByteString
     let reader: JobReader
+    /// `nil` unless the request asks for the tasks in the payloads.
+    var frameworks: FrameworkTaskReader?
     /// The error for a timeout or for a change of leader.
     var interruption = APIError.unavailable
     /// Whether the task may cancel the jobs that it reads.

@@ -20,7 +20,12 @@ struct StoredJob {
     private(set) var status = JobStatus()
 
     /// Describes a message, or returns `nil` if it is not a job.
-    init?(_ message: Message, _ reader: JobReader, cancellation: EndedJob? = nil) {
+    init?(
+        _ message: Message,
+        _ reader: JobReader,
+        _ frameworks: FrameworkTaskReader?,
+        cancellation: EndedJob? = nil
+    ) {
         guard let identity = reader.identity(of: message.body) else { return nil }
         func header(_ name: Header) -> String? {
             NATSHeaders.text(of: name, in: message.body.headers)
@@ -37,6 +42,7 @@ struct StoredJob {
         status.subject = ByteString(bytes: reader.subject(of: message.body) ?? []).text
         status.created = message.body.jobCreated ?? message.time
         status.stored = message.time
+        status.task = frameworks?.task(in: message.body.payload)
         status.state = .waiting
         status.attempts = 0
         status.movingTo = JobDeparture(message.body)?.destination.text ?? ""

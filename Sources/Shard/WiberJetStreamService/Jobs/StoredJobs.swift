@@ -37,7 +37,7 @@ struct StoredJobs {
         let rule = task.cancels ? task.broker.jobs.outcomes.rule(for: task.reader) : nil
         read(sequence) { message in
             let end = rule.flatMap { EndedJob(message, outcome: .canceled, $0) }
-            return StoredJob(message, task.reader, cancellation: end)
+            return StoredJob(message, task.reader, task.frameworks, cancellation: end)
         } then: {
             next($0)
         }

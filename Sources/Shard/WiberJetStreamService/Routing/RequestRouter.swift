@@ -229,6 +229,14 @@ package final class RequestRouter {
             responder.refuse(message, endpoint, in: account, reason)
             return true
         }
+        if endpoint == .jobInfo || endpoint == .jobList {
+            guard message.payload.count <= Self.requestBytesMax else { return false }
+            shard.work.charge(formatted: message.payload.count)
+            guard FrameworkTask.isWanted(by: endpoint, Array(message.payload)) else { return false }
+            let reason = Forbidden("tasks in another account need an export of all of $JS.API.>.")
+            responder.refuse(message, endpoint, in: account, reason)
+            return true
+        }
         if endpoint == .consumerCreate || endpoint == .consumerDurableCreate {
             guard message.payload.count <= Self.requestBytesMax else { return false }
             shard.work.charge(formatted: message.payload.count)

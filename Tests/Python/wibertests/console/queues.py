@@ -1,5 +1,8 @@
 """Tests that an operator creates a job queue, and manages its jobs, keys and schedules."""
 
+import base64
+import json
+
 from playwright.sync_api import expect
 
 from wibertests.console.settings import Steps, fill
@@ -79,6 +82,19 @@ def test_a_job_shows_hostile_data_as_text(worker, page, steps):
     worker.request(reply, '+ACK {"result":12345678901234567890}')
     expect(page.get_by_label("Result", exact=True)).to_have_text("12345678901234567890")
     expect(page.get_by_label("Payload", exact=True)).to_have_count(0)
+
+
+def test_a_job_of_celery_shows_its_task_as_text(worker, page, steps):
+    markup = "<img src=x onerror=alert(1)>"
+    headers = {"task": "tasks.add", "id": "7f", "argsrepr": f"('{markup}', 3)", "kwargsrepr": "{}"}
+    reply = take(worker, "sum", base64.b64encode(json.dumps({"body": "gAQu", "headers": headers}).encode()))
+    steps.go("queues/mail/running")
+    expect(row(page, "sum")).to_contain_text(f"tasks.add('{markup}', 3)")
+    link(page, "sum").click()
+    expect(figure(page, "Name")).to_have_text("tasks.add")
+    expect(figure(page, "Arguments")).to_have_text(headers["argsrepr"])
+    expect(page.get_by_label("Payload", exact=True)).to_be_hidden()
+    worker.request(reply, "+ACK")
 
 
 def test_a_change_spares_a_newer_job_with_the_same_id(worker, page, steps, browser):
@@ -247,6 +263,7 @@ if __name__ == "__main__":
         test_a_dead_job_is_retried_and_canceled(shared, window, actions)
         with Connection(shared.first.port, name="mailer-1", auth_token="sam").ready() as mailer:
             test_a_job_shows_hostile_data_as_text(mailer, window, actions)
+            test_a_job_of_celery_shows_its_task_as_text(mailer, window, actions)
             test_a_change_spares_a_newer_job_with_the_same_id(mailer, window, actions, chromium)
         test_a_queue_is_edited(window, actions)
         test_jobs_are_added_rescheduled_and_erased_in_a_paused_queue(window, actions)

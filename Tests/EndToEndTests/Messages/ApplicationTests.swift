@@ -80,6 +80,7 @@ extension EndToEnd {
     struct DeclarationTests {
         @Test(arguments: [
             "export", "changes", "interest", "accounts", "features", "terraform", "guide",
+            "consumer_limits", "schedule_limits", "confirmations",
         ])
         func `a check of the script passes`(check: String) throws {
             try runApplicationCheck("wibertests.apps.declarations", check)
@@ -105,6 +106,11 @@ extension EndToEnd {
             throws
         {
             try runApplicationCheck("wibertests.sqs.frameworks", "celery_fifo")
+        }
+
+        @Test(arguments: ["backlog", "failure", "countdown", "display"])
+        func `a check of the example applications passes`(check: String) throws {
+            try runApplicationCheck("wibertests.sqs.examples", check)
         }
 
         @Test func `the integration tests of kombu pass`() throws {

@@ -145,6 +145,7 @@ def quick_start_cluster():
 
 
 def without_ids(text):
+    text = re.sub(r"[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}", "*", text)
     return re.sub(r"\d{19}|\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=id: )\w+", "*", text).strip()
 
 

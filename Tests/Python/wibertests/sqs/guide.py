@@ -35,7 +35,9 @@ def run_worker(guide, name, queue, *login):
 
     worker = guide.start_next(name)
     until(lambda: not any(counts().values()), "the job's end")
+    output = worker.output()
     worker.kill()
+    return output
 
 
 def check_celery():
@@ -57,6 +59,8 @@ def check_celery():
     guide.run_next()
     run_worker(guide, "celery", "celery")
     guide.run_next()
+    reports = re.findall(r"Report \d+ for (\w+)", run_worker(guide, "tenants", "celery"))
+    assert len(reports) == 101 and reports.index("globex") < 2, reports
     skip_installation(guide)
     run_worker(guide, "dramatiq", "default")
     guide.run_next()

@@ -43,7 +43,7 @@ package enum Encoding: Sendable {
         case .json:
             var json = JSONWriter()
             json.object { json in
-                json.field("__type", "com.amazonaws.sqs#\(fault.rawValue)")
+                json.field("__type", fault.type)
                 json.field("message", problem.detail)
             }
             var response = response(fault.status, json.bytes, id: id)

@@ -1,6 +1,6 @@
 package import WiberAppProtocol
 
-/// An error of SQS, whose raw value is its name in the JSON encoding.
+/// An error of SQS, whose raw value is its name in the service model and in the metrics.
 package enum Fault: String, CaseIterable, Sendable {
     case accessDenied = "AccessDenied"
     case batchEntryIDsNotDistinct = "BatchEntryIdsNotDistinct"
@@ -59,6 +59,23 @@ package enum Fault: String, CaseIterable, Sendable {
             .invalidBatchEntryID, .tooManyEntriesInBatchRequest, .unsupportedOperation:
             "AWS.SimpleQueueService.\(rawValue)"
         case _: rawValue
+        }
+    }
+
+    /// The `__type` in the JSON encoding, which is all that a client without ``code`` sees.
+    ///
+    /// The errors that the service model does not list come from AWS's common framework.
+    package var type: String {
+        let common = "com.amazon.coral.service#"
+        return switch self {
+        case .accessDenied, .incompleteSignature, .invalidParameterValue,
+            .missingAuthenticationToken:
+            "\(common)\(rawValue)Exception"
+        case .invalidAction: "\(common)UnknownOperationException"
+        case .invalidClientTokenID: "\(common)UnrecognizedClientException"
+        case .missingParameter: "\(common)MissingRequiredParameterException"
+        case .signatureDoesNotMatch: "\(common)InvalidSignatureException"
+        case _: "com.amazonaws.sqs#\(rawValue)"
         }
     }
 

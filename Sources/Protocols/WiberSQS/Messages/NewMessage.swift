@@ -181,8 +181,8 @@ extension Problem {
     /// A message that is larger than its queue allows.
     package static func messageTooLarge(limit: Int) -> Problem {
         .invalid(
-            "The message exceeds \(limit) bytes with its attributes. Store its data elsewhere, and"
-                + " send a link."
+            "Message must be shorter than \(limit) bytes with its attributes, or exactly that long."
+                + " Store its data elsewhere, and send a link."
         )
     }
 }

@@ -85,7 +85,11 @@ package struct QueueChanges: Sendable {
 
     /// Refuses the attributes that a queue of this kind cannot have.
     package func check(forFIFO isQueueFIFO: Bool) throws(Problem) {
-        if let isFIFO, isFIFO != isQueueFIFO {
+        if isFIFO != nil, !isQueueFIFO {
+            let text = "Only a FIFO queue has the attribute FifoQueue. Leave it out."
+            throw Problem(.invalidAttributeName, text)
+        }
+        if isFIFO == false {
             throw QueueAttribute.isFIFO.refusal("it cannot be changed. Create a new queue instead")
         }
         guard !isQueueFIFO, let given = values.first(where: \.attribute.needsFIFO) else { return }

@@ -58,7 +58,8 @@ package struct QueueName: Equatable, Sendable, CustomStringConvertible {
 
     /// The same error for a name that may be invalid.
     package static func missing(_ name: ArraySlice<UInt8>) -> Problem {
-        let text = "The queue '\(name.shown)' does not exist, or this user may not use it."
+        let text =
+            "The specified queue does not exist, or this user may not use it: '\(name.shown)'."
         return Problem(.queueDoesNotExist, text)
     }
 }

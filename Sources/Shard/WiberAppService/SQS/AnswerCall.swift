@@ -14,6 +14,11 @@ final class AnswerCall {
         let answer: JobAnswer
     }
 
+    /// Sentences of SQS, for which workers search an error to tell it from a fatal one.
+    private static let expired = "The receipt handle has expired."
+    private static let gone =
+        "Message does not exist or is not available for visibility timeout change."
+
     private let call: SQSCall
     private let name: QueueName
     private let batch: Batch
@@ -118,17 +123,21 @@ final class AnswerCall {
         mayBeRepeated: Bool
     ) throws(Problem) {
         if isFIFO, case .done = answer, outcome == .stale {
-            throw .invalid(
-                "The ReceiptHandle has expired, so the message is not deleted. In a FIFO queue,"
-                    + " delete a message before its visibility timeout ends, or extend that."
+            throw Self.refusal(
+                "\(Self.expired) The message is not deleted. In a FIFO queue, delete a message"
+                    + " before its visibility timeout ends, or extend that."
             )
         }
         guard case .extend(let lease, _) = answer, outcome != .applied else { return }
         // The first copy of the answer may have ended the lease, and thereby the receipt.
         if outcome == .stale, lease == 0, mayBeRepeated { return }
-        let again = isFIFO ? "has become visible again" : "was received again"
-        let cause = outcome == .stale ? "is deleted, or \(again)" : "is canceled"
-        throw .invalid("The ReceiptHandle has expired: its message \(cause). Stop working on it.")
+        // The leader of a FIFO queue does not tell an expired handle from a deleted message.
+        let cause = isFIFO && outcome == .stale ? "\(Self.expired) \(Self.gone)" : Self.gone
+        throw Self.refusal("\(cause) Stop working on it.")
+    }
+
+    private static func refusal(_ reason: String) -> Problem {
+        .invalid("Value for parameter ReceiptHandle is invalid. Reason: \(reason)")
     }
 
     private func respond() throws(Problem) { call.respond(try batch.result(outcomes)) }

@@ -48,9 +48,14 @@ struct MoveTaskCall {
             separator: UInt8(ascii: ":"),
             maxSplits: 1
         )
-        guard parts.count == 2, parts[1].count <= MoveRequest.idLengthMax,
-            let source = QueueName(parts[0]), call.mayUse(source)
-        else { throw Self.noTask }
+        guard parts.count == 2, let source = QueueName(parts[0]) else {
+            throw .invalid(
+                "Invalid TaskHandle: use the one that StartMessageMoveTask has returned."
+            )
+        }
+        guard parts[1].count <= MoveRequest.idLengthMax, call.mayUse(source) else {
+            throw Self.noTask
+        }
         var request = MoveRequest()
         request.id = String(decoding: parts[1], as: UTF8.self)
         try ask(.moveCancel, request, about: [source], MoveTask.table) { task throws(Problem) in

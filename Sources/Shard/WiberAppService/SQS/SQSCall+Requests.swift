@@ -98,7 +98,7 @@ extension Problem {
     init(_ error: APIError) {
         let passing = [APIError.outcomeUnknown, .streamOffline, .noPeers].map(\.code)
         if error.code == APIError.streamNotFound.code {
-            self.init(.queueDoesNotExist, "The queue has just been deleted.")
+            self.init(.queueDoesNotExist, "The specified queue does not exist any more.")
         } else if error.status == 403 {
             self.init(.accessDenied, error.text)
         } else if error.status == 507 {

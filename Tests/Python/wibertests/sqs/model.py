@@ -12,6 +12,14 @@ QUERY_PACKAGES = ROOT / ".build/clients/botocore-query"
 NAMESPACE = "{http://queue.amazonaws.com/doc/2012-11-05/}"
 JSON_TYPES = {"string": str, "blob": str, "boolean": bool, "integer": int, "long": int, "list": list}
 CALLED = set()
+# The types of the errors that the model does not list.
+COMMON_TYPES = {
+    "AccessDenied": "AccessDeniedException",
+    "InvalidClientTokenId": "UnrecognizedClientException",
+    "InvalidParameterValue": "InvalidParameterValueException",
+    "MissingParameter": "MissingRequiredParameterException",
+    "SignatureDoesNotMatch": "InvalidSignatureException",
+}
 
 
 def error_names():
@@ -51,6 +59,8 @@ def json_error(response, error):
     if response.headers.get("x-amzn-query-error") != f"{code};Sender":
         yield "a wrong header x-amzn-query-error"
     if code in ERROR_NAMES and body.get("__type") != f"com.amazonaws.sqs#{ERROR_NAMES[code]}":
+        yield "a wrong __type"
+    if code in COMMON_TYPES and body.get("__type") != f"com.amazon.coral.service#{COMMON_TYPES[code]}":
         yield "a wrong __type"
     if not body.get("message"):
         yield "no message"

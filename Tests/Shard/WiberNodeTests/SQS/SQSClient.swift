@@ -1,5 +1,6 @@
 import Testing
 import WiberJSON
+import WiberSQS
 
 /// A client of SQS in the JSON encoding, on a cluster without users.
 struct SQSClient {
@@ -9,7 +10,11 @@ struct SQSClient {
         let json: JSONObject
 
         /// The name of the error, or `OK`.
-        var outcome: String { json.text("__type").map { String($0.dropFirst(18)) } ?? "OK" }
+        var outcome: String {
+            guard let type = json.text("__type") else { return "OK" }
+            return Fault.allCases.first { $0.type == type }?.rawValue ?? type
+        }
+        var text: String { json.text("message") ?? "" }
         var messages: [JSONObject] { json.objects("Messages") }
         var bodies: [String] { messages.compactMap { $0.text("Body") } }
         /// The parameter for the first message's receipt.

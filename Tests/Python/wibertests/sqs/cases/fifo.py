@@ -35,8 +35,8 @@ def case_fifo_late_delete(site):
     queue.send_message(**message("a1"))
     first = queue.take(VisibilityTimeout=1)
     until(lambda: queue.counts() == (1, 0, 0), "the end of the visibility timeout")
-    refused(INVALID, queue.finish, first)
-    refused(INVALID, queue.hide, first, 30)
+    assert "The receipt handle has expired" in refused(INVALID, queue.finish, first)
+    assert "The receipt handle has expired" in refused(INVALID, queue.hide, first, 30)
     second = queue.take()
     refused(INVALID, queue.finish, first)
     queue.finish(second)
@@ -63,7 +63,8 @@ def case_fifo_attributes(site):
 
     standard = site.queue("kinds")
     assert not set(DEFAULTS) & set(standard.attributes())
-    refused(BAD_VALUE, standard.set, FifoQueue="true")
+    refused(BAD_NAME, standard.set, FifoQueue="true")
+    refused(BAD_NAME, site.queue, "kinds-never", FifoQueue="false")
     for name in list(DEFAULTS)[1:]:
         refused(BAD_NAME, standard.set, **{name: DEFAULTS[name]})
         refused(BAD_NAME, site.queue, "kinds-never", **{name: DEFAULTS[name]})

@@ -289,7 +289,7 @@ def case_refusals(site):
     refused(UNSUPPORTED, queue.add_permission, Label="a", AWSAccountIds=["111122223333"], Actions=["SendMessage"])
     refused(UNSUPPORTED, queue.remove_permission, Label="a")
     refused(INVALID, site.sqs.start_message_move_task, SourceArn=arn)
-    refused("ResourceNotFoundException", site.sqs.cancel_message_move_task, TaskHandle="a")
+    refused(INVALID, site.sqs.cancel_message_move_task, TaskHandle="a")
     expect(queue.list_dead_letter_source_queues().get("queueUrls", []), [])
     expect(site.sqs.list_message_move_tasks(SourceArn=arn).get("Results", []), [])
     refused("ResourceNotFoundException", site.sqs.list_message_move_tasks, SourceArn=f"{arn}-never")

@@ -1,0 +1,62 @@
+import Testing
+import WiberAuth
+import WiberBase
+import WiberJSON
+import WiberShardContext
+
+@testable import WiberNode
+
+@Suite("What clients expect of SQS beyond its service model")
+struct SQSCompatibilityTests {
+    private static let fifo = #""Attributes":{"FifoQueue":"true"}"#
+
+    private let harness: NodeHarness
+    private let sqs: SQSClient
+
+    init() { self.init { _ in } }
+
+    private init(_ change: (inout NodeHarness.Options) -> Void) {
+        harness = NodeHarness.mqtt(nodes: 3) {
+            $0.app = AppSettings()
+            change(&$0)
+        }
+        sqs = SQSClient(harness)
+        #expect(sqs.call("CreateQueue").status == 200)
+    }
+
+    @Test(arguments: [
+        ("ReceiveMessage", #""WaitTimeSeconds":60"#, "InvalidParameterValueException"),
+        ("SendMessage", "", "MissingRequiredParameterException"),
+        ("CancelMessageMoveTask", #""TaskHandle":"nonsense""#, "InvalidParameterValueException"),
+        ("Publish", "", "UnknownOperationException"),
+    ])
+    func `an error outside the model has the type of AWS`(
+        operation: String,
+        members: String,
+        type: String
+    ) {
+        let reply = sqs.call(operation, members)
+        #expect(reply.json.text("__type") == "com.amazon.coral.service#\(type)")
+    }
+
+    @Test(arguments: [("SetQueueAttributes", "true"), ("CreateQueue", "false")])
+    func `a standard queue does not know FifoQueue`(operation: String, value: String) {
+        let reply = sqs.call(operation, #""Attributes":{"FifoQueue":"\#(value)"}"#)
+        #expect(reply.outcome == "InvalidAttributeName")
+    }
+
+    @Test func `errors have the phrases that programs search for`() {
+        #expect(sqs.receive(queue: "r").text.contains("The specified queue does not exist"))
+        sqs.call("SetQueueAttributes", #""Attributes":{"MaximumMessageSize":"1024"}"#)
+        let large = sqs.send(String(repeating: "x", count: 1_025))
+        #expect(large.text.contains("Message must be shorter than 1024 bytes"))
+        sqs.call("CreateQueue", Self.fifo, queue: "q.fifo")
+        sqs.send("a", #""MessageGroupId":"a","MessageDeduplicationId":"1""#, queue: "q.fifo")
+        let receipt = sqs.receive(#""VisibilityTimeout":1"#, queue: "q.fifo").receipt
+        harness.run(for: .seconds(2))
+        for operation in ["DeleteMessage", "ChangeMessageVisibility"] {
+            let reply = sqs.call(operation, receipt + #","VisibilityTimeout":5"#, queue: "q.fifo")
+            #expect(reply.text.contains("The receipt handle has expired"))
+        }
+    }
+}

@@ -1,10 +1,13 @@
 import WiberAppProtocol
 import WiberBase
 import WiberConsumer
+import WiberFrontend
+import WiberJSON
 import WiberJetStream
 import WiberJetStreamService
 import WiberReplica
 import WiberSQS
+import WiberShardContext
 
 /// Performs `DeleteMessage`, `ChangeMessageVisibility` and their batches, as a worker's answers.
 final class AnswerCall {
@@ -18,6 +21,8 @@ final class AnswerCall {
     private static let expired = "The receipt handle has expired."
     private static let gone =
         "Message does not exist or is not available for visibility timeout change."
+    /// The longest wait for the leader to tell whether the message of an old handle exists.
+    private static let lookupTime = Instant.Span.seconds(2)
 
     private let call: SQSCall
     private let name: QueueName
@@ -97,13 +102,51 @@ final class AnswerCall {
             return nil
         } then: { [self] reply throws(Problem) in
             let mayBeRepeated: Bool = tickets[position]?.mayBeRepeated == true
-            outcomes[entry.index] = Result { () throws(Problem) in
-                try check(try outcome(in: reply), of: entry.answer, mayBeRepeated: mayBeRepeated)
-                return [:]
+            do throws(Problem) {
+                let outcome = try self.outcome(in: reply)
+                guard let refusal = refusal(of: entry.answer, outcome, mayBeRepeated: mayBeRepeated)
+                else { return finish(entry, .success([:])) }
+                guard !isFIFO, outcome == .stale else { throw refusal }
+                acceptOldHandle(of: entry, orElse: refusal)
+            } catch {
+                finish(entry, .failure(error))
             }
-            missingCount -= 1
-            if missingCount == 0 { try respond() }
         }
+    }
+
+    /// Confirms a change that has had no effect, unless its message has left the standard queue.
+    ///
+    /// SQS accepts every handle of such a message, and Celery's worker ends after a refusal.
+    private func acceptOldHandle(of entry: Entry, orElse refusal: Problem) {
+        // A success is harmless, so it also stands if the leader does not answer.
+        outcomes[entry.index] = .success([:])
+        let exchange = call.exchange
+        var query = JSONWriter()
+        query.object { $0.field("seq", entry.receipt.delivery.sequence.rawValue) }
+        exchange.context.requester.ask(
+            .messageGet,
+            query.bytes,
+            about: TopicName(name.topic, in: exchange.client.account),
+            in: exchange.context.lane,
+            patience: Self.lookupTime
+        ) { [self] outcome in
+            guard !exchange.isOver else { return }
+            let isGone: Bool
+            do throws(APIError) {
+                let response = try outcome.response.get()
+                call.shard.work.charge(bytes: 8 * response.count)
+                isGone = try RemoteMessage(response: response)?.time != entry.receipt.delivery.time
+            } catch {
+                isGone = error.code == APIError.messageNotFound.code
+            }
+            finish(entry, isGone ? .failure(refusal) : .success([:]))
+        }
+    }
+
+    private func finish(_ entry: Entry, _ outcome: Batch.Outcome) {
+        outcomes[entry.index] = outcome
+        missingCount -= 1
+        if missingCount == 0 { call.exchange.attempt(respond) }
     }
 
     private func outcome(in reply: JetStreamReply) throws(Problem) -> AnswerOutcome {
@@ -116,27 +159,27 @@ final class AnswerCall {
         do { return try AnswerOutcome(payload: reply.payload) } catch { throw Problem(error) }
     }
 
-    /// Refuses an answer that has had no effect, unless it is a delete in a standard queue.
-    private func check(
-        _ outcome: AnswerOutcome,
+    /// Returns the error for an answer that has had no effect, except a delete in a standard queue.
+    private func refusal(
         of answer: JobAnswer,
+        _ outcome: AnswerOutcome,
         mayBeRepeated: Bool
-    ) throws(Problem) {
+    ) -> Problem? {
         if isFIFO, case .done = answer, outcome == .stale {
-            throw Self.refusal(
+            return Self.invalidHandle(
                 "\(Self.expired) The message is not deleted. In a FIFO queue, delete a message"
                     + " before its visibility timeout ends, or extend that."
             )
         }
-        guard case .extend(let lease, _) = answer, outcome != .applied else { return }
+        guard case .extend(let lease, _) = answer, outcome != .applied else { return nil }
         // The first copy of the answer may have ended the lease, and thereby the receipt.
-        if outcome == .stale, lease == 0, mayBeRepeated { return }
+        if outcome == .stale, lease == 0, mayBeRepeated { return nil }
         // The leader of a FIFO queue does not tell an expired handle from a deleted message.
         let cause = isFIFO && outcome == .stale ? "\(Self.expired) \(Self.gone)" : Self.gone
-        throw Self.refusal("\(cause) Stop working on it.")
+        return Self.invalidHandle("\(cause) Stop working on it.")
     }
 
-    private static func refusal(_ reason: String) -> Problem {
+    private static func invalidHandle(_ reason: String) -> Problem {
         .invalid("Value for parameter ReceiptHandle is invalid. Reason: \(reason)")
     }
 

@@ -2,7 +2,7 @@ package import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberDelivery
-import WiberJetStream
+package import WiberJetStream
 package import WiberPeerProtocol
 import WiberRaft
 import WiberReplica
@@ -82,7 +82,7 @@ package final class Requester {
     }
 
     /// Asks a topic's leader in the node's own name, which needs no permission.
-    func ask(
+    package func ask(
         _ endpoint: Endpoint,
         _ payload: [UInt8] = [],
         about topic: TopicName,

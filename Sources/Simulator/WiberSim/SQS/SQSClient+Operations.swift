@@ -92,10 +92,15 @@ extension SQSClient {
         }
         let request = SQSRequest("ChangeMessageVisibility", queue.name, entries: entries)
         let stale = "InvalidParameterValue"
-        perform(request, allowing: stale, world) { response, world in
-            for index in receipts.indices
-            where response.result(at: index, allowing: stale, world) != nil {
-                world.statistics.features.sqs.visibilityChanges += 1
+        send(request, world) { response, world in
+            guard let response else { return }
+            response.requireSuccess(allowing: stale, world)
+            for (index, receipt) in receipts.enumerated() {
+                if response.result(at: index, allowing: stale, world) != nil {
+                    world.statistics.features.sqs.visibilityChanges += 1
+                } else if response.outcome(at: index)?.code == stale {
+                    queue.refusedHandle(of: receipt.job, world)
+                }
             }
         }
     }

@@ -59,4 +59,22 @@ struct SQSCompatibilityTests {
             #expect(reply.text.contains("The receipt handle has expired"))
         }
     }
+
+    @Test(arguments: [0, 600])
+    func `an old handle has no effect, and is accepted while its message exists`(seconds: Int) {
+        sqs.send("a")
+        let old = sqs.receive(#""VisibilityTimeout":0"#).receipt
+        _ = sqs.receive(#""VisibilityTimeout":5"#)
+        let change = old + #","VisibilityTimeout":\#(seconds)"#
+        #expect(sqs.call("ChangeMessageVisibility", change).status == 200)
+        #expect(sqs.counts == ["0", "1", "0"])
+        harness.run(for: .seconds(6))
+        #expect(sqs.counts == ["1", "0", "0"])
+        #expect(sqs.call("DeleteMessage", old).status == 200)
+        #expect(sqs.call("ChangeMessageVisibility", change).text.contains("Message does not exist"))
+        sqs.call("DeleteQueue")
+        sqs.call("CreateQueue")
+        sqs.send("with the same sequence")
+        #expect(sqs.call("ChangeMessageVisibility", change).status == 400)
+    }
 }

@@ -40,7 +40,7 @@ struct SQSMessageTests {
             #expect(facts[0]?.text(name) != nil && facts[0]?.text(name) == facts[1]?.text(name))
         }
         let change = sqs.call("ChangeMessageVisibility", first.receipt + #","VisibilityTimeout":5"#)
-        #expect(change.outcome == "InvalidParameterValue")
+        #expect(change.outcome == "OK")
         for reply in [second, second, first] {
             #expect(sqs.call("DeleteMessage", reply.receipt).outcome == "OK")
         }

@@ -218,6 +218,12 @@ final class SQSQueueChecker {
         .sorted { $0.name < $1.name }
     }
 
+    /// Checks the refusal of a change of visibility, which only a removed message may get.
+    func refusedHandle(of job: Job, _ world: World) {
+        let text = "a handle of \(job.message) is refused, although the message exists"
+        SQSCheck.responses.require(job.mayBeDeleted || mayBePurged(job), text, world)
+    }
+
     /// Notes a confirmed delete.
     func deleted(_ job: Job, _ world: World) {
         job.goneAt = min(job.goneAt, world.now)

@@ -125,7 +125,8 @@ def case_changed_visibility(site):
     with lasting(1):
         queue.hide(first, 1)
         second = queue.take()
-    refused(INVALID, queue.hide, first, 0)
+    # An old handle is accepted, and leaves the newer lease alone.
+    queue.hide(first, 0)
     expect(queue.counts(), (0, 1, 0))
     queue.hide(second, 0)
     expect(queue.counts(), (1, 0, 0))
@@ -134,7 +135,8 @@ def case_changed_visibility(site):
     queue.hide(third, 600)
     expect(queue.receive(WaitTimeSeconds=4), [])
     queue.finish(third)
-    refused(INVALID, queue.hide, third, 0)
+    for gone in first, third:
+        assert "Message does not exist" in refused(INVALID, queue.hide, gone, 0)
     expect(queue.counts(), (0, 0, 0))
 
 
@@ -218,7 +220,8 @@ def case_batches_of_handles(site):
     expect(outcomes(queue.change_message_visibility_batch(Entries=batch)), [None, BAD_HANDLE, INVALID, None, None])
     expect(queue.counts(), (2, 8, 0))
     expect({message["Body"] for message in queue.take_many(2)}, {"0", "3"})
-    expect(outcomes(queue.change_message_visibility_batch(Entries=batch[:1])), [INVALID])
+    expect(outcomes(queue.change_message_visibility_batch(Entries=batch[:1])), [None])
+    expect(queue.counts(), (0, 10, 0))
     batch = entries(handles[1], nonsense, handles[2], handles[2])
     expect(outcomes(queue.delete_message_batch(Entries=batch)), [None, BAD_HANDLE, None, None])
     expect(queue.counts(), (0, 8, 0))

@@ -18,10 +18,7 @@ package struct NewMessage: Sendable {
     package let key: [UInt8]
     /// The checksums, which are a part of the result.
     package let checksums: Record
-    private let group: [UInt8]?
-    private let givenID: [UInt8]?
-    /// The message's own delay in seconds.
-    private let delay: UInt64?
+    private let options: SendOptions
     /// The header lines that do not depend on the queue, each after a line end.
     private var lines: [UInt8] = []
 
@@ -30,12 +27,8 @@ package struct NewMessage: Sendable {
     /// - Throws: An error of SQS that is about this message alone.
     package init(_ entry: Record, _ hashes: Hashes) throws(Problem) {
         body = try Self.body(in: entry)
-        givenID = entry.bytes("MessageDeduplicationId")
-        if let givenID { try MessageGroup.check(givenID, of: "MessageDeduplicationId") }
-        delay = try entry.number("DelaySeconds", in: QueueAttribute.delayRange)
-        group = entry.bytes("MessageGroupId")
-        if let group { try MessageGroup.check(group, of: "MessageGroupId") }
-        key = group.map { MessageGroup.key(of: $0, hashes) } ?? MessageGroup.noKey
+        options = try SendOptions(entry)
+        key = options.group.map { MessageGroup.key(of: $0, hashes) } ?? MessageGroup.noKey
         let attributes = try Self.attributes(in: entry)
         let trace = try Self.trace(in: entry)
         size = attributes.reduce(body.count) { $0 + $1.size }
@@ -66,27 +59,9 @@ package struct NewMessage: Sendable {
     ///
     /// - Throws: An error of SQS if the message does not fit a queue of that kind.
     package func deduplicationID(in queue: JobQueue, _ hashes: Hashes) throws(Problem) -> [UInt8]? {
-        guard queue.isFIFO else {
-            guard givenID != nil else { return nil }
-            throw .invalid("Only a FIFO queue takes a MessageDeduplicationId. Leave it out.")
-        }
-        guard group != nil else {
-            throw Problem(.missingParameter, "A message for a FIFO queue needs a MessageGroupId.")
-        }
-        guard delay ?? 0 == 0 else {
-            throw .invalid(
-                "A message for a FIFO queue cannot have DelaySeconds, because later ones would"
-                    + " overtake it. Set the queue's DelaySeconds instead."
-            )
-        }
-        if let givenID { return givenID }
-        guard queue.deduplicatesContent else {
-            throw .invalid(
-                "A message for a FIFO queue needs a MessageDeduplicationId. Add one, or turn on"
-                    + " the queue's ContentBasedDeduplication."
-            )
-        }
-        return Hexadecimal.encode(body.withUnsafeBytes(hashes.sha256))
+        try options.check(for: queue)
+        guard queue.isFIFO else { return nil }
+        return options.deduplicationID ?? Hexadecimal.encode(body.withUnsafeBytes(hashes.sha256))
     }
 
     /// Returns the size of the bodies and the attributes of some entries, even of invalid ones.
@@ -106,7 +81,7 @@ package struct NewMessage: Sendable {
     }
 
     private var delayLine: [UInt8] {
-        guard let delay else { return [] }
+        guard let delay = options.delay else { return [] }
         var line: [UInt8] = []
         line.startLine(of: .delay)
         return line + "\(delay)s".utf8
@@ -137,7 +112,7 @@ package struct NewMessage: Sendable {
             block.startLine(of: .sqsSender)
             block += MessageAttribute.escaped(Array(sender.utf8.prefix(256)))
         }
-        if let group, MessageGroup.needsHeader(key: hasKey ? key : nil) {
+        if let group = options.group, MessageGroup.needsHeader(key: hasKey ? key : nil) {
             block.startLine(of: .sqsGroup)
             block += group
         }

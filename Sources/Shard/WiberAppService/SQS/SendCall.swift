@@ -103,7 +103,7 @@ final class SendCall {
                 + " subject:2 or none. Publish to queue \(name) with NATS or with /v1/publish."
             throw Problem(.unsupportedOperation, text)
         }
-        if settings == nil { prepare(for: queue) }
+        if settings == nil { try prepare(for: queue) }
         let entries = unsent
         unsent = []
         // The last step must not begin before all publishes are under way.
@@ -121,8 +121,9 @@ final class SendCall {
     }
 
     /// Drops the messages that are invalid for a queue, and holds those that must wait.
-    private func prepare(for queue: Group) {
+    private func prepare(for queue: Group) throws(Problem) {
         let settings = queue.configuration.stream.queue ?? JobQueue()
+        try SendOptions.check(batch, for: settings)
         let sizeMax = min(queue.configuration.sqsMessageSizeMax, call.exchange.client.payloadMax)
         self.settings = settings
         var entries = exchange(&unsent, with: [])

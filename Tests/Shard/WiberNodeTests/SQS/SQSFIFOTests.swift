@@ -155,8 +155,19 @@ struct SQSFIFOTests {
         #expect(receive().bodies == ["a1", "a2", "b2"])
     }
 
-    @Test func `an invalid entry does not hold back its group`() {
-        let entries = [message("a1"), message("a2", id: "no spaces"), message("a3")]
+    @Test(arguments: [
+        #""MessageGroupId":"a""#, #""MessageDeduplicationId":"2""#,
+        #""MessageGroupId":"a","MessageDeduplicationId":"no spaces""#,
+        #""MessageGroupId":"a","MessageDeduplicationId":"2","DelaySeconds":1"#,
+    ])
+    func `an entry with unfit options refuses its whole batch`(options: String) {
+        let entries = [message("a1"), #""MessageBody":"a2",\#(options)"#, message("a3")]
+        #expect(call("SendMessageBatch", batch(entries)).outcome == "InvalidParameterValue")
+        #expect(receive().bodies.isEmpty)
+    }
+
+    @Test func `an entry with an invalid body does not hold back its group`() {
+        let entries = [message("a1"), message(#"a\u0000"#, id: "a2"), message("a3")]
         let failed = call("SendMessageBatch", batch(entries)).json.objects("Failed")
         #expect(failed.map { $0.text("Id") } == ["e1"] && receive().bodies == ["a1", "a3"])
     }

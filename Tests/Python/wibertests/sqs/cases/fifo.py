@@ -113,7 +113,10 @@ def case_fifo_deduplication(site):
 def case_fifo_groups(site):
     queue = fifo(site, "groups")
     sent = [message(body) for body in ("a1", "b1", "a2", "a9", "a3", "b2")]
-    del sent[3]["MessageGroupId"]
+    groupless = {"MessageBody": "a9", "MessageDeduplicationId": "a9"}
+    refused(INVALID, queue.send_message_batch, Entries=entries(*sent[:3], groupless, *sent[4:]))
+    expect(queue.counts(), (0, 0, 0))
+    sent[3]["MessageBody"] = ""
     expect(outcomes(queue.send_message_batch(Entries=entries(*sent))), [None, None, None, MISSING, None, None])
     first = queue.receive(MaxNumberOfMessages=2, ReceiveRequestAttemptId="1")
     expect(bodies(first), ["a1", "a2"])

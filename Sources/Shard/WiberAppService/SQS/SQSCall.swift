@@ -78,9 +78,12 @@ final class SQSCall {
         )
     }
 
-    /// The value of `amz-sdk-invocation-id`, which an SDK keeps when it repeats a request.
+    /// The ID that an SDK keeps when it repeats a request.
+    ///
+    /// The SDKs for PHP and for Android have the second spelling.
     var invocationID: ArraySlice<UInt8>? {
-        exchange.head["amz-sdk-invocation-id"].flatMap { $0.isEmpty ? nil : $0 }
+        let id = exchange.head["amz-sdk-invocation-id"] ?? exchange.head["aws-sdk-invocation-id"]
+        return id?.isEmpty == false ? id : nil
     }
 
     func respond(_ result: Record = [:]) {

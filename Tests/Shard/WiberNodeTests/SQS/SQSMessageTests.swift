@@ -79,9 +79,10 @@ struct SQSMessageTests {
         #expect(sqs.counts == ["0", "0", "0"])
     }
 
-    @Test func `a request that an SDK repeats through another node has one effect`() {
+    @Test(arguments: ["amz-sdk-invocation-id", "aws-sdk-invocation-id"])
+    func `a request that an SDK repeats through another node has one effect`(header: String) {
         var clients = [sqs, SQSClient(harness, on: leader)]
-        for index in 0...1 { clients[index].lines = "amz-sdk-invocation-id: 1\r\n" }
+        for index in 0...1 { clients[index].lines = "\(header): 1\r\n" }
         let same = batch([#""MessageBody":"a""#, #""MessageBody":"a""#])
         let sent = clients.map { $0.call("SendMessageBatch", same).json.bytes }
         #expect(sent[0] == sent[1] && sqs.counts == ["2", "0", "0"])

@@ -7,6 +7,8 @@ package struct NewMessage: Sendable {
     package static let bytesMax = 1 << 20
     /// The size of the attributes' headers that leaves a job's 48 KiB enough space for the others.
     private static let attributeBytesMax = 46 << 10
+    /// The longest `X-Amzn-Trace-Id` that is kept, which fits into that space.
+    private static let requestTraceBytesMax = 512
     /// The key of the job for a message without a group.
     package static let keyWithoutGroup = MessageGroup.noKey
     private static let traceName: ByteString = "AWSTraceHeader"
@@ -21,11 +23,16 @@ package struct NewMessage: Sendable {
     private let options: SendOptions
     /// The header lines that do not depend on the queue, each after a line end.
     private var lines: [UInt8] = []
+    /// The line for the request's trace, which can differ in each repetition.
+    private var requestTraceLine: [UInt8] = []
 
     /// Checks the parameters of `SendMessage`, or an entry of its batch.
     ///
+    /// `requestTrace` is the HTTP header `X-Amzn-Trace-Id`, the default of `AWSTraceHeader`. The
+    /// application has not chosen it, so an invalid one is ignored.
+    ///
     /// - Throws: An error of SQS that is about this message alone.
-    package init(_ entry: Record, _ hashes: Hashes) throws(Problem) {
+    package init(_ entry: Record, requestTrace: [UInt8] = [], _ hashes: Hashes) throws(Problem) {
         body = try Self.body(in: entry)
         options = try SendOptions(entry)
         key = options.group.map { MessageGroup.key(of: $0, hashes) } ?? MessageGroup.noKey
@@ -46,6 +53,13 @@ package struct NewMessage: Sendable {
         for attribute in trace {
             lines.startLine(of: .sqsTrace)
             lines += MessageAttribute.escaped(attribute.value)
+        }
+        if trace.isEmpty, !requestTrace.isEmpty, XMLText.isValid(requestTrace),
+            case let text = MessageAttribute.escaped(requestTrace),
+            text.count <= Self.requestTraceBytesMax
+        {
+            requestTraceLine.startLine(of: .sqsTrace)
+            requestTraceLine += text
         }
         guard lines.count <= Self.attributeBytesMax else {
             throw .invalid(
@@ -117,6 +131,7 @@ package struct NewMessage: Sendable {
             block += group
         }
         block += lines
+        block += requestTraceLine
         if !isFIFO { block += delayLine }
         return block + "\r\n\r\n".utf8
     }

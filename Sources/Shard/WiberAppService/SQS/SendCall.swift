@@ -55,9 +55,10 @@ final class SendCall {
             throw Problem(.batchRequestTooLong, text)
         }
         call.shard.work.charge(bytes: 16 * size + 2_048 * batch.entries.count)
+        let trace = Array(call.exchange.head["x-amzn-trace-id"] ?? [])
         for (index, parameters) in batch.entries.enumerated() {
             do throws(Problem) {
-                let message = try NewMessage(parameters, call.shard.hashes)
+                let message = try NewMessage(parameters, requestTrace: trace, call.shard.hashes)
                 let subject = name.topic.utf8 + ".".utf8 + message.key
                 try call.require(subject)
                 let id = MessageID.uuid(digest(of: message, at: index))

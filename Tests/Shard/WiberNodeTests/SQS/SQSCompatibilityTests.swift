@@ -77,4 +77,23 @@ struct SQSCompatibilityTests {
         sqs.send("with the same sequence")
         #expect(sqs.call("ChangeMessageVisibility", change).status == 400)
     }
+
+    @Test func `a request's trace is that of its messages, and does not hide a repetition`() {
+        var traced = sqs
+        for span in 1...2 {
+            traced.lines = "X-Amzn-Trace-Id: Root=1;Parent=\(span)\r\namz-sdk-invocation-id: 1\r\n"
+            #expect(traced.send("a").json["MD5OfMessageSystemAttributes"] == nil)
+        }
+        let own = #"{"AWSTraceHeader":{"DataType":"String","StringValue":"Root=2"}}"#
+        traced.call(
+            "SendMessageBatch",
+            #""Entries":[{"Id":"b","MessageBody":"b"},"#
+                + #"{"Id":"c","MessageBody":"c","MessageSystemAttributes":\#(own)}]"#
+        )
+        traced.lines = "X-Amzn-Trace-Id: \(String(repeating: "x", count: 513))\r\n"
+        traced.send("d")
+        let reply = sqs.receive(#""MaxNumberOfMessages":10,"AttributeNames":["AWSTraceHeader"]"#)
+        let traces = reply.messages.map { $0.object("Attributes")?.text("AWSTraceHeader") }
+        #expect(traces == ["Root=1;Parent=1", "Root=1;Parent=2", "Root=2", nil])
+    }
 }

@@ -49,7 +49,7 @@ enum SQSProbe {
     private static func send(_ entry: Record) throws(Problem) {
         let sent = try NewMessage(entry, SQSInput.hashes)
         let headers = sent.headers(id: id, sender: "user", hasKey: true)
-        let message = try receive(key: sent.key, headers: headers, payload: sent.body)
+        let message = try receive(key: sent.key, headers: headers, payload: sent.payload)
         invariant(message["Body"] == entry["MessageBody"], "a body returns unchanged")
         invariant(
             message["MD5OfMessageAttributes"] == sent.checksums["MD5OfMessageAttributes"],

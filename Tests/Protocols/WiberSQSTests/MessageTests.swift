@@ -38,7 +38,12 @@ struct MessageTests {
     private func roundTrip(_ message: NewMessage, names: String = "All") throws -> Record {
         var headers = message.headers(id: [0x31], sender: nil, hasKey: true).dropLast(2)
         headers += "Wiber-Job-Id: 01890a5d-ac96-774b-bcce-b302099a8057\r\n\r\n".utf8
-        return try received(key: message.key, Array(headers), names: names)
+        return try received(
+            key: message.key,
+            Array(headers),
+            payload: message.payload,
+            names: names
+        )
     }
 
     @Test(arguments: [
@@ -66,7 +71,6 @@ struct MessageTests {
         ("aWs.a", "String", "x"), ("a", "Text", "x"), ("a", "String.", "x"), ("a", "String", ""),
         ("a", "String", "\0"), ("a", "Number", "1,5"), ("a", "Number", "2e126"),
         ("a", "Number", "1e-129"), ("a", "Number", String(repeating: "1", count: 39)),
-        ("a", "String", String(repeating: "x", count: 48 << 10)),
     ])
     func `an invalid attribute is refused`(name: String, type: String, value: String) {
         #expect(throws: Problem.self) {
@@ -112,5 +116,30 @@ struct MessageTests {
         }
         let victim = try messageID(key: "acme", job: Array("order-17".utf8))
         #expect(try messageID(key: "evil", job: victim) != victim)
+    }
+
+    @Test func `the largest attributes follow the body, and leave it unchanged`() throws {
+        var given: Record = [:]
+        for (name, type, count) in [
+            ("a", "Binary", 40_000), ("b", "String", 9), ("c", "String", 60_000),
+        ] {
+            let value = [UInt8](repeating: type == "Binary" ? 0 : 10, count: count)
+            given.add(ByteString(name), attribute(name, type, value).record?.entries.first?.value)
+        }
+        let sent = try message("MessageAttributes", .record(given))
+        #expect(sent.payload.count == 100_001)
+        #expect(try roundTrip(sent)["MessageAttributes"] == .record(given))
+        #expect(try roundTrip(sent, names: "none")["Body"] == .text("x"))
+        #expect(throws: Problem.self) { try sent.check(at: .base) }
+        try sent.check(at: .release05)
+    }
+
+    @Test(arguments: ["3", "999999999999999999", "0", "-1"])
+    func `a forged length cuts nothing from a payload`(length: String) throws {
+        let headers = Array(
+            "NATS/1.0\r\nWiber-Attribute-a: String %appended=\(length)\r\n\r\n".utf8
+        )
+        let result = try received(headers, payload: Array("abc".utf8), names: "a")
+        #expect(result["Body"] == .text("abc") && result["MessageAttributes"] == nil)
     }
 }

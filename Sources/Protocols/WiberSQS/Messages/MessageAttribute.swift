@@ -4,10 +4,13 @@ import WiberBase
 /// An attribute of a message, which a job keeps as one header.
 ///
 ///     Wiber-Attribute-<name>: <type> <value>
+///     Wiber-Attribute-<name>: <type> %appended=<length>
 ///
-/// The type and a text have percent escapes, and binary data is in base64.
+/// The type and a text have percent escapes, and binary data is in base64. The second form is
+/// invalid in both, and stands for raw bytes at the end of the payload (``StoredAttributes``).
 struct MessageAttribute: Equatable {
     static let countMax = 10
+    private static let appendedMark = Array("%appended=".utf8)
 
     let name: [UInt8]
     /// `String`, `Number` or `Binary`, each with an optional `.label`.
@@ -42,11 +45,15 @@ struct MessageAttribute: Equatable {
     }
 
     /// Reads a header; `nil` if it is malformed, because any publisher can write it.
-    init?(name: [UInt8], header: ArraySlice<UInt8>) {
+    ///
+    /// `appended` is the value of a header that has an ``appendedLength(in:)``.
+    init?(name: [UInt8], header: ArraySlice<UInt8>, appended: [UInt8]?) {
         let words = header.split(separator: 0x20, maxSplits: 1)
-        guard words.count == 2, let type = Escaping.percent.decode(words[0]),
-            let value = type.starts(with: "Binary".utf8)
-                ? Base64.decode(Array(words[1])) : Escaping.percent.decode(words[1])
+        guard words.count == 2, let type = Escaping.percent.decode(words[0]) else { return nil }
+        let isBinary = type.starts(with: "Binary".utf8)
+        guard
+            let value = appended
+                ?? (isBinary ? Base64.decode(Array(words[1])) : Escaping.percent.decode(words[1]))
         else { return nil }
         self.name = name
         self.type = type
@@ -54,10 +61,19 @@ struct MessageAttribute: Equatable {
         guard flaw == nil else { return nil }
     }
 
-    /// The value of the header.
-    var header: [UInt8] {
-        let start = Escaping.percent.encode(type) { $0 > 0x20 && $0 != 0x7f } + [0x20]
-        return start + (isBinary ? Base64.encode(value) : Self.escaped(value))
+    /// Returns the length that a header states; `nil` if the header has the value itself.
+    static func appendedLength(in header: ArraySlice<UInt8>) -> Int? {
+        let value = header.drop { $0 != 0x20 }.dropFirst()
+        guard value.starts(with: appendedMark) else { return nil }
+        return value.dropFirst(appendedMark.count).decimal.map { Int(clamping: $0) }
+    }
+
+    /// Returns the header's line, after a line end.
+    func line(isAppended: Bool) -> [UInt8] {
+        var line = Array("\r\n\(Header.sqsAttribute)".utf8) + name + ": ".utf8
+        line += Escaping.percent.encode(type) { $0 > 0x20 && $0 != 0x7f } + [0x20]
+        guard !isAppended else { return line + Self.appendedMark + "\(value.count)".utf8 }
+        return line + (isBinary ? Base64.encode(value) : Self.escaped(value))
     }
 
     /// The value in the map `MessageAttributes`.

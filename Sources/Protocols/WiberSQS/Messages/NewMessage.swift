@@ -13,7 +13,9 @@ package struct NewMessage: Sendable {
     package static let keyWithoutGroup = MessageGroup.noKey
     private static let traceName: ByteString = "AWSTraceHeader"
 
-    package let body: [UInt8]
+    private let body: [UInt8]
+    /// The values of the attributes that do not fit into the headers.
+    private let appended: [UInt8]
     /// The size by the rules of SQS.
     package let size: Int
     /// The job's key.
@@ -22,7 +24,7 @@ package struct NewMessage: Sendable {
     package let checksums: Record
     private let options: SendOptions
     /// The header lines that do not depend on the queue, each after a line end.
-    private var lines: [UInt8] = []
+    private let lines: [UInt8]
     /// The line for the request's trace, which can differ in each repetition.
     private var requestTraceLine: [UInt8] = []
 
@@ -46,14 +48,17 @@ package struct NewMessage: Sendable {
             "MD5OfMessageSystemAttributes":
                 MessageAttribute.checksum(of: trace, hashes).map(Datum.bytes),
         ]
-        for attribute in attributes {
-            lines += "\r\n\(Header.sqsAttribute)".utf8 + attribute.name + ": ".utf8
-            lines += attribute.header
-        }
+        var traceLine: [UInt8] = []
         for attribute in trace {
-            lines.startLine(of: .sqsTrace)
-            lines += MessageAttribute.escaped(attribute.value)
+            traceLine.startLine(of: .sqsTrace)
+            traceLine += MessageAttribute.escaped(attribute.value)
         }
+        let stored = StoredAttributes.encode(
+            attributes,
+            bytesMax: Self.attributeBytesMax - traceLine.count
+        )
+        lines = stored.lines + traceLine
+        appended = stored.appended
         if trace.isEmpty, !requestTrace.isEmpty, XMLText.isValid(requestTrace),
             case let text = MessageAttribute.escaped(requestTrace),
             text.count <= Self.requestTraceBytesMax
@@ -62,11 +67,21 @@ package struct NewMessage: Sendable {
             requestTraceLine += text
         }
         guard lines.count <= Self.attributeBytesMax else {
-            throw .invalid(
-                "The message's attributes exceed 46 KiB as headers of a job. Move their data to"
-                    + " the body."
-            )
+            throw .invalid("The \(Self.traceName) is too long. Send only the trace's IDs.")
         }
+    }
+
+    /// The job's payload.
+    package var payload: [UInt8] { appended.isEmpty ? body : body + appended }
+
+    /// Refuses a message that a node of an earlier release would return with a wrong body.
+    package func check(at level: FeatureLevel) throws(Problem) {
+        guard !appended.isEmpty, level < .release05 else { return }
+        throw .invalid(
+            "Attributes that take over 46 KiB as headers need feature level"
+                + " \(FeatureLevel.release05.rawValue). Finish the cluster's upgrade, or move their"
+                + " data to the body."
+        )
     }
 
     /// Returns the message's deduplication ID in a FIFO queue, or `nil` in any other queue.
@@ -91,7 +106,8 @@ package struct NewMessage: Sendable {
 
     /// The bytes that tell this message from a different one.
     package var fingerprint: [UInt8] {
-        key + lines + delayLine + (checksums.bytes("MD5OfMessageBody") ?? [])
+        let bytes: [UInt8] = key + lines + delayLine + (checksums.bytes("MD5OfMessageBody") ?? [])
+        return appended.isEmpty ? bytes : bytes + (checksums.bytes("MD5OfMessageAttributes") ?? [])
     }
 
     private var delayLine: [UInt8] {

@@ -85,12 +85,12 @@ package struct ReceiveParameters: Sendable {
 
     /// Returns an element of the result `Messages`.
     package func message(of job: DeliveredJob, _ hashes: Hashes) -> Record {
-        var attributes =
-            attributeNames.isEmpty ? [] : Self.attributes(in: job.headers).filter(wants)
+        let stored = StoredAttributes(headers: job.headers, payload: job.payload)
+        var attributes = attributeNames.isEmpty ? [] : stored.decode().filter(wants)
         func add(_ attribute: MessageAttribute) {
             attributes = attributes.filter { $0.name != attribute.name } + [attribute]
         }
-        var body = job.payload
+        var body = stored.body
         if !XMLText.isValid(body) {
             // This attribute comes unasked, because a worker would misread the body without it.
             body = Base64.encode(body)
@@ -153,20 +153,5 @@ package struct ReceiveParameters: Sendable {
             let stem = name.dropLast()
             return attribute.name.starts(with: stem.last == 0x2e ? stem.dropLast() : stem)
         }
-    }
-
-    private static func attributes(in headers: [UInt8]) -> [MessageAttribute] {
-        var found: [MessageAttribute] = []
-        let start = Header.sqsAttribute.utf8
-        for line in headers.split(separator: UInt8(ascii: "\n"))
-        where found.count < MessageAttribute.countMax && line.starts(with: start) {
-            let name = Array(line.dropFirst(start.count).prefix { $0 != UInt8(ascii: ":") })
-            let value = line.dropFirst(start.count + name.count + 1).prefix { $0 != 13 }.trimmed
-            guard !found.contains(where: { $0.name == name }),
-                let attribute = MessageAttribute(name: name, header: value)
-            else { continue }
-            found.append(attribute)
-        }
-        return found
     }
 }

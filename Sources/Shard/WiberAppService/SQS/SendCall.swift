@@ -132,6 +132,7 @@ final class SendCall {
         for var entry in entries {
             do throws(Problem) {
                 guard entry.message.size <= sizeMax else { throw .messageTooLarge(limit: sizeMax) }
+                try entry.message.check(at: call.exchange.context.meta.level)
                 let id = try entry.message.deduplicationID(in: settings, call.shard.hashes)
                 if let id { entry.id = id }
                 if Mutant.sqsDedupIDIgnored.isOn {
@@ -153,7 +154,7 @@ final class SendCall {
     private func store(_ entry: Entry, in queue: GroupID, hasKey: Bool) throws(Problem) {
         let headers =
             entry.message.headers(id: entry.id, sender: sender, hasKey: hasKey, isFIFO: isFIFO)
-        let outcome = entry.message.body.withUnsafeBytes { payload in
+        let outcome = entry.message.payload.withUnsafeBytes { payload in
             Result { () throws(Problem) in
                 try call.exchange.store(
                     entry.subject,

@@ -96,4 +96,25 @@ struct SQSCompatibilityTests {
         let traces = reply.messages.map { $0.object("Attributes")?.text("AWSTraceHeader") }
         #expect(traces == ["Root=1;Parent=1", "Root=1;Parent=2", "Root=2", nil])
     }
+
+    @Test func `an attribute can fill a message, which keeps it in a dead-letter queue`() {
+        func attribute(_ value: String) -> String {
+            #""MessageAttributes":{"a":{"DataType":"String","StringValue":"\#(value)"}}"#
+        }
+        sqs.call("CreateQueue", queue: "dead")
+        let policy = #"{\"deadLetterTargetArn\":\"arn:aws:sqs:r:1:dead\",\"maxReceiveCount\":1}"#
+        sqs.call("SetQueueAttributes", #""Attributes":{"RedrivePolicy":"\#(policy)"}"#)
+        let value = String(repeating: "%", count: (1 << 20) - "xaString".utf8.count)
+        #expect(sqs.send("x", attribute(value + "%")).status == 400)
+        #expect(sqs.send("x", attribute(value)).status == 200)
+        #expect(sqs.receive(#""VisibilityTimeout":0"#).bodies == ["x"])
+        #expect(sqs.receive(#""WaitTimeSeconds":1"#).bodies.isEmpty)
+        let moved = sqs.receive(
+            #""WaitTimeSeconds":5,"MessageAttributeNames":["a"]"#,
+            queue: "dead"
+        )
+        let returned = moved.messages.first?.object("MessageAttributes")?.object("a")
+        let isSame = returned?.text("StringValue") == value
+        #expect(moved.bodies == ["x"] && isSame)
+    }
 }

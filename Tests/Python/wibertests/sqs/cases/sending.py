@@ -119,6 +119,8 @@ def case_attributes(site):
         {"case": text("lower"), "CASE": text("upper"), "All": text("v"), "large": text("v" * 30_000)},
         {f"n{position}": text(number, "Number") for position, number in enumerate(["0", "1e10", "9" * 38, "1E-128"])},
         {"Nats-Rollup": text("all"), "Nats-Msg-Id": text("1"), "Wiber-Delay": text("1h"), "Nats-TTL": text("1s")},
+        {"a": text("v" * (MEBIBYTE - len("xaString")))},
+        {f"name{number}": binary(bytes(range(256)) * 40 * (number + 1)) for number in range(10)},
     ]:  # fmt: skip
         round_trip(queue, "x", attributes)
 
@@ -154,8 +156,7 @@ def case_bad_attributes(site):
     refused((INVALID, BAD_CONTENTS), queue.send, MessageAttributes={"a": text("\0")})
     refused((INVALID, UNSUPPORTED), queue.send, MessageAttributes={"a": text("v") | {"StringListValues": ["v"]}})
     refused(INVALID, queue.send, MessageAttributes={f"name{number}": text("v") for number in range(11)})
-    # SQS accepts this, but a job has at most 48 KiB of headers.
-    refused((INVALID, UNSUPPORTED), queue.send, MessageAttributes={"a": text("v" * 50_000)})
+    refused(INVALID, queue.send, MessageAttributes={"a": text("v" * MEBIBYTE)})
     expect(queue.counts(), (0, 0, 0))
 
 

@@ -23,6 +23,7 @@ final class LongPoll<Item> {
 
     private let exchange: Exchange
     private let topic: [UInt8]
+    private let polled: PolledTopic
     private let consumer: [UInt8]
     private let subject: [UInt8]
     private let releaser: JobReleaser
@@ -51,6 +52,7 @@ final class LongPoll<Item> {
         // With an expiry, such a request waits only for its first message.
         self.request.isNoWait = request.batch > 1
         topic = names.topic
+        polled = PolledTopic(names.topic, exchange)
         consumer = names.consumer
         subject = Endpoint.pull.subject(bytes: [topic, consumer])
         releaser = JobReleaser(exchange, keepsJobs: !request.id.isEmpty)
@@ -96,7 +98,13 @@ final class LongPoll<Item> {
     /// Asks the next leader, unless the client has messages or its time is over.
     private func sendAgain() {
         guard items.isEmpty, now < end else { return finish(or: Exchange.silence) }
-        exchange.later(after: .milliseconds(100)) { [self] in exchange.attempt(send) }
+        exchange.later(after: .milliseconds(100)) { [self] in
+            if polled.isReplaced(exchange) {
+                finish(or: noConsumer)
+            } else {
+                exchange.attempt(send)
+            }
+        }
     }
 
     private func add(_ reply: JetStreamReply) {

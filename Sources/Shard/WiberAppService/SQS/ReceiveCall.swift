@@ -19,6 +19,7 @@ final class ReceiveCall {
     private let reader: ReceiveParameters
     private var request = PullRequest()
     private var endOfWait: Instant?
+    private var polled: PolledTopic?
     /// The sequences of the jobs that the response has so far, in a FIFO queue.
     private var sequences: [UInt64] = []
 
@@ -45,6 +46,8 @@ final class ReceiveCall {
     }
 
     private func pull(from queue: Group) throws(Problem) {
+        guard polled?.isReplaced(call.exchange) != true else { throw name.missing }
+        polled = polled ?? PolledTopic(name.topic.utf8, call.exchange)
         let settings = queue.configuration.stream.queue
         let wait = Instant.Span.seconds(reader.wait ?? settings?.sqsWait ?? 0)
         let end = endOfWait ?? call.shard.now + wait

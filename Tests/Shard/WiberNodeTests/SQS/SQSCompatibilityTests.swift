@@ -117,4 +117,32 @@ struct SQSCompatibilityTests {
         let isSame = returned?.text("StringValue") == value
         #expect(moved.bodies == ["x"] && isSame)
     }
+
+    @Test(arguments: [false, true])
+    func `a waiting poll takes nothing from a new queue of its name`(isCutOff: Bool) throws {
+        let leader = try #require(harness.leader("q"))
+        let node = (leader + 1) % 3
+        let (waiting, other) = (SQSClient(harness, on: node), SQSClient(harness, on: leader))
+        waiting.begin("ReceiveMessage", #""WaitTimeSeconds":20"#)
+        harness.run(for: .seconds(1))
+        if isCutOff { harness.isolate(node) }
+        #expect(other.call("DeleteQueue").status == 200 && other.call("CreateQueue").status == 200)
+        #expect(other.send("new").status == 200)
+        harness.heal()
+        #expect(waiting.finish().outcome == "QueueDoesNotExist")
+        #expect(other.receive().bodies == ["new"])
+    }
+
+    @Test func `a node that learns late of a new queue serves a later poll from it`() throws {
+        let leader = try #require(harness.leader("q"))
+        let node = (leader + 1) % 3
+        let (late, other) = (SQSClient(harness, on: node), SQSClient(harness, on: leader))
+        harness.isolate(node)
+        #expect(other.call("DeleteQueue").status == 200 && other.call("CreateQueue").status == 200)
+        #expect(other.send("new").status == 200)
+        late.begin("ReceiveMessage", #""WaitTimeSeconds":20"#)
+        harness.run(for: .milliseconds(100))
+        harness.heal()
+        #expect(late.finish().bodies == ["new"])
+    }
 }

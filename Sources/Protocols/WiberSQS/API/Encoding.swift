@@ -23,7 +23,7 @@ package enum Encoding: Sendable {
             return response(200, json.bytes, id: id)
         case .query:
             var xml = XMLWriter()
-            xml.root("\(operation.rawValue)Response") { xml in
+            xml.root("\(operation.rawValue)Response", in: operation.namespace) { xml in
                 if !operation.output.isEmpty {
                     xml.element("\(operation.rawValue)Result") {
                         $0.members(operation.output, of: result)

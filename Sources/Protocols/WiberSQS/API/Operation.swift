@@ -12,6 +12,8 @@ package enum Operation: String, CaseIterable, Sendable {
     case deleteMessage = "DeleteMessage"
     case deleteMessageBatch = "DeleteMessageBatch"
     case deleteQueue = "DeleteQueue"
+    /// The one operation of STS, with which Terraform asks for the account.
+    case getCallerIdentity = "GetCallerIdentity"
     case getQueueAttributes = "GetQueueAttributes"
     case getQueueURL = "GetQueueUrl"
     case listDeadLetterSourceQueues = "ListDeadLetterSourceQueues"
@@ -34,6 +36,12 @@ package enum Operation: String, CaseIterable, Sendable {
     package var input: [Member] { Self.table[self]?.input ?? [] }
     /// The members of the result; empty if the operation has none.
     package var output: [Member] { Self.table[self]?.output ?? [] }
+
+    /// The namespace of the result in XML.
+    var namespace: String {
+        self == .getCallerIdentity
+            ? "https://sts.amazonaws.com/doc/2011-06-15/" : XMLWriter.sqsNamespace
+    }
 
     private static let table = Dictionary(
         uniqueKeysWithValues: allCases.map { ($0, (input: $0.parameters, output: $0.results)) }
@@ -109,6 +117,7 @@ package enum Operation: String, CaseIterable, Sendable {
                 Member("AWSAccountIds", .list(.text), as: "AWSAccountId"),
                 Member("Actions", .list(.text), as: "ActionName"),
             ]
+        case .getCallerIdentity: []
         case .removePermission: [Self.queue, Member("Label")]
         case .createQueue:
             [Member("QueueName").required, Self.attributes, Member("tags", Self.tagMap, as: "Tag")]
@@ -154,6 +163,7 @@ package enum Operation: String, CaseIterable, Sendable {
             .tagQueue, .untagQueue, .deleteMessage, .changeMessageVisibility:
             []
         case .createQueue, .getQueueURL: [Self.queue]
+        case .getCallerIdentity: [Member("Arn"), Member("UserId"), Member("Account")]
         case .listQueues: [Member("QueueUrls", .list(.text), as: "QueueUrl"), Member("NextToken")]
         case .getQueueAttributes: [Self.attributes]
         case .listQueueTags: [Member("Tags", Self.tagMap, as: "Tag")]

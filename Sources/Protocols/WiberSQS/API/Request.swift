@@ -24,6 +24,7 @@ package struct Request: Sendable {
             let isOwn = target?.starts(with: Self.targetStart) == true
             guard isOwn || target == nil else { throw Self.unknown(target ?? []) }
             operation = try Self.operation(target?.dropFirst(Self.targetStart.count))
+            guard operation != .getCallerIdentity else { throw Self.unknown(target ?? []) }
             parameters = try JSONDecoder.decode(body, as: operation.input)
         case .query:
             let outcome = head.query.withUnsafeBytes { query in
@@ -64,7 +65,7 @@ package struct Request: Sendable {
     private static func unknown(_ name: ArraySlice<UInt8>) -> Problem {
         let text =
             "SQS has no operation '\(name.shown)', and Wiber offers no other service of AWS. In"
-            + " place of SNS, publish to a topic. In place of STS, use an access key."
+            + " place of SNS, publish to a topic. Of STS, only GetCallerIdentity works."
         return Problem(.invalidAction, text)
     }
 }

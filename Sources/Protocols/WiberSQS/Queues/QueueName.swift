@@ -80,6 +80,16 @@ package struct Site: Sendable {
         self.publicURL = publicURL
     }
 
+    /// Returns the result of `GetCallerIdentity`, in which a login without a name is the root user.
+    package static func identity(of user: ByteString?) -> Record {
+        let name = user.flatMap { $0.isEmpty ? nil : $0.text }
+        let resource = name.map { "user/\($0)" } ?? "root"
+        return [
+            "Arn": .text("arn:aws:iam::\(accountID):\(resource)"),
+            "UserId": .text(name ?? accountID), "Account": .text(accountID),
+        ]
+    }
+
     package func url(of queue: QueueName) -> String {
         let isSecure = isEncrypted || head["x-forwarded-proto"]?.isSpelling(of: "https") == true
         let host = String(decoding: head["host"]?.prefix(300) ?? [], as: UTF8.self)

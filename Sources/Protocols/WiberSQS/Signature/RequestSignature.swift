@@ -59,6 +59,11 @@ public struct RequestSignature: Sendable {
         scope.drop { $0 != UInt8(ascii: "/") }.dropFirst().prefix { $0 != UInt8(ascii: "/") }
     }
 
+    /// Whether the client has signed for STS, which permits only `GetCallerIdentity`.
+    package var isForSTS: Bool { service.elementsEqual("/sts/aws4_request".utf8) }
+
+    private var service: ArraySlice<UInt8> { scope.dropFirst(9 + region.count) }
+
     /// Checks everything that needs neither the secret nor the body.
     ///
     /// Unless `now` `isConfirmed` by a majority, a large difference may be the node's own fault.
@@ -72,7 +77,7 @@ public struct RequestSignature: Sendable {
         guard let seconds = SignatureTime.seconds(of: time) else {
             throw .incompleteSignature("Invalid X-Amz-Date: use the form 20270104T093000Z.")
         }
-        try checkScope()
+        try checkScope(allowsSTS: Encoding(head) == .query)
         try checkSignedHeaders(of: head)
         let own = now.rawValue / 1_000_000_000
         guard max(own, seconds) - min(own, seconds) <= Self.skewMax else {
@@ -110,10 +115,10 @@ public struct RequestSignature: Sendable {
         return false
     }
 
-    private func checkScope() throws(Problem) {
+    private func checkScope(allowsSTS: Bool) throws(Problem) {
         guard scope.count <= Self.scopeLengthMax, scope.prefix(8).elementsEqual(time.prefix(8)),
             scope.dropFirst(8).first == UInt8(ascii: "/"),
-            scope.dropFirst(9 + region.count).elementsEqual("/sqs/aws4_request".utf8)
+            service.elementsEqual("/sqs/aws4_request".utf8) || allowsSTS && isForSTS
         else {
             throw .wrongSignature(
                 "The credential's scope must be \(time.prefix(8).shown)/REGION/sqs/aws4_request."

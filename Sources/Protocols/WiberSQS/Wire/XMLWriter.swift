@@ -33,10 +33,16 @@ package enum XMLText {
 
 /// Writes the responses of the query encoding, in which lists and maps have no enclosing element.
 struct XMLWriter {
+    static let sqsNamespace = "http://queue.amazonaws.com/doc/2012-11-05/"
+
     private(set) var bytes = Array(#"<?xml version="1.0" encoding="UTF-8"?>"#.utf8)
 
-    mutating func root(_ name: ByteString, _ content: (inout XMLWriter) -> Void) {
-        bytes += #"<\#(name) xmlns="http://queue.amazonaws.com/doc/2012-11-05/">"#.utf8
+    mutating func root(
+        _ name: ByteString,
+        in namespace: String = sqsNamespace,
+        _ content: (inout XMLWriter) -> Void
+    ) {
+        bytes += #"<\#(name) xmlns="\#(namespace)">"#.utf8
         content(&self)
         bytes += "</\(name)>".utf8
     }

@@ -43,7 +43,15 @@ final class SQSCall {
     }
 
     private func perform() throws(Problem) {
+        if request.operation != .getCallerIdentity, Encoding(exchange.head) == .query,
+            (try? RequestSignature(exchange.head))?.isForSTS == true
+        {
+            let text =
+                "A signature for STS permits only GetCallerIdentity. Sign for the service sqs."
+            throw Problem(.signatureDoesNotMatch, text)
+        }
         switch request.operation {
+        case .getCallerIdentity: respond(Site.identity(of: userName))
         case .sendMessage, .sendMessageBatch: try SendCall(self).start()
         case .receiveMessage: try ReceiveCall(self).start()
         case .deleteMessage, .deleteMessageBatch, .changeMessageVisibility,
@@ -69,6 +77,8 @@ final class SQSCall {
     }
 
     var shard: ShardContext { exchange.context.shard }
+
+    var userName: ByteString? { exchange.client.session.identity?.user?.name }
 
     var site: Site {
         Site(

@@ -76,14 +76,12 @@ final class SendCall {
 
     private var isFIFO: Bool { settings?.isFIFO == true }
 
-    private var sender: ByteString? { call.exchange.client.session.identity?.user?.name }
-
     /// Returns a value that only a repetition of the same request has too.
     private func digest(of message: NewMessage, at index: Int) -> Digest128 {
         guard let invocation = call.invocationID else {
             return Digest128(high: call.shard.random.next(), low: call.shard.random.next())
         }
-        var bytes = (sender?.utf8 ?? []) + [0, UInt8(index)]
+        var bytes = (call.userName?.utf8 ?? []) + [0, UInt8(index)]
         bytes += invocation
         bytes += [0] + message.fingerprint
         if Mutant.sqsBatchSharesID.isOn { bytes = Array(invocation) }
@@ -153,7 +151,12 @@ final class SendCall {
 
     private func store(_ entry: Entry, in queue: GroupID, hasKey: Bool) throws(Problem) {
         let headers =
-            entry.message.headers(id: entry.id, sender: sender, hasKey: hasKey, isFIFO: isFIFO)
+            entry.message.headers(
+                id: entry.id,
+                sender: call.userName,
+                hasKey: hasKey,
+                isFIFO: isFIFO
+            )
         let outcome = entry.message.payload.withUnsafeBytes { payload in
             Result { () throws(Problem) in
                 try call.exchange.store(

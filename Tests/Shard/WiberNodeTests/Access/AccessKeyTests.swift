@@ -305,4 +305,23 @@ struct AccessKeyTests {
         #expect(slow.allSatisfy { $0.isClosed } && table.unverified.byteCount == 0)
         #expect(!nats.isClosed && !kept.isClosed)
     }
+
+    @Test(arguments: [false, true])
+    func `a signature for STS names its user, and permits nothing else`(isUsed: Bool) {
+        func ask(_ action: String, secret: String = "s3cret") -> String {
+            var signer = RequestSigner(keyID: "APP", secret: secret, Self.hashes)
+            signer.service = "sts"
+            let body = Array("Action=\(action)&Version=2011-06-15".utf8)
+            let bytes = signer.request(
+                fields: [Self.fields[0]],
+                body: body,
+                at: harness.time(0).wall
+            )
+            return send(String(decoding: bytes, as: UTF8.self), on: connect(isUsed: isUsed))
+        }
+        #expect(ask("GetCallerIdentity").contains("<Arn>arn:aws:iam::123456789012:user/app</Arn>"))
+        #expect(isRefused(ask("GetCallerIdentity", secret: "guess"), as: "SignatureDoesNotMatch"))
+        #expect(ask("ListQueues").hasPrefix("HTTP/1.1 403"))
+        #expect(ask("AssumeRole").contains("InvalidAction"))
+    }
 }

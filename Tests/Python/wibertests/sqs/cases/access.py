@@ -6,7 +6,7 @@ import time
 from wibertests.rig.checks import expect, until
 from wibertests.rig.web import HTTPClient
 from wibertests.sqs.signing import AccessKey, json_request, post, query_request, signed
-from wibertests.sqs.support import KEY, TOKEN, Queue, entries, failure, name_in
+from wibertests.sqs.support import CONFIG, KEY, TOKEN, Queue, endpoint, entries, failure, name_in
 from wibertests.sqs.verdicts import DENIED, INVALID, NO_QUEUE, outcomes, refused, rejected
 
 UNKNOWN_KEY, MISMATCH = "InvalidClientTokenId", "SignatureDoesNotMatch"
@@ -140,3 +140,13 @@ def case_signatures(site):
     version_2 = fields | {"AWSAccessKeyId": KEY.id, "SignatureVersion": 2, "Signature": "x"}
     rejected((*UNSIGNED, INVALID), post(HTTPClient(site.cluster.first.app), query_request("SendMessage", version_2)))
     expect(queue.counts(), (0, 0, 0))
+
+
+def case_caller_identity(site):
+    """Terraform asks STS for the account."""
+    options = {"aws_access_key_id": KEY.id, "aws_secret_access_key": KEY.secret, "region_name": "us-east-1"}
+    with site.lock:
+        sts = site.session.client("sts", endpoint_url=endpoint(site.cluster.first), config=CONFIG, **options)
+    identity = sts.get_caller_identity()
+    expect((identity["Account"], identity["Arn"]), ("123456789012", "arn:aws:iam::123456789012:user/app"))
+    rejected(MISMATCH, site.raw(query_request("ListQueues", {}), service="sts"))

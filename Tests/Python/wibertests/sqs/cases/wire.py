@@ -22,7 +22,7 @@ def ok(reply):
 
 
 def case_unknown_operations(site):
-    for name in "Unknown", "listqueues", "Publish", "GetCallerIdentity":
+    for name in "Unknown", "listqueues", "Publish", "AssumeRole":
         rejected(NO_ACTION, site.raw(query_request(name, {})), name)
         rejected(NO_ACTION, site.raw(json_request(name, {})), name)
     rejected("MissingAction", site.raw(({"content-type": FORM_TYPE}, b"Version=2012-11-05")))

@@ -63,6 +63,14 @@ struct ConfigurationDriftTests {
         #expect(first.keys.filter { first[$0] != second[$0] } == ["access_key_file"])
     }
 
+    @Test func `a node that does not declare an encrypted volume differs`() {
+        var file = ClusterConfiguration.single()
+        let plain = SettingsDigest.sections(of: file, ports: [.application])
+        file.edge.app.isVolumeEncrypted = true
+        let declared = SettingsDigest.sections(of: file, ports: [.application])
+        #expect(plain.keys.filter { plain[$0] != declared[$0] } == ["app.encrypted_volume"])
+    }
+
     @Test func `a port that requires no certificate differs from one that does`() {
         var file = ClusterConfiguration.single()
         let lenient = SettingsDigest.sections(of: file, ports: [.mqtt])

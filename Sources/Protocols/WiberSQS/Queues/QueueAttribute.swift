@@ -65,6 +65,8 @@ package struct QueueChanges: Sendable {
 
     /// Whether `FifoQueue` is true; `nil` if the request does not have it.
     package private(set) var isFIFO: Bool?
+    /// Whether `SqsManagedSseEnabled` is true; `nil` if the request does not have it.
+    package private(set) var isEncrypted: Bool?
     package private(set) var settings: Settings = [:]
     /// The values as the queue will report them, without those that every queue has.
     package private(set) var values: [(attribute: QueueAttribute, text: String)] = []
@@ -95,6 +97,15 @@ package struct QueueChanges: Sendable {
         guard !isQueueFIFO, let given = values.first(where: \.attribute.needsFIFO) else { return }
         let text = "Only a FIFO queue has the attribute \(given.attribute.rawValue)."
         throw Problem(.invalidAttributeName, text)
+    }
+
+    /// Refuses encryption, unless the operator has declared that the volumes provide it.
+    package func checkEncryption(isDeclared: Bool) throws(Problem) {
+        guard isEncrypted == true, !isDeclared else { return }
+        throw QueueAttribute.isEncrypted.refusal(
+            "Wiber does not encrypt queues itself. Use false, or encrypt the volumes of all nodes"
+                + " and set app.encrypted_volume"
+        )
     }
 
     /// Refuses the settings of a FIFO queue that AWS does not allow together.
@@ -128,7 +139,6 @@ package struct QueueChanges: Sendable {
             settings[setting] = "\(number)\(unit)"
             values.append((attribute, "\(number)"))
         }
-        let isOff = text.isEmpty || text[...].isSpelling(of: "false")
         switch attribute {
         case .visibilityTimeout: try number("ack_wait", QueueAttribute.visibilityRange, unit: "s")
         case .delay: try number("delay", QueueAttribute.delayRange, unit: "s")
@@ -144,9 +154,13 @@ package struct QueueChanges: Sendable {
         case .policy:
             guard !text.isEmpty else { return }
             throw attribute.refusal("Wiber has no policies. Give each user its permissions instead")
-        case .keyID, .keyReuse, .isEncrypted:
-            guard attribute == .isEncrypted ? !isOff : !text.isEmpty else { return }
+        case .keyID, .keyReuse:
+            guard !text.isEmpty else { return }
             throw attribute.refusal("Wiber does not encrypt queues. Encrypt the volume instead")
+        case .isEncrypted:
+            let flag = try attribute.flag(in: text)
+            isEncrypted = flag
+            values.append((attribute, "\(flag)"))
         case .isFIFO:
             isFIFO = try attribute.flag(in: text)
         case .deduplicatesContent:

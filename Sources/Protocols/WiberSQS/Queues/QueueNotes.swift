@@ -41,8 +41,14 @@ package struct QueueNotes: Sendable {
     /// Returns a redrive policy as it was last set, which Terraform compares with its own text.
     package func text(of policy: QueueAttribute) -> String? { metadata[Self.key(of: policy)]?.text }
 
-    /// Keeps the texts of the redrive policies among some changes.
-    package mutating func keepPolicies(of changes: QueueChanges) {
+    /// Whether a client has asked for `SqsManagedSseEnabled`, which encrypts nothing by itself.
+    package var wantsEncryption: Bool { text(of: .isEncrypted) != nil }
+
+    /// Keeps the texts of the redrive policies among some changes, and the wish for encryption.
+    package mutating func keep(_ changes: QueueChanges) {
+        if let isEncrypted = changes.isEncrypted {
+            metadata[Self.key(of: .isEncrypted)] = isEncrypted ? "true" : nil
+        }
         for (attribute, text) in changes.values
         where attribute == .redrivePolicy || attribute == .redriveAllowPolicy {
             metadata[Self.key(of: attribute)] = text.isEmpty ? nil : ByteString(text)

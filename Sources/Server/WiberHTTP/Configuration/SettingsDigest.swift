@@ -75,6 +75,9 @@ struct SettingsDigest {
             )
         }
         sections["tls.verify"] = hasher.digest(requiresCertificate(on: .standard, settings.tls))
+        if ports.contains(.application) {
+            sections["app.encrypted_volume"] = hasher.digest(settings.edge.app.isVolumeEncrypted)
+        }
         if !ports.contains(.mqtt) { sections["mqtt"] = nil }
         if !settings.jetStream.isEnabled {
             (sections["jetstream"], sections["archive"]) = (nil, nil)

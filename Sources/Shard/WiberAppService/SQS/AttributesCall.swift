@@ -78,10 +78,11 @@ struct AttributesCall {
             throw Problem(.missingParameter, "The request must have at least one attribute.")
         }
         let changes = try QueueChanges(given)
+        try changes.checkEncryption(isDeclared: call.exchange.context.settings.isVolumeEncrypted)
         let now = call.shard.time.wall.rawValue / 1_000_000_000
         try edit(changes) { notes in
             notes.modified = now
-            notes.keepPolicies(of: changes)
+            notes.keep(changes)
         }
     }
 

@@ -8,6 +8,7 @@ import WiberJetStreamService
 import WiberMeta
 import WiberReplica
 import WiberSQS
+import WiberShardContext
 
 /// Performs `CreateQueue`, which succeeds if the queue exists with the given attributes.
 final class CreateQueueCall {
@@ -36,6 +37,7 @@ final class CreateQueueCall {
             )
         }
         try changes.check(forFIFO: name.isFIFO)
+        try changes.checkEncryption(isDeclared: call.exchange.context.settings.isVolumeEncrypted)
         let settings = changes.settingsOfNewQueue
         try QueueChanges.checkThroughput(
             limit: settings["throughput_limit"],
@@ -47,7 +49,7 @@ final class CreateQueueCall {
         }
         var notes = QueueNotes([:])
         try notes.add(tags: parameters.record("tags"))
-        notes.keepPolicies(of: changes)
+        notes.keep(changes)
         notes.firstAckWait = settings["ack_wait"]
         plan.setMetadata(notes.metadata)
         self.plan = plan

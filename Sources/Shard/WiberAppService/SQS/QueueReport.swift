@@ -6,6 +6,7 @@ import WiberJetStream
 import WiberMeta
 import WiberReplica
 import WiberSQS
+import WiberShardContext
 
 /// The facts from which the attributes of a queue follow.
 struct QueueReport {
@@ -14,6 +15,7 @@ struct QueueReport {
     private let arn: String
     private let site: Site
     private let created: UInt64
+    private let isVolumeEncrypted: Bool
     private let topic: TopicConfiguration
     /// JetStream's `config` of the queue's consumer, if it was read.
     var consumer: JSONObject?
@@ -23,6 +25,7 @@ struct QueueReport {
     init(_ name: QueueName, _ queue: Group, _ call: SQSCall) {
         site = call.site
         arn = site.arn(of: name)
+        isVolumeEncrypted = call.exchange.context.settings.isVolumeEncrypted
         topic = queue.configuration
         let time = call.exchange.context.meta.state.topic(queue.id)?.created ?? .zero
         created = time.rawValue / Self.second
@@ -39,7 +42,8 @@ struct QueueReport {
     func text(of attribute: QueueAttribute) -> String? {
         switch attribute {
         case .arn: arn
-        case .isEncrypted: "false"
+        case .isEncrypted:
+            "\(isVolumeEncrypted && QueueNotes(topic.stream.metadata).wantsEncryption)"
         case .redrivePolicy: asSet(attribute, redrivePolicy?.text(at: site))
         case .redriveAllowPolicy:
             asSet(attribute, RedriveAllowPolicy(sources: deadSources).text(at: site))

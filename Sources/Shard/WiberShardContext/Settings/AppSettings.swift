@@ -13,6 +13,8 @@ public struct AppSettings: Equatable, Sendable {
     public var allowedHosts: [ByteString] = []
     /// The start of the URLs of SQS queues, without a final slash; `nil` for a request's host.
     public private(set) var publicURL: ByteString?
+    /// Whether the operator declares that all nodes keep their data on encrypted volumes.
+    public var isVolumeEncrypted = false
     /// The proxies that may state a client's address.
     public var trustedProxies = TrustedProxies()
 

@@ -145,4 +145,20 @@ struct SQSCompatibilityTests {
         harness.heal()
         #expect(late.finish().bodies == ["new"])
     }
+
+    @Test func `a queue reports encryption only while the operator declares it`() {
+        let site = Self { $0.app?.isVolumeEncrypted = true }
+        let name = "SqsManagedSseEnabled"
+        let wish = #""Attributes":{"\#(name)":"true"}"#
+        #expect(site.sqs.attributes().text(name) == "false")
+        #expect(site.sqs.call("SetQueueAttributes", wish).status == 200)
+        #expect(site.sqs.attributes().text(name) == "true")
+        site.harness.options.app?.isVolumeEncrypted = false
+        site.harness.kill(0)
+        site.harness.start(0)
+        #expect(site.harness.becomesReady(0))
+        let restarted = SQSClient(site.harness, on: 0)
+        #expect(restarted.attributes().text(name) == "false")
+        #expect(restarted.call("CreateQueue", wish, queue: "r").outcome == "InvalidAttributeValue")
+    }
 }

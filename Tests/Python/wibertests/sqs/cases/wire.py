@@ -124,3 +124,21 @@ def case_without_users(_):
     url = ok(post(client, (headers, body))).xml.findtext(".//{*}QueueUrl")
     expect(url, "https://sqs.example.com:8443/123456789012/open")
     cluster.kill()
+
+
+def case_encrypted_volume(_):
+    """An operator's declaration permits `SqsManagedSseEnabled`, and still no key of KMS."""
+    cluster = start_cluster("app: { encrypted_volume: true }", name="encrypted")
+
+    def call(operation, **fields):
+        request = json_request(operation, {"QueueName": "safe", "QueueUrl": "safe"} | fields)
+        return post(HTTPClient(cluster.first.app), request)
+
+    def reported():
+        return ok(call("GetQueueAttributes", AttributeNames=["All"])).json["Attributes"]["SqsManagedSseEnabled"]
+
+    for operation, value in ("CreateQueue", "true"), ("SetQueueAttributes", "false"), ("SetQueueAttributes", "true"):
+        ok(call(operation, Attributes={"SqsManagedSseEnabled": value}))
+        expect(reported(), value)
+    rejected("InvalidAttributeValue", call("SetQueueAttributes", Attributes={"KmsMasterKeyId": "alias/aws/sqs"}))
+    cluster.kill()

@@ -53,9 +53,12 @@ package struct QueueChanges: Sendable {
     /// Texts by the names that `wiber queue edit` has.
     package typealias Settings = [String: String]
 
+    /// The most messages in flight that SQS allows.
+    package static let runningMax: UInt64 = 120_000
     /// The settings of a new queue that differ from Wiber's defaults.
     package static let standard: Settings = [
-        "key": "subject:2", "ids": "uuid", "key_in_flight": "unlimited", "max_running": "120000",
+        "key": "subject:2", "ids": "uuid", "key_in_flight": "unlimited",
+        "max_running": "\(runningMax)",
         "attempts": "none", "retry": "0s", "ack_wait": "30s", "expire_after": "96h",
     ]
     /// The same for a FIFO queue.

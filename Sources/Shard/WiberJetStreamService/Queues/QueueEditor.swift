@@ -22,6 +22,7 @@ package final class QueueEditor {
     private static let attemptsMax: Int = 64
 
     private let groups: GroupTable
+    private let cluster: Cluster
     private let lookups: StreamLookups
     private let rules: QueueGuard
     private let writer: QueueWriter
@@ -29,6 +30,7 @@ package final class QueueEditor {
 
     init(_ lower: JetStreamDependencies, _ rules: QueueGuard, _ writer: QueueWriter) {
         groups = lower.replicas.groups
+        cluster = lower.cluster
         lookups = lower.lookups
         self.rules = rules
         self.writer = writer
@@ -46,7 +48,7 @@ package final class QueueEditor {
         by caller: QueueCaller,
         then completion: @escaping Completion
     ) {
-        let progress = QueueProgress()
+        let (plan, progress) = (fitted(plan, in: caller.account), QueueProgress())
         whenCurrent(completion) { [unowned self] in
             writer.write(plan.requests, of: plan, replacing: nil, by: caller, progress) {
                 [unowned self] error in
@@ -100,6 +102,7 @@ package final class QueueEditor {
         do {
             plan = try Self.firstPlan(of: topic)
             try plan.change(given)
+            plan = fitted(plan, in: caller.account)
         } catch {
             let text: String = "Cannot complete queue \(topic.name). \(error.text)"
             return completion(.failure(.queueExists(text)))
@@ -121,6 +124,20 @@ package final class QueueEditor {
                 error.map { .failure(progress.explain($0, of: topic.name)) } ?? .success(plan)
             )
         }
+    }
+
+    /// Lowers the `max_running` that SQS gives a new queue to the account's `max_ack_pending`.
+    private func fitted(_ plan: QueuePlan, in account: AccountName) -> QueuePlan {
+        let replicas: Int =
+            plan.topic.replicas == 0 ? cluster.meta.defaultReplicas : plan.topic.replicas
+        guard plan.topic.stream.queue?.usesUUIDs == true,
+            plan.consumer.number("max_ack_pending") == QueueChanges.runningMax,
+            let limit = cluster.quotas.limits(in: account, replicas: replicas)?.ackPending,
+            limit > 0, limit < QueueChanges.runningMax
+        else { return plan }
+        var lowered: QueuePlan = plan
+        do { try lowered.change(["max_running": "\(limit)"]) } catch { return plan }
+        return lowered
     }
 
     /// Returns the plan that follows from a queue's topic alone.
@@ -148,7 +165,7 @@ package final class QueueEditor {
             guard case .failure(let error) = result, error.code == APIError.consumerNotFound.code
             else { return completion(result) }
             guard QueueNotes.firstSettings(of: topic) != nil,
-                let plan = try? Self.firstPlan(of: topic)
+                let plan = try? fitted(Self.firstPlan(of: topic), in: name.account)
             else { return completion(.failure(.incompleteQueue(name.name))) }
             let node = QueueCaller(name, with: nil)
             // Another request may create the consumer first, and a third one may change it.

@@ -161,4 +161,14 @@ struct SQSCompatibilityTests {
         #expect(restarted.attributes().text(name) == "false")
         #expect(restarted.call("CreateQueue", wish, queue: "r").outcome == "InvalidAttributeValue")
     }
+
+    @Test func `an account's max_ack_pending lowers the limit of a new queue`() {
+        harness.reloadTenants { $0["B"]?.jetStream?.all.ackPending = 2 }
+        var tenant = SQSClient(harness)
+        // B:pw
+        tenant.lines = "Authorization: Basic Qjpwdw==\r\n"
+        for _ in 0..<2 { #expect(tenant.call("CreateQueue").status == 200) }
+        for body in ["a", "b", "c"] { tenant.send(body) }
+        #expect(tenant.receive().bodies == ["a", "b"])
+    }
 }

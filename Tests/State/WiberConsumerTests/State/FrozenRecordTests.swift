@@ -97,7 +97,13 @@ struct FrozenRecordTests {
             added: [Sequence(3)],
             removed: [Sequence(4)]
         )
-        return [.progress(id: 1, marks, [released, repeated]), .undone(id: 1, change)]
+        var lasting = run(.open, .send)
+        lasting.terms.diesLate = true
+        lasting.terms.lease = JobAnswer.leaseMax
+        return [
+            .progress(id: 1, marks, [released, repeated]), .undone(id: 1, change),
+            .progress(id: 1, marks, [lasting]),
+        ]
     }
 
     private static var keyRecord: ConsumerRecord {

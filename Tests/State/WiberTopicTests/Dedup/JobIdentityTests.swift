@@ -55,6 +55,22 @@ struct JobIdentityTests {
         #expect(digests[2] != digests[0])
     }
 
+    @Test func `the digests of events keep their stored form`() {
+        let time = Timestamp(0x0102)
+        let stamp: [UInt8] = [2, 1, 0, 0, 0, 0, 0, 0]
+        let forms: [(JobEvent, first: UInt8, tail: [UInt8])] = [
+            (.published, 46, []), (.ended(.done), 1, []), (.ended(.canceled), 2, []),
+            (.died, 5, []), (.canceledWhileDead, 6, []),
+            (.endedJob(.done, created: time), 7, stamp),
+            (.endedJob(.canceled, created: time), 8, stamp),
+            (.canceledDeadJob(died: time), 9, stamp),
+        ]
+        for (event, first, tail) in forms {
+            let bytes = [first] + Array("acme one".utf8) + tail
+            #expect(job.digest(of: event, digester) == bytes.withUnsafeBytes(digester))
+        }
+    }
+
     @Test func `a walk skips all aliases in one step`() {
         var index = MessageIndex(from: Sequence(1), seed: 1)
         for number in 1...100 as ClosedRange<UInt64> {

@@ -3,6 +3,7 @@ import Testing
 import WiberAuth
 import WiberConfig
 import WiberManagementAPI
+import WiberShardContext
 
 @testable import WiberHTTP
 

@@ -54,7 +54,8 @@ struct JobCommand: ParsableCommand {
             if job.isRemoved {
                 return
                     "Queue \(queue) had the \(text), which may have run. Its outcome is not known"
-                    + " after `wiber topic purge`, the expiry of a dead job, or a full disk."
+                    + " after `wiber topic purge` or `wiber topic rmm`, the expiry of a dead job,"
+                    + " or a full disk."
             }
             return "Queue \(queue) knows no \(text). It forgets a finished job after its"
                 + " deduplication window, and sooner after a full disk."

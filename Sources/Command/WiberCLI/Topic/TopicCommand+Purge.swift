@@ -49,7 +49,8 @@ extension TopicCommand {
         private func remainder(in report: TopicReport) -> String {
             let ids = " Their IDs still count as duplicates until the deduplication window ends."
             guard report.queue != nil else { return report.partOf == nil ? "" : ids }
-            return ids + " Delayed and dead jobs remain: use `wiber queue purge \(topic)`."
+            return ids
+                + " A unique ID is free again. Delayed and dead jobs remain: use `wiber queue purge \(topic)`."
         }
 
         /// A phrase that describes the messages to delete.

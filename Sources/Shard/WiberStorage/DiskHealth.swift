@@ -75,6 +75,16 @@ package final class DiskHealth {
         return headroom(keeping: diskReserve / 4 &+ UInt64(log.groups.backlogBytes), margin: 0) > 0
     }
 
+    /// Whether jobs may get the form in which they leave for a dead-letter queue.
+    ///
+    /// They leave half of the reserve and of the quota's margin, so that their copies there fit too.
+    package var hasSpaceForDepartures: Bool {
+        guard fullDisk != nil else { return true }
+        let kept: UInt64 = diskReserve / 2 &+ UInt64(log.groups.backlogBytes)
+        let margin: UInt64 = Self.quotaMargin(shard.diskLimits.quota ?? 0) / 2
+        return hasSpaceForMoves && headroom(keeping: kept, margin: margin) > 0
+    }
+
     /// The error text for publishers; empty while the disk is healthy.
     package var refusalText: String {
         fullDisk?.refusal(shard, reserve: diskReserve) ?? ""

@@ -98,7 +98,7 @@ package final class JobMover {
 
     /// Returns why a move must wait for an operator, or `nil` if it need not.
     package func obstacle(to purpose: Purpose, _ slot: GroupSlot) -> String? {
-        var hasSpace = purpose == .departure ? disk.hasSpaceForMoves : disk.fullDisk == nil
+        var hasSpace = purpose == .departure ? disk.hasSpaceForDepartures : disk.fullDisk == nil
         if Mutant.moveNeedsSpace.isOn { hasSpace = disk.fullDisk == nil }
         if !hasSpace || groups.needsExhaustedReplica(slot) {
             return "A disk of the queue is full. Run `wiber doctor`."
@@ -131,6 +131,7 @@ package final class JobMover {
     /// - Precondition: A death has no ``obstacle(to:_:)``, and the ``JobCourier`` allows the
     ///   recall of a departing job.
     package func move(_ sequence: Sequence, to target: Target, _ slot: GroupSlot) -> Outcome {
+        if case .dead = target { markFirstDeath(slot) }
         guard isLive(sequence, slot) else { return .gone }
         guard mayMove(sequence, slot), let found = recent.message(sequence, slot) else {
             groups.retryLater(slot)
@@ -183,6 +184,19 @@ package final class JobMover {
             }
             return .moved
         }
+    }
+
+    /// Logs from when the queue's deaths are events, unless it has the mark or needs none.
+    private func markFirstDeath(_ slot: GroupSlot) {
+        guard groups.withSettings(slot, { $0.stream.queue?.usesUUIDs == false }),
+            meta.level >= .release05,
+            consumerLog.appendedPositions(slot)[FirstDeathMark.key] == nil, mayWrite(slot)
+        else { return }
+        admission.commits.finishChunk(slot)
+        guard consumerLog.mayAppend(slot) else { return }
+        let time: Timestamp = groups.withTopic(slot) { $0.newestTime.next }
+        let mark = CopyPosition(next: Sequence(1), lastTime: time)
+        consumerLog.append(mark, for: FirstDeathMark.key, slot)
     }
 
     /// Watches the jobs that were published before a sequence, for as long as the result is kept.

@@ -40,8 +40,11 @@ package final class JobOutcomes {
     private var namesJobs: Bool { meta.level >= .release05 }
 
     /// Returns the rule for the ends of the jobs that a reader finds.
-    package func rule(for reader: JobReader) -> EndedJob.Rule {
-        EndedJob.Rule(reader, shard.digester, namesJobs: namesJobs)
+    package func rule(for reader: JobReader, _ slot: GroupSlot) -> EndedJob.Rule {
+        let first: Timestamp =
+            consumerLog.appendedPositions(slot)[FirstDeathMark.key]?.lastTime ?? Timestamp(.max)
+        let silent: Range<Timestamp> = min(windowStart(slot), first)..<first
+        return EndedJob.Rule(reader, shard.digester, namesJobs: namesJobs, silentDeaths: silent)
     }
 
     // MARK: Ends without remnants
@@ -183,10 +186,7 @@ package final class JobOutcomes {
         then next: @escaping ([Record]) -> Void
     ) {
         guard !events.isEmpty else { return next([]) }
-        // An idle topic frees its IDs late.
-        let now: UInt64 = shard.clock.estimate.rawValue
-        let windowStart = Timestamp(now - min(now, groups[slot].configuration.dedupWindow))
-        let start: Timestamp = max(windowStart, groups.withTopic(slot) { $0.ids.expiredBefore })
+        let start: Timestamp = windowStart(slot)
         let digests: [Digest128] = job.indexName.withUnsafeBytes { name in
             events.map { $0.digest(ofName: name, shard.digester) }
         }
@@ -203,6 +203,13 @@ package final class JobOutcomes {
             }
             next((logged + inMemory).filter { $0.trace.time >= start })
         }
+    }
+
+    /// An idle topic frees its IDs late, so the clock counts too.
+    private func windowStart(_ slot: GroupSlot) -> Timestamp {
+        let now: UInt64 = shard.clock.estimate.rawValue
+        let start = Timestamp(now - min(now, groups[slot].configuration.dedupWindow))
+        return max(start, groups.withTopic(slot) { $0.ids.expiredBefore })
     }
 
     private static func ends(ofJobCreated time: Timestamp) -> [JobEvent] {

@@ -29,7 +29,7 @@ final class CancelReader: Routine {
         context = topic.context
         groups = context.lower.replicas.groups
         slot = topic.slot
-        rule = context.lower.broker.jobs.outcomes.rule(for: reader)
+        rule = context.lower.broker.jobs.outcomes.rule(for: reader, topic.slot)
         self.isWanted = isWanted
         self.completion = completion
         unread = sequences[...]

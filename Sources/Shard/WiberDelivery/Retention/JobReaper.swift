@@ -90,7 +90,7 @@ final class JobReaper {
 
     private func note(_ message: Message, _ entry: Entry) {
         let outcome = entry.outcome
-        let rule = context.lower.broker.jobs.outcomes.rule(for: reader)
+        let rule = context.lower.broker.jobs.outcomes.rule(for: reader, slot)
         guard var ended = EndedJob(message, outcome: outcome, rule) else {
             // An imported message has not passed the checks of a publish.
             notes.forgetResult(of: message.sequence)

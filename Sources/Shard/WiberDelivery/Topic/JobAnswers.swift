@@ -248,7 +248,8 @@ final class JobAnswers: Routine {
         if Mutant.lateSuccessIgnored.isOn { return (step.outcome, nil) }
         guard step.effect == .finish else { return (step.outcome, nil) }
         let outcomes = context.lower.broker.jobs.outcomes
-        guard let reader, var ended = EndedJob(job, outcome: .done, outcomes.rule(for: reader))
+        guard let reader,
+            var ended = EndedJob(job, outcome: .done, outcomes.rule(for: reader, slot))
         else { return (.stale, nil) }
         ended.summary.attempts = receipt.deliveries - receipt.releases
         if case .done(let result?) = sent.answer {

@@ -34,7 +34,7 @@ struct StoredJobs {
 
     /// Reads a job, which is `nil` if the message is gone or is not a job.
     func read(_ sequence: Sequence, then next: @escaping (StoredJob?) -> Void) {
-        let rule = task.cancels ? task.broker.jobs.outcomes.rule(for: task.reader) : nil
+        let rule = task.cancels ? task.broker.jobs.outcomes.rule(for: task.reader, task.slot) : nil
         read(sequence) { message in
             let end = rule.flatMap { EndedJob(message, outcome: .canceled, $0) }
             return StoredJob(message, task.reader, task.frameworks, cancellation: end)

@@ -7,7 +7,7 @@ final class DiskSpace {
     enum Level: UInt64 {
         case ample = 50_000_000_000
         /// Publishes are refused, but jobs may still move.
-        case low = 128_000_000
+        case low = 200_000_000
         /// No job can change its form.
         case exhausted = 32_000_000
     }

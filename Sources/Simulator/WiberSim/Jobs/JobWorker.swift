@@ -187,7 +187,8 @@ final class JobWorker {
     private func work(on receipt: Receipt, _ world: World) {
         let delivery = receipt.delivery
         guard mode == .random else {
-            guard delivery.job.tenant != Self.doomedTenant || delivery.job.number % 4 == 3 else {
+            let isDoomed = delivery.job.tenant == Self.doomedTenant && !delivery.job.wasDead
+            guard !isDoomed || delivery.job.number % 4 == 3 else {
                 return send(.terminate(error: ""), receipt, world)
             }
             let fails = delivery.job.tenant.hasPrefix(Self.failingPrefix) && delivery.attempt == 1

@@ -73,9 +73,15 @@ final class MoveWorkload {
         world.diskSpace.set(.low, world)
         world.run(until: world.now + 200 * Self.millisecond)
         client.mode = .failing(source)
-        world.awaitNone(MoveChecker.check) {
-            checker.log(of: source, in: world).entries.first.map {
-                "job \($0.number) does not leave \(source.name) on a full disk"
+        // The segments are so small that each few moves wait for a new one.
+        while world.checker.violation == nil,
+            let job = checker.log(of: source, in: world).entries.first
+        {
+            world.awaitNone(MoveChecker.check) {
+                let isLeft = checker.log(of: source, in: world).entries.contains {
+                    $0.number == job.number
+                }
+                return isLeft ? "job \(job.number) stays in \(source.name) on a full disk" : nil
             }
         }
         world.diskSpace.free(world)

@@ -155,6 +155,13 @@ public enum LostOutcomesMark {
     }
 }
 
+/// The time from which a job queue's deaths are events in its deduplication window
+/// (docs/design/jobs.md#outcomes).
+public enum FirstDeathMark {
+    /// The key of the position, whose `lastTime` is that time.
+    public static let key = LostOutcomesMark.key - 1
+}
+
 /// The note that a standby reads a job queue, and may lack jobs that have left for other queues
 /// (docs/design/jobs.md#dead-letter-queues).
 ///
@@ -164,7 +171,7 @@ public enum LostOutcomesMark {
 ///     lastTime  the time of the standby's last progress, or 0 if no bytes are kept
 public enum DeparturesMark {
     /// The key of the position, which is the lowest one of a mark.
-    public static let key = LostOutcomesMark.key - 1
+    public static let key = FirstDeathMark.key - 1
 }
 
 extension CopyPositions {

@@ -11,9 +11,17 @@ public struct EndedJob: Sendable {
         let digester: Digester
         /// Whether the outcome of a job with a publisher's ID names its job; not at feature level 1.
         let namesJobs: Bool
+        /// The times within the window at which a death may have left no event.
+        let silentDeaths: Range<Timestamp>
 
         /// Creates the rule of a queue.
-        public init(_ reader: JobReader, _ digester: @escaping Digester, namesJobs: Bool) {
+        public init(
+            _ reader: JobReader,
+            _ digester: @escaping Digester,
+            namesJobs: Bool,
+            silentDeaths: Range<Timestamp>
+        ) {
+            self.silentDeaths = silentDeaths
             self.reader = reader
             self.digester = digester
             self.namesJobs = namesJobs
@@ -48,7 +56,7 @@ public struct EndedJob: Sendable {
         sequence = job.sequence
         length = UInt32(clamping: job.length)
         self.outcome = outcome
-        leavesNoOtherEvent = isShared && !isDead && job.body.id?.elementsEqual(id) != true
+        leavesNoOtherEvent = isShared && !isDead && !Self.isClaimedByPublish(job.body, id: id)
         var found = digests
         rule.reader.withIndexName(of: job.body, id: id) { name in
             func digest(_ event: JobEvent) -> Digest128 {
@@ -57,7 +65,7 @@ public struct EndedJob: Sendable {
             if isShared {
                 found.job = digest(.endedJob(outcome, created: job.body.jobCreated ?? job.time))
             }
-            if isDead, outcome == .canceled {
+            if isDead, outcome == .canceled, !rule.silentDeaths.contains(job.time) {
                 found.death = digest(.canceledDeadJob(died: job.time))
                 found.id = digest(.canceledWhileDead)
             } else {
@@ -66,6 +74,15 @@ public struct EndedJob: Sendable {
         }
         guard found.id != nil else { return nil }
         digests = found
+    }
+
+    /// Returns whether a job has its ID since a publish that the deduplication window has.
+    private static func isClaimedByPublish(_ job: MessageBody, id: UnsafeRawBufferPointer) -> Bool {
+        if let own = job.id { return own.elementsEqual(id) }
+        // A job that has moved has its `Nats-Msg-Id` only as a header.
+        guard let headers = job.headers else { return false }
+        return NATSHeaders.value(of: .redriveCount, in: headers) == nil
+            && NATSHeaders.value(of: .id, in: headers)?.elementsEqual(id) == true
     }
 
     /// Adds the result of the job in `message`, which is `nil` if it is already dropped.

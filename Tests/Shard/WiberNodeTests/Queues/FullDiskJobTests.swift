@@ -9,7 +9,7 @@ struct FullDiskJobTests {
     /// The free space at which no job can move, at which only publishes are refused, and at which
     /// a limit is near.
     private static let (exhausted, low, short): (UInt64, UInt64, UInt64) = (
-        32 << 20, 128 << 20, (256 << 20) + (64 << 10)
+        32 << 20, 200 << 20, (256 << 20) + (64 << 10)
     )
 
     private func setSpace(_ free: UInt64, _ harness: NodeHarness) {
@@ -36,6 +36,17 @@ struct FullDiskJobTests {
         setSpace(50 << 30, desk.harness)
         desk.harness.run(for: .seconds(1))
         #expect(desk.ask(JobChanges.table, "JOB.RETRY.mail", #"{"state":"dead"}"#)?.changed == 4)
+    }
+
+    @Test func `a job that was delayed ends without hiding earlier outcomes`() {
+        let desk = JobDesk()
+        desk.add("early", in: .running)
+        desk.answer("+ACK")
+        _ = desk.publish("x", "Nats-Msg-Id: late", "Wiber-Delay: 1s")
+        desk.harness.run(for: .seconds(2))
+        setSpace(Self.exhausted, desk.harness)
+        desk.work(1, "+ACK")
+        #expect(desk.state("early") == .done && desk.state("late") == .done)
     }
 
     @Test func `a new leader does not let such a job hold its key`() {
@@ -74,6 +85,18 @@ struct FullDiskJobTests {
         setSpace(50 << 30, desk.harness)
         desk.harness.run(for: .seconds(2))
         #expect(desk.counts == [.dead: 3])
+    }
+
+    @Test func `a move starts only with space for both of its copies`() {
+        let desk = DeadQueueDesk()
+        desk.sqs.send("a")
+        setSpace(100 << 20, desk.harness)
+        #expect(desk.sqs.receive(#""VisibilityTimeout":0"#).bodies == ["a"])
+        desk.kill([])
+        #expect(desk.sqs.counts == ["0", "1", "0"] && desk.harness.messageCount("dlq") == 0)
+        setSpace(Self.low, desk.harness)
+        desk.harness.run(for: .seconds(3))
+        #expect(desk.sqs.receive(queue: "dlq").bodies == ["a"])
     }
 
     @Test func `messages move to a dead-letter queue while publishes are refused`() {

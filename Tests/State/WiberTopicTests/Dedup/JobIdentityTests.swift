@@ -71,6 +71,27 @@ struct JobIdentityTests {
         }
     }
 
+    @Test(arguments: [(5, JobEvent.ended(.canceled)), (10, .canceledWhileDead)])
+    func `the cancel of a job whose death has left no event hides an older success`(
+        died: UInt64,
+        last: JobEvent
+    ) throws {
+        let rule = EndedJob.Rule(
+            try #require(JobReader(settings)),
+            digester,
+            namesJobs: true,
+            silentDeaths: Timestamp(1)..<Timestamp(10)
+        )
+        let ended = withBody("$JOB.dead.acme") { body in
+            let time = Timestamp(died)
+            let dead = Message(sequence: Sequence(1), time: time, lamport: 0, length: 1, body: body)
+            return EndedJob(dead, outcome: .canceled, rule)
+        }
+        var digests: [Digest128] = []
+        ended?.forEachDigest { digests.append($0) }
+        #expect(digests.last == job.digest(of: last, digester))
+    }
+
     @Test func `a walk skips all aliases in one step`() {
         var index = MessageIndex(from: Sequence(1), seed: 1)
         for number in 1...100 as ClosedRange<UInt64> {

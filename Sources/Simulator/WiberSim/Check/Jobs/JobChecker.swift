@@ -202,6 +202,11 @@ final class JobChecker {
         guard job.sequence == sequence else { return }  // The job has moved.
         if job.mayBeDiscarded(world) { job.expiresAt = world.now }
         job.mayLackOutcome = world.diskSpace.wasFull(before: world.now)
+        let isUnrecorded = job.isShared || job.wasDead || job.tenant == ScheduleChecker.tenant
+        if job.mayLackOutcome, isUnrecorded, job.phase != .dead {
+            // Nothing else shows that this job had its ID, so no earlier outcome can be trusted.
+            for earlier in jobs where earlier.phase == .ended { earlier.mayLackOutcome = true }
+        }
         if !job.mayBeWithdrawn, !job.mayExpire(world) {
             job.succeededAt = job.phase.isReady ? sequence : job.timedOutAt ?? 0
             if job.phase == .dead { world.statistics.features.jobs.lateSuccesses += 1 }

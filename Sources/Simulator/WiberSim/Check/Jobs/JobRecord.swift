@@ -47,7 +47,7 @@ final class JobRecord {
     var results = ResultChecker()
     /// The timestamp of the job's first message.
     var created: Timestamp?
-    /// Whether the job has ended on a full disk, which keeps its outcome only in memory.
+    /// Whether a full disk may have cost the job its outcome (docs/design/jobs.md#outcomes).
     var mayLackOutcome = false
 
     /// A request counts from the moment it is sent, because it may take effect without a reply.

@@ -11,10 +11,12 @@ struct ByteNameTests {
         "WiberAppService", "WiberCopies",
     ]
 
-    /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.
+    /// The files whose strings are ASCII: node IDs, tags, hosts, constants, and the names of files
+    /// and of schedules.
     static let exceptions: Set = [
         "NodeTag.swift", "MetaState+Placement.swift", "Handshake.swift", "ArchiveName.swift",
-        "ConnectionReport.swift", "HostPort.swift", "QueuePlan.swift",
+        "ConnectionReport.swift", "HostPort.swift", "QueuePlan.swift", "PlannedState.swift",
+        "ScheduleAPI.swift",
     ]
 
     /// Code that compares or splits by Unicode's rules.

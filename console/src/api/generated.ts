@@ -225,6 +225,19 @@ export interface BalanceRequest {
   leaders_only?: boolean;
 }
 
+export interface BucketEdit {
+  name?: string;
+  description?: string;
+  ttl?: string;
+  marker_ttl?: string;
+  max_bytes?: string;
+  max_value_size?: string;
+  history?: number;
+  replicas?: number;
+  compressed?: boolean;
+  expected?: Record<string, unknown>;
+}
+
 export interface BucketList {
   buckets: BucketReport[];
 }
@@ -653,6 +666,7 @@ export interface ConsumerUpdate {
   priority_groups?: string[] | string | null;
   priority_policy?: string | null;
   priority_timeout?: number | string | null;
+  expected?: Record<string, unknown>;
 }
 
 export interface DelayChange {
@@ -744,6 +758,14 @@ export interface EmptyRequest {
 
 export type ErrorCode = "UNKNOWN_COMMAND" | "BAD_ARGUMENTS" | "BAD_NUMBER" | "BAD_NAME" | "BAD_TIME" | "BAD_WINDOW" | "CLOCK" | "TOO_LONG" | "LINE_TIMEOUT" | "NO_TOPIC" | "NO_LEADER" | "UNKNOWN" | "OVERLOADED" | "CONFLICT" | "ID_CONFLICT" | "TTL" | "BAD_TTL" | "KEPT" | "ROLLUP" | "REJECTED" | "COPY" | "WRONG_TOPIC" | "SEALED" | "MESSAGE_SIZE" | "RESTORING" | "LOST" | "QUOTA" | "DISK_FULL" | "STORAGE" | "UNSUPPORTED" | "LIMIT" | "NOT_SUBSCRIBED" | "NOT_HERE" | "UNAUTHORIZED" | "FORBIDDEN" | "NO_CONSUMER" | "NO_MESSAGE" | "NO_BUCKET" | "NO_KEY" | "NO_OBJECT" | "NO_NODE" | "NO_ACCOUNT" | "NO_ROUTE" | "NOT_FOUND" | "EXISTS" | "OVERLAP" | "PLACEMENT" | "BAD_STATE" | "NEEDS_CONFIRMATION" | "FULL" | "CORRUPT" | "TLS" | "UNREACHABLE" | "UNAVAILABLE" | "BAD_REPLY" | "FILE";
 
+export interface FrameworkTask {
+  framework: string;
+  name: string;
+  id?: string;
+  args?: string;
+  kwargs?: string;
+}
+
 export interface GuideList {
   guides: GuideListEntry[];
 }
@@ -792,6 +814,7 @@ export interface JobDocument {
   moving_to?: string;
   source?: string;
   source_error?: string;
+  task?: FrameworkTask;
   warning?: string;
 }
 
@@ -1277,6 +1300,7 @@ export interface QueueEdit {
   atomic_batches?: QueueValue;
   tags?: QueueValue;
   spread?: QueueValue;
+  expected?: Record<string, unknown>;
 }
 
 export interface QueueEntry {
@@ -1453,6 +1477,7 @@ export interface ScheduleEdit {
   payload?: string;
   missed?: string;
   overlap?: string;
+  expected?: Record<string, unknown>;
 }
 
 export interface ScheduleListDocument {
@@ -1739,6 +1764,7 @@ export interface TopicEdit {
   republish?: { source?: string | null; destination?: string | null; headers_only?: boolean | null; };
   metadata?: Record<string, string> | null;
   jetstream?: { discard?: "old" | "new" | null; discard_new_per_subject?: boolean | null; storage?: "file" | "memory" | null; persist_mode?: "default" | "async" | null; no_ack?: boolean | null; mirror_direct?: boolean | null; };
+  expected?: Record<string, unknown>;
 }
 
 export interface TopicMove {

@@ -134,7 +134,9 @@ final class JobPurge {
         leaving += canceled[..<count].map(\.sequence)
         if broker.consumerLog.mayAppend(task.slot) { broker.retention.logRemovals(task.slot) }
         let left = Set(canceled[count...].map(\.sequence))
-        task.wait(until: { [topic, leaving] in leaving.allSatisfy(topic.isRemoved) }) { [self] in
+        task.wait { [topic, leaving] in
+            leaving.allSatisfy(topic.isRemoved)
+        } then: { [self] in
             guard !left.isEmpty else { return removeBatch() }
             let rest = batch.filter { left.contains($0.sequence) }
             task.later { [self] in remove(rest[...], ends: ends) }

@@ -28,8 +28,15 @@ final class DiskSpace {
         if !isReporting { report(world) }
     }
 
+    /// Starts the random shortages, in a third of the runs with jobs or moves.
+    func fillInSomeRuns(_ world: World) {
+        guard [.jobs, .redrives].contains(world.settings.scenario), world.settings.seed % 3 == 1
+        else { return }
+        fillAtRandom(seed: world.random.next(), world)
+    }
+
     /// Fills all disks now and then, until the faults are over.
-    func fillAtRandom(seed: UInt64, _ world: World) {
+    private func fillAtRandom(seed: UInt64, _ world: World) {
         var random = RandomSource(seed: seed)
         let pause: UInt64 = random.draw(2_000_000_000...12_000_000_000)
         let length: UInt64 = random.draw(300_000_000...3_000_000_000)

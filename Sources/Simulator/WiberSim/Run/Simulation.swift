@@ -92,9 +92,7 @@ package enum Simulation {
         if settings.hasUUIDQueue { UUIDQueueWorkload(in: world).live(world) }
         let scale = settings.scenario == .scale ? ScaleWorkload(in: world) : nil
         let sqs = settings.scenario == .sqs ? SQSWorkload(in: world) : nil
-        if [.jobs, .redrives].contains(settings.scenario), settings.seed % 3 == 1 {
-            world.diskSpace.fillAtRandom(seed: world.random.next(), world)
-        }
+        world.diskSpace.fillInSomeRuns(world)
         let moves = settings.scenario == .redrives ? MoveWorkload(in: world) : nil
         let spread = settings.scenario == .spread ? SpreadWorkload(in: world) : nil
         world.run(until: FaultPlan.end)

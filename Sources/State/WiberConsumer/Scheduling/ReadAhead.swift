@@ -347,7 +347,9 @@ final class ReadAhead {
                 return .complete
             }
             let open = progress.open[position]
-            if open.stage == .dead, host.isJobQueue, !Mutant.deadJobHoldsPlace.isOn {
+            var hasNoKey = open.stage == .dead && host.isJobQueue
+            if Mutant.deadJobHoldsPlace.isOn { hasNoKey = false }
+            if hasNoKey {
                 openFrom = open.sequence.next
                 continue
             }

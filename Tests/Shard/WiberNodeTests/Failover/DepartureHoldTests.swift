@@ -2,6 +2,7 @@ import TestDisk
 import Testing
 import WiberBase
 import WiberJetStream
+import WiberShardContext
 
 @Suite("A queue keeps the bytes of moved jobs until its standby has them")
 struct DepartureHoldTests {

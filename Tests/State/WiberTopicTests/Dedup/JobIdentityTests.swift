@@ -71,7 +71,7 @@ struct JobIdentityTests {
         }
     }
 
-    @Test(arguments: [(5, JobEvent.ended(.canceled)), (10, .canceledWhileDead)])
+    @Test(arguments: [(UInt64(5), JobEvent.ended(.canceled)), (10, .canceledWhileDead)])
     func `the cancel of a job whose death has left no event hides an older success`(
         died: UInt64,
         last: JobEvent

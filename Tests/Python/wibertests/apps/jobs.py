@@ -170,7 +170,7 @@ def check_example():
     report = subprocess.check_output([sys.executable, program, "manage"], text=True, timeout=90)
     *outcomes, schedule = report.splitlines()
     done = ["acme welcome", "acme invoice", "initech welcome", "initech reminder"]
-    others = {"acme typo: dead", "acme reminder: canceled", "hooli spam: unknown"}
+    others = {"acme typo: dead", "acme reminder: canceled", "hooli spam: canceled"}
     expect({line.split(" (")[0] for line in outcomes}, {f"{job}: done" for job in done} | others)
     assert re.match(r"nightly runs next at .*T0[12]:00:00", schedule), schedule
     worker.kill()

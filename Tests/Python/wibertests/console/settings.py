@@ -121,18 +121,19 @@ class Steps:
         self.cluster.api("POST", "/api/queues/mail/schedules/daily", {"cron": "@daily", "subject": "mail"})
         self.cluster.api("POST", "/api/kv", {"name": "flags"})
         billing = "topics/orders/consumers/billing"
+        size, note = {"max_message_size": "64KiB"}, {"description": "rival"}
         for page, opener, path, label, same, other in [
-            ("topics/orders/settings", "Edit settings", "topics/orders", "Description", "description", "dedup_window"),
-            ("consumers/orders/billing", "Edit", billing, "Ack wait", "ack_wait", "description"),
-            ("queues/mail/settings", "Edit queue", "queues/mail", "Ack wait", "ack_wait", "description"),
-            ("queues/mail/schedules", "Edit", "queues/mail/schedules/daily", "Payload", "payload", None),
-            ("buckets/flags/keys", "Edit bucket", "kv/flags", "Description", "description", "marker_ttl"),
+            ("topics/orders/settings", "Edit settings", "topics/orders", "Description", "description", size),
+            ("consumers/orders/billing", "Edit", billing, "Ack wait", "ack_wait", note),
+            ("queues/mail/settings", "Edit queue", "queues/mail", "Ack wait", "ack_wait", note),
+            ("queues/mail/schedules", "Edit", "queues/mail/schedules/daily", "Payload", "payload", {"cron": "@hourly"}),
+            ("buckets/flags/keys", "Edit bucket", "kv/flags", "Description", "description", {"history": 3}),
         ]:  # fmt: skip
             self.go(page)
             self.save_after_rival(opener, {label: "3m"}, path, {same: "5m"})
             expect(self.dialog.get_by_role("alert")).to_contain_text("Another edit has changed")
             self.page.reload()
-            self.save_after_rival(opener, {label: "7m"}, path, {other: "9m"} if other else {"cron": "@hourly"})
+            self.save_after_rival(opener, {label: "7m"}, path, other)
             expect(self.dialog).to_have_count(0)
         for path in "queues/mail", "kv/flags":
             self.cluster.api("DELETE", "/api/" + path)

@@ -127,10 +127,10 @@ def case_other_queues(site):
     second = queue.take()
     expect(second["MessageId"], first["MessageId"])
     queue.hide(second, 0)
-    until(lambda: site.json("queue", "info", queue.name)["jobs"]["dead"] == 1, "the job's death")
     sent = queue.send("from SQS")
     message = queue.take()
     expect((message["MessageId"], message["Body"]), (sent["MessageId"], "from SQS"))
+    until(lambda: site.json("queue", "info", queue.name)["jobs"]["dead"] == 1, "the death at that receive")
 
     custom = existing(site, "custom", "--subjects", "elsewhere.>")
     refused((INVALID, UNSUPPORTED), custom.send)

@@ -154,6 +154,7 @@ class Steps:
         self.page.unroute(f"**/api/{path}")
 
     def test_a_single_replica_is_marked_and_fixed(self):
+        self.go("buckets")
         fields = {"Name": "files", "Kind": "Objects (files)", "Replicas": "1"}
         self.perform("Create bucket", fields, "Create")
         self.expect_audit("POST", "objects/files")

@@ -143,9 +143,15 @@ struct JobCheckTests {
         #expect(failedCheck == JobReplyChecker.statusCheck)
     }
 
-    @Test func `a purged job is unknown, and not done`() {
+    @Test func `a purged job is not unknown`() {
         end(by: .purge)
         replies.reported(status(.unknown), of: job, world)
+        #expect(failedCheck == JobReplyChecker.statusCheck)
+    }
+
+    @Test func `a purged job is canceled, and not done`() {
+        end(by: .purge)
+        replies.reported(status(.canceled), of: job, world)
         #expect(failedCheck == nil)
         replies.reported(status(.done), of: job, world)
         #expect(failedCheck == JobReplyChecker.statusCheck)

@@ -6,7 +6,7 @@ import WiberShardContext
 /// The IANA time zones of schedules, from the machine's files or else from Foundation
 /// (docs/design/jobs.md#overlaps-and-time-zones).
 ///
-/// All files are read in advance. A name from a client is only a key in memory, and never a path.
+/// A zone's file is read at its first use, and again by ``refresh()``.
 final class TimeZones: Sendable {
     /// The folder in which the C library looks for zone files.
     static var systemFolder: String {
@@ -14,23 +14,25 @@ final class TimeZones: Sendable {
             ?? "/usr/share/zoneinfo"
     }
 
-    private let path: String
+    private let folder: ZoneFolder
     private let logger: Logger
-    private let listing = Mutex<ZoneFolder?>(nil)
-    private let rules = Mutex<(zones: [String: ZoneRules], version: String)>(([:], ""))
+    /// The files of the zones that have been used, and the folder's version.
+    ///
+    /// Names without a file are not kept, because clients can invent any number of them.
+    private let rules: Mutex<(files: [String: ZoneFolder.File], version: String?)>
 
-    /// Reads the files in a folder, which blocks.
-    init(folder: String = systemFolder, logger: Logger) {
-        path = folder
+    /// Reads the version of the files in a folder, which blocks.
+    init(folder path: String = systemFolder, logger: Logger) {
+        folder = ZoneFolder(path: path)
         self.logger = logger
-        refresh()
+        rules = Mutex(([:], folder.version))
     }
 
     /// The shard's access to the rules.
     var source: TimeZoneSource {
         var source = TimeZoneSource()
         source.offset = { [self] in offset(of: $0, at: $1) }
-        source.version = { [self] in rules.withLock { $0.version } }
+        source.version = { [self] in version }
         return source
     }
 
@@ -41,35 +43,43 @@ final class TimeZones: Sendable {
         }
     }
 
-    /// Reads the files again if any has changed, which blocks.
+    /// Reads the version and the files of all used zones again, which blocks.
     func refresh() {
-        // The listing comes first, so the next one notices a change during the reads.
-        let folder = ZoneFolder(path: path)
-        let previous = listing.withLock { $0 }
-        guard folder != previous else { return }
-        listing.withLock { $0 = folder }
-        let contents = folder.load()
-        let version = Self.version(of: contents)
-        rules.withLock { $0 = (contents.zones, version) }
-        if previous != nil {
-            logger.info("time zone rules reloaded", metadata: ["version": "\(version)"])
-        }
-        guard let first = contents.damaged.first else { return }
-        logger.warning(
-            "time zone files are damaged, so their zones use built-in rules: reinstall tzdata",
-            metadata: ["first": "\(path)/\(first)", "count": "\(contents.damaged.count)"]
-        )
+        let previous: String = version
+        for name in rules.withLock({ Array($0.files.keys) }) { load(name) }
+        let found: String? = folder.version
+        rules.withLock { $0.version = found }
+        guard version != previous else { return }
+        logger.info("time zone rules reloaded", metadata: ["version": "\(version)"])
     }
 
-    private static func version(of contents: ZoneFolder.Contents) -> String {
-        guard !contents.zones.isEmpty else { return "\(TimeZone.timeZoneDataVersion) (built in)" }
-        return (contents.version ?? "unknown") + (contents.damaged.isEmpty ? "" : " (damaged)")
+    private var version: String {
+        let (files, version) = rules.withLock { $0 }
+        guard let version else { return "\(TimeZone.timeZoneDataVersion) (built in)" }
+        return version + (files.values.contains(where: \.isDamaged) ? " (damaged)" : "")
+    }
+
+    @discardableResult
+    private func load(_ name: String) -> ZoneFolder.File? {
+        let file: ZoneFolder.File? = folder.file(of: name)
+        let previous: ZoneFolder.File? = rules.withLock { rules in
+            defer { rules.files[name] = file }
+            return rules.files[name]
+        }
+        if file?.isDamaged == true, previous?.isDamaged != true {
+            logger.warning(
+                "a time zone file is damaged, so its zone uses built-in rules: reinstall tzdata",
+                metadata: ["file": "\(folder.path)/\(name)"]
+            )
+        }
+        return file
     }
 
     private func offset(of name: String, at time: Int) -> Int? {
         guard name != "UTC" else { return 0 }
         guard Self.isValid(name) else { return nil }
-        return rules.withLock { $0.zones[name] }?.offset(at: time)
+        let file: ZoneFolder.File? = rules.withLock { $0.files[name] } ?? load(name)
+        return file?.rules?.offset(at: time)
             ?? TimeZone(identifier: name)?.secondsFromGMT(
                 for: Date(timeIntervalSince1970: Double(time))
             )

@@ -1,69 +1,40 @@
 import Glibc
 
-/// A listing of the machine's zone files, which equals a later one unless a file has changed.
+/// The machine's zone files, which are read one at a time.
 ///
 /// All its operations block.
-struct ZoneFolder: Equatable, Sendable {
-    /// The rules in the files.
-    struct Contents: Sendable {
-        var zones: [String: ZoneRules] = [:]
-        /// The release of the IANA database, if the folder names it.
-        var version: String?
-        /// The names of the zones whose files are unreadable or invalid.
-        var damaged: [String] = []
+struct ZoneFolder: Sendable {
+    /// The file of a zone.
+    struct File: Sendable {
+        /// `nil` if the file is unreadable or invalid.
+        let rules: ZoneRules?
+
+        var isDamaged: Bool { rules == nil }
     }
 
-    private static let versionFiles = ["tzdata.zi", "+VERSION"]
-    /// The limits on a listing, which also end a cycle of links.
-    private static let limit = (depth: 3, entries: 4_096, fileBytes: 64 << 10)
+    private static let versionFiles: [String] = ["tzdata.zi", "+VERSION"]
+    private static let limit: (depth: Int, fileBytes: Int) = (3, 64 << 10)
 
     let path: String
-    /// The inode, the size and the time of the last change of each file, by its name.
-    private var files: [String: [Int]] = [:]
 
-    /// Lists a folder, which counts as empty if it is missing.
-    init(path: String) {
-        self.path = path
-        var entriesLeft = Self.limit.entries
-        list("", depth: 1, &entriesLeft)
+    /// The release of the IANA database, `unknown` if the folder does not name it, or `nil` if
+    /// the folder has no zones.
+    var version: String? {
+        Self.versionFiles.lazy.compactMap(version).first ?? file(of: "Etc/UTC").map { _ in "unknown" }
     }
 
-    private mutating func list(_ prefix: String, depth: Int, _ entriesLeft: inout Int) {
-        guard let folder = opendir("\(path)/\(prefix)") else { return }
-        defer { closedir(folder) }
-        while entriesLeft > 0, let entry = readdir(folder) {
-            entriesLeft -= 1
-            // The record of an entry can be shorter than its type.
-            guard let offset = MemoryLayout<dirent>.offset(of: \.d_name) else { return }
-            let name = String(
-                cString: (UnsafeRawPointer(entry) + offset).assumingMemoryBound(to: CChar.self)
-            )
-            // Zones start with a capital, unlike `localtime`, `right/`, `posix/` and the tables.
-            let isZone = name.first?.isUppercase == true && name != "SECURITY"
-            var status = stat()
-            guard isZone || depth == 1 && Self.versionFiles.contains(name),
-                fstatat(dirfd(folder), name, &status, 0) == 0
-            else { continue }
-            if status.st_mode & S_IFMT != S_IFDIR {
-                files[prefix + name] = [
-                    Int(truncatingIfNeeded: status.st_ino), Int(status.st_size),
-                    status.st_ctim.tv_sec, status.st_ctim.tv_nsec,
-                ]
-            } else if depth < Self.limit.depth {
-                list("\(prefix)\(name)/", depth: depth + 1, &entriesLeft)
-            }
-        }
-    }
-
-    /// Reads all listed files.
-    func load() -> Contents {
-        var contents = Contents()
-        for name in files.keys.sorted() where !Self.versionFiles.contains(name) {
-            contents.zones[name] = bytes(of: name).flatMap(ZoneRules.init)
-            if contents.zones[name] == nil { contents.damaged.append(name) }
-        }
-        contents.version = Self.versionFiles.lazy.compactMap(version).first
-        return contents
+    /// Reads the file of a zone, or returns `nil` if it has none.
+    ///
+    /// A name that no zone could have is never used as a path.
+    func file(of name: String) -> File? {
+        let parts: [Substring] = name.split(separator: "/", omittingEmptySubsequences: false)
+        // Zones start with a capital, unlike `..`, `localtime`, `right/`, `posix/` and the tables.
+        var status: stat = stat()
+        guard parts.count <= Self.limit.depth, name != "SECURITY",
+            parts.allSatisfy({ $0.first?.isUppercase == true }),
+            stat("\(path)/\(name)", &status) == 0, status.st_mode & S_IFMT != S_IFDIR
+        else { return nil }
+        return File(rules: bytes(of: name).flatMap(ZoneRules.init))
     }
 
     /// Returns the last word of a first line such as `# version 2026a`.

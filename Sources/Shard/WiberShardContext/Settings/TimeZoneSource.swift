@@ -1,6 +1,6 @@
 /// The rules of time zones, which can change while the node runs.
 ///
-/// The shard calls both functions on its own thread, so they must not do I/O.
+/// The shard calls both functions on its own thread. Only the first use of a zone may read a file.
 public struct TimeZoneSource: Sendable {
     /// Returns the seconds by which an IANA time zone is ahead of UTC at a Unix time in seconds.
     ///

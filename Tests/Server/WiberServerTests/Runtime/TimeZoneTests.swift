@@ -85,10 +85,12 @@ struct TimeZoneTests {
     }
 
     @Test func `the machine's files are read, and agree with the built-in rules for 2023`() throws {
-        let contents = ZoneFolder(path: TimeZones.systemFolder).load()
-        #expect(contents.damaged.isEmpty && contents.version != nil)
+        let folder = ZoneFolder(path: TimeZones.systemFolder)
+        let names = try FileManager.default.subpathsOfDirectory(atPath: folder.path)
+        #expect(names.filter { folder.file(of: $0)?.isDamaged == true } == [])
+        #expect(folder.version?.hasPrefix("2") == true)
         for name in ["Europe/Dublin", "America/New_York", "Australia/Lord_Howe", "Asia/Tokyo"] {
-            let rules = try #require(contents.zones[name])
+            let rules = try #require(folder.file(of: name)?.rules)
             let builtIn = try #require(TimeZone(identifier: name))
             let wrong = stride(from: 1_672_531_200, to: 1_704_067_200, by: 7_200).first {
                 let date = Date(timeIntervalSince1970: Double($0))
@@ -121,7 +123,18 @@ struct TimeZoneTests {
         }
     }
 
-    @Test func `a name is no path, and neither a pipe nor a cycle stops the listing`() throws {
+    @Test func `a file is read at its first use, and not at the start`() throws {
+        try withFolder { folder in
+            try Data(file(offset: 60)).write(to: folder.appending(path: "Asia/Tokyo"))
+            let source = zones(in: folder).source
+            try Data(file(offset: 120)).write(to: folder.appending(path: "Asia/Tokyo"))
+            #expect(source.offset("Asia/Tokyo", Self.winter) == 120)
+            try Data(file(offset: 180)).write(to: folder.appending(path: "Asia/Tokyo"))
+            #expect(source.offset("Asia/Tokyo", Self.winter) == 120)
+        }
+    }
+
+    @Test func `a name cannot leave the folder, and a pipe does not block`() throws {
         try withFolder { folder in
             let outside = folder.deletingLastPathComponent().appending(path: "Outside")
             try Data(file(offset: 60)).write(to: outside)

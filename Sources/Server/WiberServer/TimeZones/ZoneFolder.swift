@@ -20,7 +20,8 @@ struct ZoneFolder: Sendable {
     /// The release of the IANA database, `unknown` if the folder does not name it, or `nil` if
     /// the folder has no zones.
     var version: String? {
-        Self.versionFiles.lazy.compactMap(version).first ?? file(of: "Etc/UTC").map { _ in "unknown" }
+        Self.versionFiles.lazy.compactMap(version).first
+            ?? file(of: "Etc/UTC").map { _ in "unknown" }
     }
 
     /// Reads the file of a zone, or returns `nil` if it has none.

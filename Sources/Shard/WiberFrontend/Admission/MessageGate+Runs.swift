@@ -46,10 +46,10 @@ extension MessageGate {
         guard let client = origin.sender, !client.options.isVerbose,
             origin.permit?.permissions.responses == nil,
             isOrdinary(run.messages[0], run.options[0], client),
-            let sizeMax = capture == nil ? router.runPayloadMax(subject, in: client.space) : .max,
-            run.messages[0].payload.count <= sizeMax
+            let most: RunLimits = limits(of: client, subject, isCaptured: capture != nil, bytes),
+            run.messages[0].payload.count <= most.payload
         else { return 0 }
-        let (most, permit) = (limits(of: client), origin.permit)
+        let permit: Permit? = origin.permit
         let payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
         let (window, hasHeaders) = (bytes.prefix(most.bytes), client.options.hasHeaders)
         let hasManyRules = permit?.hasManyRules == true || client.space.mapper.hasManyRules
@@ -60,7 +60,7 @@ extension MessageGate {
                 takesHeaders: hasHeaders,
                 payloadMax: payloadMax
             ),
-            next.payload.count <= sizeMax
+            next.payload.count <= most.payload
         {
             if !next.subject.isEqual(to: subject) {
                 guard capture != nil, client.space.table.onlyMatch(next.subject) == capture,
@@ -83,19 +83,39 @@ extension MessageGate {
         return input
     }
 
-    /// The most messages in a client's next run, and the most bytes of its input.
+    /// The limits of a client's next run, or `nil` if no publish in `following` can join it.
     @inline(__always)
-    private func limits(of client: NATSClient) -> (count: Int, bytes: Int) {
+    private func limits(
+        of client: NATSClient,
+        _ subject: UnsafeRawBufferPointer,
+        isCaptured: Bool,
+        _ following: UnsafeRawBufferPointer
+    ) -> RunLimits? {
+        var limits: RunLimits = RunLimits()
+        if !isCaptured {
+            // The router looks at every subscription, which only a second message repays.
+            guard
+                case .operation(.publish(let next), _) = NATSScanner.next(
+                    in: .init(rebasing: following.prefix(Self.runMax.bytes)),
+                    takesHeaders: client.options.hasHeaders,
+                    payloadMax: Self.runMax.bytes
+                ),
+                next.subject.isEqual(to: subject),
+                let found: RunLimits = router.runLimits(subject, in: client.space)
+            else { return nil }
+            limits = found
+        }
         let tokens = client.session.share?.tokens(at: shard.now) ?? (messages: .max, bytes: .max)
         let free = shard.limits.clients.requestsPerConnection - client.acknowledgements.count
         // A whole run would take several times as long as an account's slice of a turn.
         let isContended = shard.tenancy.isContended(at: shard.now)
-        let bytes = min(
-            Self.runMax.bytes / (isContended ? 4 : 1),
+        limits.bytes = min(
+            min(limits.bytes, Self.runMax.bytes) / (isContended ? 4 : 1),
             shard.limits.clients.publishBytesPerConnection / 8,
             tokens.bytes
         )
-        return (min(Self.runMax.count, free, tokens.messages), bytes)
+        limits.count = min(limits.count, Self.runMax.count, free, tokens.messages)
+        return limits
     }
 
     /// Whether a publish draws no warning or refusal, and needs no rewriting.

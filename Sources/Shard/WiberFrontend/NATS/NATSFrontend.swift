@@ -31,7 +31,7 @@ final class NATSFrontend {
     /// The number of pings in one piece of input that are answered even in a turn that is full.
     private static let urgentPingsMax = 8
     /// The cost of one write to a socket, in bytes of output.
-    private static let writeCost = 8 << 10
+    static let writeCost = 8 << 10
 
     /// When the output was last sent.
     private var flushedAt = Instant.zero

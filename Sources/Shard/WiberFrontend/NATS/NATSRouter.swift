@@ -32,9 +32,6 @@ package final class NATSRouter {
     /// The steps up to which a message of this node is sent even in a turn that is full.
     private static let narrowSteps = 64
 
-    /// The most subscriptions for which several messages form a run.
-    private static let runReceiversMax = 16
-
     /// The outcome of routing a message.
     struct Routing {
         /// Whether a client receives the message, on this node or on another.
@@ -127,7 +124,7 @@ package final class NATSRouter {
 
     /// Delivers messages with the same subject to all subscribers, on this node and on others.
     ///
-    /// Several messages form a run only if ``runPayloadMax(_:in:)`` allows it.
+    /// Several messages form a run only if ``runLimits(_:in:)`` allows it.
     func route(_ admitted: Admitted) -> Routing {
         guard !admitted.origin.skipsSubscribers else { return findTopics(admitted) }
         let (run, subject, trace) = (admitted.messages, admitted.subject, admitted.trace)
@@ -185,30 +182,6 @@ package final class NATSRouter {
         guard hasOthers, trace?.isTraceOnly != true else { return routing }
         if pass(admitted, to: matches) { routing.hasReceiver = true }
         return routing
-    }
-
-    /// The largest payload with which messages to `subject` can form a run, or `nil` if none can.
-    ///
-    /// A run is delivered subscription by subscription, which no client must be able to notice.
-    func runPayloadMax(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Int? {
-        let matches = space.match(subject)
-        guard matches.queues.isEmpty, matches.plain.count <= Self.runReceiversMax else {
-            return nil
-        }
-        for (position, id) in matches.plain.enumerated() {
-            if case .link? = hub[id]?.target { return nil }
-            if case .handler? = hub[id]?.target { return nil }
-            guard let subscription = hub[id], case .client(let client, _) = subscription.target
-            else { continue }
-            // A client with two subscriptions must get both copies of a message before the next.
-            let isRepeated = matches.plain[..<position].contains {
-                if case .client(let other, _)? = hub[$0]?.target { other === client } else { false }
-            }
-            guard !isRepeated, subscription.max == 0,
-                client.session.permit?.checksDeliveries != true
-            else { return nil }
-        }
-        return matches.plain.count < 2 ? MessageSize.large : SharedBytes.lengthMin - 1
     }
 
     /// Returns the topic that captures a subject, if nothing else matches it.
@@ -404,7 +377,9 @@ package final class NATSRouter {
         sessions.counters.countSent(count, bytes: bytes)
         hub.pendingBytes += max(copied, bytes + 64 * count)
         shard.work.charge(bytes: copied)
-        if !client.isTouched { hub.touch(client) }
+        guard !client.isTouched else { return }
+        hub.touch(client)
+        sessions.input.extendShare(by: NATSFrontend.writeCost)
     }
 
     private func fanOut(

@@ -28,6 +28,8 @@ package final class InputScheduler {
     private let waiting = FairQueue<Session>()
     /// The reading of the meter at which the current client must yield.
     @exclusivity(unchecked) private var limit: Int
+    /// The work that ``extendShare(by:)`` can still add to ``limit``.
+    @exclusivity(unchecked) private var extraMax: Int = 0
     /// Advances twice in a turn, so that an account has a slice for new input and one for old.
     private var round: UInt64 = 1
     /// The accounts with clients that wait for the rate limit.
@@ -92,6 +94,16 @@ package final class InputScheduler {
         share.overrunEnd = shard.now + overrun + min(overrun, Self.pauseMax)
     }
 
+    /// Lets the current waiting client do more work, because it has caused a write to a socket.
+    ///
+    /// The turn pays for that write however little it carries, so filling it at most doubles the
+    /// cost. The client gets no more than an equal part of the budget.
+    func extendShare(by cost: Int) {
+        let extra: Int = min(cost, extraMax)
+        limit += extra
+        extraMax -= extra
+    }
+
     /// Calls `resume` for the first waiting clients, as far as the budget allows.
     func resumeWaiting(_ resume: (Session) -> Void) {
         round += 1
@@ -99,14 +111,16 @@ package final class InputScheduler {
         guard hasWaiting || nextDeadline <= shard.now else { return }
         work.perform(.waitingClients) {
             if nextDeadline <= shard.now { resumeThrottled(resume) }
-            for _ in 0..<waiting.count {
+            let count: Int = waiting.count
+            for _ in 0..<count {
                 guard !work.isExhausted,
                     let session = waiting.popFirst(where: { ($0.share.map(slice) ?? .max) > 0 })
                 else { break }
+                extraMax = max(0, work.budget / count - work.budget / Self.sharesPerTurn)
                 run(session, resume)
             }
         }
-        limit = work.budget
+        (limit, extraMax) = (work.budget, 0)
     }
 
     /// Checks the throttled clients in this turn, because the limits may have been raised.

@@ -115,6 +115,33 @@ struct NATSTests {
         #expect(most > 8 << 20 && most < 12 << 20)
     }
 
+    @Test func `a burst reaches each of many subscribers in order, and in few writes`() throws {
+        let harness = harness()
+        let readers = (0..<400).map { _ in
+            let reader = harness.connect(to: 0)
+            harness.send(reader, Array("CONNECT {}\r\nSUB crowd 1\r\n".utf8))
+            return reader
+        }
+        let writer = harness.connect(to: 0)
+        harness.send(writer, Array("CONNECT {}\r\n".utf8))
+        harness.run(for: .seconds(1))
+        let text = String(repeating: "x", count: 400)
+        let burst = (0..<120).map { "PUB crowd reply.\($0) 400\r\n\(text)\r\n" }.joined()
+        harness.send(writer, Array(burst.utf8))
+        let clients = try #require(harness.machines[0].core).frontend.router.hub.clients
+        let first = try #require(clients[readers[0].connection])
+        var totals: Set<UInt64> = []
+        #expect(
+            harness.run {
+                totals.insert(first.messagesOut)
+                return readers.allSatisfy { count($0) == 120 }
+            }
+        )
+        #expect(totals.count <= 8)
+        let expected = (0..<120).map { "MSG crowd 1 reply.\($0) 400" }
+        #expect(readers.allSatisfy { $0.messages == expected })
+    }
+
     @Test func `the fan-out of text protocol publishes is written in parts`() throws {
         let harness = harness()
         let reader = harness.connect(to: 0)

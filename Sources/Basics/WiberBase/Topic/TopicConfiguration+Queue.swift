@@ -1,7 +1,9 @@
 /// The settings of a job queue (docs/design/jobs.md#queue-structure).
 extension TopicConfiguration {
     /// Whether this is a job queue that is active or is being restored.
-    @inlinable public var isJobQueue: Bool { stream.queue != nil }
+    ///
+    /// A comparison with `nil` would copy the queue's settings.
+    @inlinable public var isJobQueue: Bool { if case .some = stream.queue { true } else { false } }
 
     /// The reason why a job queue cannot have these settings, or `nil`.
     var queueRefusal: String? {

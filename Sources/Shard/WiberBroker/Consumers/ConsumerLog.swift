@@ -404,14 +404,11 @@ package final class ConsumerLog: TopicComponent {
             state.shared.append((id, piece.sharedRetries))
         }
         let now: Timestamp = clocks.logTime(slot)
-        let chunk = group.topic.control(
-            .state,
-            entry.encoded(with: piece.records),
-            group: group.id,
-            entry: id,
-            wall: now,
-            hasState: entry.stateFrom > .zero
-        )
+        let bytes: [UInt8] = entry.encoded(with: piece.records)
+        let hasState: Bool = entry.stateFrom > .zero
+        let chunk: Chunk = groups.withTopic(slot) {
+            $0.control(.state, bytes, group: group.id, entry: id, wall: now, hasState: hasState)
+        }
         consensus.propose(slot, chunk)
         return id.index
     }

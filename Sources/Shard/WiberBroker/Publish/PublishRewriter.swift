@@ -206,8 +206,8 @@ final class PublishRewriter {
         now: Timestamp,
         _ slot: GroupSlot
     ) throws(PublishRefusal) -> Rewrite {
-        let (body, options, topic) = (publish.body, publish.options, groups[slot].configuration)
-        if options.has(.delay), !topic.isJobQueue {
+        let (body, options) = (publish.body, publish.options)
+        if options.has(.delay), !groups[slot].configuration.isJobQueue {
             throw DelayRules.refusal("it is part of a batch")
         }
         if options.has(.replaces) {
@@ -219,6 +219,7 @@ final class PublishRewriter {
         }
         var rewrite = Rewrite()
         if options.has(.schedule) {
+            let topic: TopicConfiguration = groups[slot].configuration
             guard topic.stream.allowsSchedules else { throw PublishRefusal(.schedulesDisabled) }
             let schedule = try Schedule(body.headers, zones: shard.configuration.timeZones.offset)
             shard.work.charge(steps: schedule.repeats ? 256 : 16)

@@ -182,10 +182,10 @@ final class TopicIntake {
         _ client: NATSClient
     ) {
         client.acknowledgements.markDelayed()
-        let topic = groups[slot].configuration
-        guard !topic.intended.isJobQueue else {
+        guard !groups.withSettings(slot, { $0.isJobQueue || $0.intended.isJobQueue }) else {
             return publisher.publish(to: slot, from: client.connection) { $0.append(body, options) }
         }
+        let topic: TopicConfiguration = groups[slot].configuration
         let name = DelayQueue.name(for: topic.name)
         // A replacement cancels a message, which may be that of another user.
         if options.has(.replaces), case let request = Endpoint.messageDelete.subject(name),

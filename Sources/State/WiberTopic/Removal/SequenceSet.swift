@@ -157,13 +157,18 @@ struct SequenceSet {
             position = partial.index(forKey: key)
         }
         guard let position else { return }
-        if partial.values[position].hasBitmap { bitmapCount -= 1 }
-        let changed = UInt64(partial.values[position].set(Self.bits(values), isMember: isMember))
-        if isMember { count += changed } else { count -= changed }
-        let members = partial.values[position].count
+        // One access in place, because each read of the dictionary would copy the block.
+        func change(_ block: inout SequenceBlock) -> (Int, members: Int, had: Bool, has: Bool) {
+            let hadBitmap: Bool = block.hasBitmap
+            let changed: Int = block.set(Self.bits(values), isMember: isMember)
+            return (changed, block.count, hadBitmap, block.hasBitmap)
+        }
+        let (changed, members, hadBitmap, hasBitmap) = change(&partial.values[position])
+        if hadBitmap { bitmapCount -= 1 }
+        if isMember { count += UInt64(changed) } else { count -= UInt64(changed) }
         if members == 0 || members == Self.size {
             partial[key] = nil
-        } else if partial.values[position].hasBitmap {
+        } else if hasBitmap {
             bitmapCount += 1
         }
         if members == Self.size { full.insert(key..<key + 1) }

@@ -35,6 +35,14 @@ let optimizedInDebug: SwiftSetting = .unsafeFlags(
     .when(configuration: .debug)
 )
 
+/// Lets the optimizer inline and specialize a target's `package` declarations in other targets.
+///
+/// Swift does that only for testable modules (docs/design/builds.md#optimization-across-modules).
+let optimizedAcrossModules: SwiftSetting = .unsafeFlags(
+    ["-enable-testing"],
+    .when(configuration: .release)
+)
+
 /// The products of other packages that targets import, by package.
 let libraries = [
     "async-http-client": ["AsyncHTTPClient"],
@@ -74,7 +82,7 @@ func library(
 
 /// A library without I/O, clocks, randomness or concurrency.
 func pure(_ name: String, _ imports: [String] = [], adding more: [SwiftSetting] = []) -> Target {
-    library(name, imports, settings: settings + [optimizedInDebug] + more)
+    library(name, imports, settings: settings + [optimizedInDebug, optimizedAcrossModules] + more)
 }
 
 func executable(

@@ -55,7 +55,10 @@ public struct JSONWriter: Sendable {
     }
 
     /// Writes a name, a subject or a key as a string field.
-    public mutating func field(_ name: String, _ text: ByteString) { field(name, text.text) }
+    public mutating func field(_ name: String, _ text: ByteString) {
+        key(name)
+        string(text)
+    }
 
     /// Writes a string field, or null.
     public mutating func field(_ name: String, _ text: String?) {
@@ -159,7 +162,10 @@ public struct JSONWriter: Sendable {
     }
 
     /// Writes a name, a subject or a key as a string value.
-    public mutating func string(_ text: ByteString) { string(text.text) }
+    public mutating func string(_ text: ByteString) {
+        guard text.isValidUTF8 else { return string(text.text) }
+        text.utf8.withUnsafeBytes { string($0) }
+    }
 
     /// Writes a string value from bytes, which must be valid UTF-8.
     public mutating func string(_ text: UnsafeRawBufferPointer) {
@@ -197,7 +203,12 @@ public struct JSONWriter: Sendable {
     private mutating func raw(_ text: StaticString) { value { $0.bytes.appendLiteral(text) } }
 
     private mutating func value(_ body: (inout JSONWriter) -> Void) {
-        if needsComma { bytes.append(UInt8(ascii: ",")) }
+        if needsComma {
+            bytes.append(UInt8(ascii: ","))
+        } else if bytes.isEmpty {
+            // Growing from nothing would take four allocations for a short object.
+            bytes.reserveCapacity(120)
+        }
         body(&self)
         needsComma = true
     }

@@ -1,21 +1,35 @@
 /// The checksum by which a topic notices that an `Idempotency-Key` returns with another message
 /// (docs/design/deduplication.md#reused-keys).
 public enum RequestHash {
+    private static let digits: StaticString = "0123456789abcdef"
+
     /// Returns the header block of a request with its hash, for which an increment counts as body.
     public static func adding(
         to headers: [UInt8],
         subject: [UInt8],
         payload: UnsafeRawBufferPointer
     ) -> [UInt8] {
-        let increment: [UInt8]? = headers.withUnsafeBytes {
-            NATSHeaders.bytes(of: .increment, in: $0)
-        }
+        // The same buffer first holds the text that precedes the body in the hash.
+        var block: [UInt8] = []
+        block.reserveCapacity(max(subject.count, headers.count) + 48)
         // Neither part can have a line break, so no other request has the same bytes.
-        let lineEnd: [UInt8] = Array("\r\n".utf8)
-        let start: UInt32 = CRC32C.checksum(subject + lineEnd + (increment ?? []) + lineEnd)
-        let hash: UInt32 = max(1, CRC32C.checksum(payload, from: start))
-        let line: [UInt8] = Array("\(Header.requestHash): \(String(hash, radix: 16))".utf8)
-        return Array(headers.dropLast(lineEnd.count)) + line + lineEnd + lineEnd
+        block += subject
+        block.appendLiteral("\r\n")
+        headers.withUnsafeBytes {
+            if let increment = NATSHeaders.value(of: .increment, in: $0) {
+                block.appendBytes(increment)
+            }
+        }
+        block.appendLiteral("\r\n")
+        let hash: UInt32 = max(1, CRC32C.checksum(payload, from: CRC32C.checksum(block)))
+        block.removeAll(keepingCapacity: true)
+        block += headers.dropLast(4)
+        block.startLine(of: .requestHash)
+        for position in (0..<(8 - hash.leadingZeroBitCount / 4)).reversed() {
+            block.append(digits.utf8Start[Int(hash >> (4 * position)) & 15])
+        }
+        block.appendLiteral("\r\n\r\n")
+        return block
     }
 
     /// Returns the hash of a message with a client's ID, or zero if it has none.

@@ -39,8 +39,15 @@ public enum TopicKind: String, CaseIterable, Sendable {
     }
 
     /// Returns the name of a topic of this kind, such as the one that stores the bucket `name`.
-    public func topic(_ name: some UTF8Text) -> ByteString {
-        ByteString(bytes: Array(namePrefix.utf8) + name.utf8)
+    public func topic(_ name: some UTF8Text) -> ByteString { topic(bytes: Array(name.utf8)[...]) }
+
+    /// The same as ``topic(_:)``, for a name within a longer text.
+    public func topic(bytes name: ArraySlice<UInt8>) -> ByteString {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(namePrefix.utf8.count + name.count)
+        bytes += namePrefix.utf8
+        bytes += name
+        return ByteString(bytes: bytes)
     }
 
     /// Returns the kind and the name of the bucket that a topic stores, if it stores one.
@@ -55,10 +62,13 @@ public enum TopicKind: String, CaseIterable, Sendable {
 
     /// Returns the subject of a key, or of a pattern, in the topic of a key-value bucket.
     public static func subject(ofKey key: ByteString, in topic: ByteString) -> ByteString {
-        var bytes = Array(keySubjectRoot.utf8)
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(topic.utf8.count + key.utf8.count + 2)
+        bytes += keySubjectRoot.utf8
         bytes += topic.utf8.dropFirst(keyValue.namePrefix.utf8.count)
         bytes.append(UInt8(ascii: "."))
-        return ByteString(bytes: bytes + key.utf8)
+        bytes += key.utf8
+        return ByteString(bytes: bytes)
     }
 
     /// Gives a topic the settings with which NATS clients create a bucket of this kind, if any.

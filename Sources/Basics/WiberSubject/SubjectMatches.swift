@@ -27,6 +27,9 @@ public struct QueueMatch: Hashable, Sendable {
 }
 
 extension SubjectMatches {
+    /// Creates the matches that consist of one plain subscription.
+    package init(only id: SubscriptionID) { plain = [id] }
+
     /// Adds a subscription, or returns `false` if it is already present.
     mutating func insert(_ id: SubscriptionID, queue: [UInt8]?) -> Bool {
         guard let queue else { return plain.insertSorted(id) }

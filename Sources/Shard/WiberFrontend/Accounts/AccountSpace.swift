@@ -87,6 +87,8 @@ final class AccountSpace {
         if NATSReserved.isPrivate(subject) {
             if privateTable == nil { privateTable = SubjectTable(seed: seed) }
             shard.work.charge(steps: 4)
+            // Most are reply subjects that occur once, and would only churn the cache.
+            if let id = privateTable?.onlyMatch(subject) { return SubjectMatches(only: id) }
             if let matches = privateTable?.match(subject) { return matches }
         }
         let matches = table.match(subject)

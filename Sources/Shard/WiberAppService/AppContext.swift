@@ -13,6 +13,7 @@ final class AppContext {
     let settings: AppSettings
     let shard: ShardContext
     let groups: GroupTable
+    let topics: TopicFinder
     let meta: MetaStore
     let lookups: TopicLookups
     let copies: CopyService
@@ -37,6 +38,7 @@ final class AppContext {
         (self.settings, self.copies, self.frontend) = (settings, copies, frontend)
         (shard, groups) = (lower.shard, lower.replicas.groups)
         (meta, lookups) = (lower.cluster.meta, lower.cluster.lookups)
+        topics = lower.jetStream.topics
         requests = lower.jetStream.router
         requester = lower.jetStream.requester
         queues = lower.jetStream.queues

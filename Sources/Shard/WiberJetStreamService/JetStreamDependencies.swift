@@ -19,6 +19,7 @@ struct JetStreamDependencies {
     let copies: CopyService
     let output: ClientOutput
     let lookups: StreamLookups
+    let topics: TopicFinder
     let requester: Requester
     /// The steps of the requests that this layer sends itself.
     let steps: StepQueue

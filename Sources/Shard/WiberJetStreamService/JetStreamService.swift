@@ -19,6 +19,7 @@ package final class JetStreamService {
 
     /// The steps that continue this layer's own requests.
     package let steps: StepQueue
+    package let topics: TopicFinder
     package let requester: Requester
     package let queues: QueueEditor
     package let pulls: RememberedPulls
@@ -42,10 +43,12 @@ package final class JetStreamService {
         _ copies: CopyService
     ) {
         steps = StepQueue(shard)
+        topics = TopicFinder(replicas.groups)
         requester = Requester(
             shard,
             transport,
             replicas.groups,
+            topics,
             cluster.reports,
             broker.publisher,
             consumers.output
@@ -61,6 +64,7 @@ package final class JetStreamService {
             copies: copies,
             output: consumers.output,
             lookups: StreamLookups(shard, cluster),
+            topics: topics,
             requester: requester,
             steps: steps
         )

@@ -16,7 +16,7 @@ struct CallTests {
 
     @Test func `arguments and parameters are decoded`() throws {
         let key = try Call(request("GET /v1/buckets/b%2Dc/keys/a/b.c"))
-        #expect(key.arguments.map { $0[...].shown } == ["b-c", "a/b.c"])
+        #expect((key.arguments.first.shown, key.arguments.second.shown) == ("b-c", "a/b.c"))
         let events = try Call(request("GET /v1/topics/t/events?subject=a.%3E&subject=b%2B+"))
         #expect(events.values(of: .subject).map { $0[...].shown } == ["a.>", "b+ "])
         let next = try Call(request("POST /v1/topics/t/consumers/c/next?wait=3"))
@@ -26,6 +26,8 @@ struct CallTests {
 
     @Test(arguments: [
         ("GET /v1/publish/a", 405), ("POST /v1/publish/", 404), ("GET /", 404),
+        ("POST /v1/publishx/a", 404), ("POST /v1/receipts//ack", 404), ("get /openapi.json", 405),
+        ("POST /v1/receipts/a/acks", 404), ("POST /v1/receipts/a/ac", 404),
         ("GET /v1/topics/t/events?subjct=a", 400), ("GET /v1/topics/t/events?from=1&from=2", 400),
         ("POST /v1/publish/a%2", 400), ("POST /v1/publish/a?access_token=x", 400),
         ("GET /v1/queues/q/jobs/a/cancel", 405), ("GET /v1/queues/q/jobs/a?key=b&key=c", 400),
@@ -61,6 +63,14 @@ struct CallTests {
                 "Wiber-Header-A%20B: c",
             ]
         )
+    }
+
+    @Test func `a response has one type, and every value of a publisher's own header`() {
+        let block = "NATS/1.0\r\nA: 1\r\ncontent-type: a\r\nContent-Type: b\r\nA: 2\r\n\r\n"
+        let response = MessageFields.response(headers: Array(block.utf8), payload: [])
+        let lines = String(decoding: response.fields, as: UTF8.self).split(separator: "\r\n")
+        #expect(lines.prefix(3) == ["Wiber-Header-A: 1", "Content-Type: a", "Wiber-Header-A: 2"])
+        #expect(response.type == nil)
     }
 
     @Test func `conditions follow RFC 9110, but a weak tag matches too`() throws {

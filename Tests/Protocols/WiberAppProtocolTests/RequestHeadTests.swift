@@ -35,6 +35,29 @@ struct RequestHeadTests {
         #expect(problem?.status == 400)
     }
 
+    @Test(arguments: [0, 40])
+    func `only the bytes of RFC 9110 can be in a name and in a value`(padding: Int) {
+        let start = Array("GET / HTTP/1.1\r\nHost: x\r\n".utf8)
+        let rest = [UInt8](repeating: 0x62, count: padding + 1)
+        for byte in UInt8.min...UInt8.max where byte != UInt8(ascii: ":") {
+            let isToken = byte.isAlphanumeric || "!#$%&'*+-.^_`|~".utf8.contains(byte)
+            let named = try? head(bytes: start + [0x61, byte] + rest + ": c\r\n\r\n".utf8)
+            #expect((named != nil) == isToken, "\(byte)")
+            let value = [0x62, byte] + rest
+            let valued = try? head(bytes: start + "a:\t ".utf8 + value + " \t\r\n\r\n".utf8)
+            let isText = byte == 9 || byte >= 0x20 && byte != 0x7f
+            #expect(valued?["A"] == (isText ? value[...] : nil), "\(byte)")
+        }
+    }
+
+    @Test(arguments: [
+        "GET", "GET ", "GET /", "GET / ", " / HTTP/1.1", "GET\t/ HTTP/1.1", "GET /\ta HTTP/1.1",
+        "GET /\ra HTTP/1.1", "GET / HTTP/1.1 ", "GET / a HTTP/1.1", "GET / http/1.1",
+    ])
+    func `a request line has three words`(line: String) {
+        #expect(#expect(throws: Problem.self) { try head("\(line)\nHost: x\n\n") }?.status == 400)
+    }
+
     @Test func `a malformed start is refused`() {
         for text in [
             "GET / HTTP/1.1\nHost: x\n\n", "\u{16}\u{3}", "\r\n\r\n", "GET  / HTTP/1.1\r\n\r\n",

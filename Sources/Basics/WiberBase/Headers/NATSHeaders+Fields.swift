@@ -12,6 +12,22 @@ extension NATSHeaders {
         func hash(into hasher: inout Hasher) { hasher.combine(bytes: bytes) }
     }
 
+    /// Calls `body` with the name and the trimmed value of each line that has a colon after a name.
+    package static func forEachLine(
+        in headers: UnsafeRawBufferPointer,
+        _ body: (_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) -> Void
+    ) {
+        var start: Int = 0
+        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
+            let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
+            start = end + 1
+            guard let colon = ByteSearch.firstIndex(of: UInt8(ascii: ":"), in: line, from: 0),
+                colon > 0
+            else { continue }
+            body(UnsafeRawBufferPointer(rebasing: line[..<colon]), trimmed(line[(colon + 1)...]))
+        }
+    }
+
     /// Returns all values of each name, ordered by the name's first occurrence.
     ///
     /// Names keep their case, and values are trimmed. Lines without a colon, such as the version
@@ -20,19 +36,15 @@ extension NATSHeaders {
         var names: [(bytes: UnsafeRawBufferPointer, count: Int, end: Int)] = []
         var lines: [(name: Int, value: UnsafeRawBufferPointer)] = []
         var indexOfName = [Name: Int](minimumCapacity: headers.count { $0 == UInt8(ascii: "\n") })
-        var start = 0
-        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
-            let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
-            start = end + 1
-            guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > 0 else { continue }
-            let name = Name(bytes: UnsafeRawBufferPointer(rebasing: line[..<colon]))
+        forEachLine(in: headers) { bytes, value in
+            let name = Name(bytes: bytes)
             let index = indexOfName[name] ?? names.count
             if index == names.count {
                 indexOfName[name] = index
                 names.append((name.bytes, 0, 0))
             }
             names[index].count += 1
-            lines.append((index, trimmed(line[(colon + 1)...])))
+            lines.append((index, value))
         }
         // A counting sort puts the values of each name next to each other.
         for index in names.indices.dropFirst() {

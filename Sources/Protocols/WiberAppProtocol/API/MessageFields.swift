@@ -11,8 +11,9 @@ public enum MessageFields {
         var isForKeys = false
     }
 
+    private static let usualLineBytes: Int = 128
     private static let idField: StaticString = "Idempotency-Key"
-    private static let reserved = Header.all(with: .reservedOverHTTP)
+    private static let reserved: [StaticString] = Header.all(with: .reservedOverHTTP).map(\.name)
 
     /// The fields that HTTP defines, and that return with a message under the same name.
     private static let standard = [
@@ -33,59 +34,69 @@ public enum MessageFields {
             )
         }
 
-    private static let rows = standard + options
+    /// The names without their descriptions, so that a search counts no references.
+    private static let rows: [(name: StaticString, isForKeys: Bool)] =
+        (standard + options).map { ($0.name, $0.isForKeys) }
 
     /// Returns the header lines for the message of a request, each with its line end.
     ///
     /// - Throws: A problem for a field that looks like an option, but would have no effect.
     public static func lines(of head: RequestHead, isKey: Bool) throws(Problem) -> [UInt8] {
         var lines: [UInt8] = []
-        for (name, given) in head.fields {
-            var value = given
-            if name.isSpelling(of: idField) || name.isSpelling(of: Header.id.name) {
-                // The IETF's draft puts the key in quotes, and most clients do not.
-                value = given.unquoted ?? given
-                guard !value.isEmpty else {
-                    throw .malformed("\(idField) is empty. Give it an ID.")
-                }
-                if isKey { value = (value + scope(of: head))[...] }
-                lines.appendLiteral(Header.id.name)
-            } else if let row = rows.first(where: { name.isSpelling(of: $0.name) }),
-                row.isForKeys || !isKey
-            {
-                // An unset variable in a script must not pass for no condition.
-                guard !given.isEmpty || !isReserved(name) else {
-                    throw .malformed("\(row.name) is empty. Give it a value, or leave it out.")
-                }
-                lines.appendLiteral(row.name)
-            } else if name.starts(withSpellingOf: Header.httpOwn.name),
-                case let own = name.dropFirst(Header.httpOwn.utf8.count), !own.isEmpty,
-                !isReserved(own), !own.starts(withSpellingOf: Header.keyValueNames.name)
-            {
-                lines += own
-            } else if isReserved(name) {
-                throw .malformed(
-                    "This route does not support the header \(name.shown). Check its spelling, or"
-                        + " send a header of your own as \(Header.httpOwn)NAME."
-                )
-            } else if !isKey,
-                name.isSpelling(of: "If-Match") || name.isSpelling(of: "If-None-Match")
-            {
-                throw .malformed("Use \(Header.expectedSubjectSequence) for a condition.")
-            } else {
-                continue
-            }
+        func append(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
+            if lines.isEmpty { lines.reserveCapacity(usualLineBytes) }
+            lines.appendBytes(name)
             lines.appendLiteral(": ")
-            lines += value
+            lines.appendBytes(value)
             lines.appendLiteral("\r\n")
+        }
+        try head.forEachField { name, value throws(Problem) in
+            guard name.isSpelling(of: idField) || name.isSpelling(of: Header.id.name) else {
+                if let stored = try header(for: name, value, isKey: isKey) { append(stored, value) }
+                return
+            }
+            // The IETF's draft puts the key in quotes, and most clients do not.
+            let id: UnsafeRawBufferPointer = value.unquoted ?? value
+            guard !id.isEmpty else { throw .malformed("\(idField) is empty. Give it an ID.") }
+            guard isKey else { return append(Header.id.utf8, id) }
+            (Array(id) + scope(of: head)).withUnsafeBytes { append(Header.id.utf8, $0) }
         }
         return lines
     }
 
-    /// Returns whether a request has an `Idempotency-Key`, and not only a `Nats-Msg-Id`.
-    public static func hasIdempotencyKey(_ head: RequestHead) -> Bool {
-        head.fields.contains { $0.0.isSpelling(of: idField) }
+    /// Returns the name under which a message has a field of its request; `nil` if it has not.
+    private static func header(
+        for name: UnsafeRawBufferPointer,
+        _ value: UnsafeRawBufferPointer,
+        isKey: Bool
+    ) throws(Problem) -> UnsafeRawBufferPointer? {
+        if let index = row(named: name), case let row = rows[index], row.isForKeys || !isKey {
+            // An unset variable in a script must not pass for no condition.
+            guard !value.isEmpty || !isReserved(name) else {
+                throw .malformed("\(row.name) is empty. Give it a value, or leave it out.")
+            }
+            return UnsafeRawBufferPointer(start: row.name.utf8Start, count: name.count)
+        }
+        if name.starts(withSpellingOf: Header.httpOwn.name),
+            case let own = name.part(Header.httpOwn.utf8.count..<name.count), !own.isEmpty,
+            !isReserved(own), !own.starts(withSpellingOf: Header.keyValueNames.name)
+        {
+            return own
+        }
+        guard !isReserved(name) else {
+            throw .malformed(
+                "This route does not support the header \(Array(name)[...].shown). Check its"
+                    + " spelling, or send a header of your own as \(Header.httpOwn)NAME."
+            )
+        }
+        if !isKey, name.isSpelling(of: "If-Match") || name.isSpelling(of: "If-None-Match") {
+            throw .malformed("Use \(Header.expectedSubjectSequence) for a condition.")
+        }
+        return nil
     }
+
+    /// Returns whether a request has an `Idempotency-Key`, and not only a `Nats-Msg-Id`.
+    public static func hasIdempotencyKey(_ head: RequestHead) -> Bool { head.has(idField) }
 
     /// The end of a message ID that confines it to one operation on one key, as an FNV-1a hash.
     ///
@@ -99,49 +110,58 @@ public enum MessageFields {
 
     /// Returns the header block with these lines, which is empty if there are none.
     public static func block(_ lines: [UInt8]) -> [UInt8] {
-        lines.isEmpty ? [] : "NATS/1.0\r\n".utf8 + lines + "\r\n".utf8
+        guard !lines.isEmpty else { return [] }
+        var block: [UInt8] = []
+        block.reserveCapacity(lines.count + 12)
+        block.appendLiteral("NATS/1.0\r\n")
+        block += lines
+        block.appendLiteral("\r\n")
+        return block
     }
 
     /// Returns a response that has a stored message as its content.
     ///
     /// Any header that a request cannot have as it is gets a prefix, so that a publisher cannot set
-    /// a field on which a client or a browser acts.
+    /// a field on which a client or a browser acts. A header without it has only its first value.
     public static func response(headers: [UInt8], payload: [UInt8]) -> Response {
         var response = Response(200, body: payload)
-        var hasType = false
-        let prefix = Array(Header.httpOwn.utf8)
+        // One bit for each row, and then for each of the three headers that have none.
+        var written: UInt64 = 0
+        func addOnce(_ name: StaticString, _ value: UnsafeRawBufferPointer, bit: Int) {
+            if written & 1 << bit == 0 { response.add(name, value) }
+            written |= 1 << bit
+        }
         headers.withUnsafeBytes { block in
-            for field in NATSHeaders.fields(in: block) {
-                let name = Array(field.name)[...]
-                if name.starts(withSpellingOf: Header.conditions.name) { continue }
-                if name.isSpelling(of: Header.requestHash.name) { continue }
-                let first = field.values[field.values.startIndex]
-                if let row = rows.first(where: { name.isSpelling(of: $0.name) }) {
-                    let isType = name.isSpelling(of: "Content-Type")
-                    if !(isType && hasType) { response.add("\(row.name)", first) }
-                    hasType = hasType || isType
+            NATSHeaders.forEachLine(in: block) { name, value in
+                if name.starts(withSpellingOf: Header.conditions.name) { return }
+                if name.isSpelling(of: Header.requestHash.name) { return }
+                if let index = row(named: name) {
+                    addOnce(rows[index].name, value, bit: index)
                 } else if name.isSpelling(of: Header.id.name) {
-                    response.add("\(idField)", first)
-                } else if name.elementsEqual(Header.jobID.utf8) {
-                    response.add(Header.jobID, first)
-                } else if name.elementsEqual(Header.attempt.utf8) {
-                    response.add(Header.attempt, first)
+                    addOnce(idField, value, bit: rows.count)
+                } else if name.isText(Header.jobID.name) {
+                    addOnce(Header.jobID.name, value, bit: rows.count + 1)
+                } else if name.isText(Header.attempt.name) {
+                    addOnce(Header.attempt.name, value, bit: rows.count + 2)
                 } else {
-                    let own = ByteString(
-                        bytes: prefix + Escaping.percent.encode(name, keeping: \.isToken)
-                    )
-                    for value in field.values { response.add(own, value) }
+                    response.add(Header.httpOwn.name, escaping: name, value)
                 }
             }
         }
-        if !hasType { response.add("Content-Type", text: "application/octet-stream") }
+        // The first row is Content-Type.
+        if written & 1 == 0 { response.type = "application/octet-stream" }
         // A stored page must not run as one of this host, whose cookies open the console.
-        response.add("Content-Security-Policy", text: "sandbox")
-        response.add("X-Content-Type-Options", text: "nosniff")
+        response.appendLines(
+            "Content-Security-Policy: sandbox\r\nX-Content-Type-Options: nosniff\r\n"
+        )
         return response
     }
 
-    private static func isReserved(_ name: ArraySlice<UInt8>) -> Bool {
-        reserved.contains { name.starts(withSpellingOf: $0.name) }
+    private static func row(named name: UnsafeRawBufferPointer) -> Int? {
+        rows.firstIndex { name.isSpelling(of: $0.name) }
+    }
+
+    private static func isReserved(_ name: UnsafeRawBufferPointer) -> Bool {
+        reserved.contains { name.starts(withSpellingOf: $0) }
     }
 }

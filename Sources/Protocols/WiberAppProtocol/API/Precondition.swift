@@ -46,7 +46,7 @@ public struct Precondition: Sendable {
     public func differs(from revision: UInt64?) -> Bool { noneMatch?.contains(revision) != true }
 
     private static func tags(_ name: StaticString, in head: RequestHead) throws(Problem) -> Tags? {
-        guard head[name] != nil else { return nil }
+        guard head.has(name) else { return nil }
         let elements = head.list(name)
         if elements == [[UInt8(ascii: "*")]] { return .any }
         var revisions: [UInt64] = []

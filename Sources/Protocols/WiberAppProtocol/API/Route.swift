@@ -52,15 +52,17 @@ public enum Route: String, CaseIterable, Sendable {
     case describe
 
     /// The method.
-    public var method: String {
+    public var method: String { verb.name.description }
+
+    var verb: RequestHead.Verb {
         switch self {
         case .publish, .next, .pull, .ack, .extend, .retry, .release, .terminate, .cancelJob,
             .retryJob, .rescheduleJob, .eraseJob, .cancelJobs, .retryJobs, .pauseQueue,
             .resumeQueue:
-            "POST"
-        case .getJob, .getJobPayload, .getQueueKeys, .events, .getKey, .describe: "GET"
-        case .putKey: "PUT"
-        case .deleteKey: "DELETE"
+            .post
+        case .getJob, .getJobPayload, .getQueueKeys, .events, .getKey, .describe: .get
+        case .putKey: .put
+        case .deleteKey: .delete
         }
     }
 
@@ -109,7 +111,8 @@ public enum Route: String, CaseIterable, Sendable {
 
     /// Whether the request may have a body: a message, a result, a progress report or an error.
     public var takesBody: Bool {
-        [.publish, .putKey, .ack, .extend, .retry, .terminate].contains(self)
+        self == .publish || self == .putKey || self == .ack || self == .extend || self == .retry
+            || self == .terminate
     }
 }
 

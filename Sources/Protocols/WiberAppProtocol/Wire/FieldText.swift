@@ -6,11 +6,23 @@ extension UInt8 {
         (0x30...0x39).contains(self) || (0x61...0x7a).contains(self | 0x20)
     }
 
+    /// Whether the byte is an ASCII letter, a digit, `_` or `-`.
+    public var isInPlainName: Bool {
+        isAlphanumeric || self == UInt8(ascii: "_") || self == UInt8(ascii: "-")
+    }
+
     /// Whether the byte may be part of a method or of a field's name (RFC 9110 §5.6.2).
-    var isToken: Bool { isAlphanumeric || "-!#$%&'*+.^_`|~".utf8.contains(self) }
+    var isToken: Bool {
+        // One bit for each letter, each digit, and each of - ! # $ % & ' * + . ^ _ ` | ~
+        let members: UInt64 = self < 64 ? 0x03ff_6cfa_0000_0000 : 0x57ff_ffff_c7ff_fffe
+        return self < 128 && members &>> UInt64(self) & 1 == 1
+    }
 
     /// Whether the byte may be part of a field's value (RFC 9110 §5.5).
     var isFieldText: Bool { self >= 0x20 && self != 0x7f || self == 9 }
+
+    /// Whether the byte is a space or a tab.
+    var isBlank: Bool { self == 0x20 || self == 9 }
 
     /// The byte in lower case, if it is an ASCII letter.
     public var lowercased: UInt8 { (0x41...0x5a).contains(self) ? self | 0x20 : self }
@@ -19,36 +31,89 @@ extension UInt8 {
     var hexadecimalValue: UInt8? { Hexadecimal.value(of: self) }
 }
 
-extension ArraySlice<UInt8> {
+extension ByteClass {
+    /// The control characters, of which a field's value can have only the tab.
+    static let controls: ByteClass = ByteClass(below: 0x20, 0x7f)
+}
+
+extension UnsafeRawBufferPointer {
     /// Whether the text equals `name`, ignoring the case of ASCII letters.
-    public func isSpelling(of name: StaticString) -> Bool {
+    @inline(__always)
+    func isSpelling(of name: StaticString) -> Bool {
         count == name.utf8CodeUnitCount && starts(withSpellingOf: name)
     }
 
     /// Whether the text starts with `prefix`, ignoring the case of ASCII letters.
-    public func starts(withSpellingOf prefix: StaticString) -> Bool {
-        let bytes = UnsafeBufferPointer(start: prefix.utf8Start, count: prefix.utf8CodeUnitCount)
-        return starts(with: bytes) { $0.lowercased == $1.lowercased }
+    func starts(withSpellingOf prefix: StaticString) -> Bool {
+        guard count >= prefix.utf8CodeUnitCount else { return false }
+        let expected: UnsafePointer<UInt8> = prefix.utf8Start
+        for index in 0..<prefix.utf8CodeUnitCount
+        where self[index] != expected[index]
+            && self[index].lowercased != expected[index].lowercased
+        {
+            return false
+        }
+        return true
     }
 
-    /// The text without the spaces and tabs at its ends.
-    public var trimmed: Self {
-        var text = drop { $0 == 0x20 || $0 == 9 }
-        while text.last == 0x20 || text.last == 9 { text = text.dropLast() }
-        return text
+    /// Whether the text equals `text` in every byte.
+    func isText(_ text: StaticString) -> Bool {
+        count == text.utf8CodeUnitCount && starts(withName: text)
+    }
+
+    /// The bytes in `range`, counted from zero again.
+    func part(_ range: Range<Int>) -> Self { Self(rebasing: self[range]) }
+
+    /// The text without its quotes; `nil` if it has none.
+    var unquoted: Self? {
+        count >= 2 && first == 0x22 && last == 0x22 ? part(1..<(count - 1)) : nil
     }
 
     /// The number that the text states with 1 to 18 digits, and without a sign.
     public var decimal: UInt64? {
-        guard (1...18).contains(count), allSatisfy({ (0x30...0x39).contains($0) }) else {
-            return nil
+        guard (1...18).contains(count) else { return nil }
+        var number: UInt64 = 0
+        for index in 0..<count {
+            let digit: UInt8 = self[index] &- UInt8(ascii: "0")
+            guard digit < 10 else { return nil }
+            number = number * 10 + UInt64(digit)
         }
-        return reduce(0) { $0 * 10 + UInt64($1 - 0x30) }
+        return number
     }
+}
+
+extension ArraySlice<UInt8> {
+    /// Whether the text equals `name`, ignoring the case of ASCII letters.
+    public func isSpelling(of name: StaticString) -> Bool {
+        withUnsafeBytes { $0.isSpelling(of: name) }
+    }
+
+    /// Whether the text starts with `prefix`, ignoring the case of ASCII letters.
+    public func starts(withSpellingOf prefix: StaticString) -> Bool {
+        withUnsafeBytes { $0.starts(withSpellingOf: prefix) }
+    }
+
+    /// Whether the text equals `text` in every byte.
+    public func isText(_ text: StaticString) -> Bool { withUnsafeBytes { $0.isText(text) } }
+
+    /// Whether the text starts with the bytes of `prefix`.
+    public func starts(withText prefix: StaticString) -> Bool {
+        withUnsafeBytes { $0.starts(withName: prefix) }
+    }
+
+    /// The text without the spaces and tabs at its ends.
+    public var trimmed: Self {
+        var text: Self = drop { $0.isBlank }
+        while text.last?.isBlank == true { text = text.dropLast() }
+        return text
+    }
+
+    /// The number that the text states with 1 to 18 digits, and without a sign.
+    public var decimal: UInt64? { withUnsafeBytes { $0.decimal } }
 
     /// The text without its quotes; `nil` if it has none.
     public var unquoted: Self? {
-        count >= 2 && first == 0x22 && last == 0x22 ? dropFirst().dropLast() : nil
+        withUnsafeBytes { $0.unquoted == nil } ? nil : dropFirst().dropLast()
     }
 
     /// The start of the text, for an error message.
@@ -71,6 +136,10 @@ public struct Escaping: Sendable {
         _ text: some Swift.Sequence<UInt8>,
         keeping isKept: (UInt8) -> Bool
     ) -> [UInt8] {
+        let isPlain: Bool? = text.withContiguousStorageIfAvailable { bytes in
+            bytes.allSatisfy { $0 != mark && isKept($0) }
+        }
+        guard isPlain != true else { return Array(text) }
         var encoded: [UInt8] = []
         encoded.reserveCapacity(text.underestimatedCount)
         for byte in text {
@@ -84,8 +153,12 @@ public struct Escaping: Sendable {
     }
 
     /// Returns a text without its escapes; `nil` if one is malformed.
-    public func decode(_ text: ArraySlice<UInt8>) -> [UInt8]? {
-        guard text.contains(mark) else { return Array(text) }
+    public func decode(_ text: ArraySlice<UInt8>) -> [UInt8]? { unescaped(text).map { Array($0) } }
+
+    /// The same as ``decode(_:)``, without a copy of a text that has no escapes.
+    public func unescaped(_ text: ArraySlice<UInt8>) -> ArraySlice<UInt8>? {
+        let first: Int? = text.withUnsafeBytes { ByteSearch.firstIndex(of: mark, in: $0, from: 0) }
+        guard first != nil else { return text }
         var (rest, decoded) = (text, [UInt8]())
         while let byte = rest.popFirst() {
             guard byte == mark else {
@@ -97,6 +170,6 @@ public struct Escaping: Sendable {
             else { return nil }
             decoded.append(high << 4 | low)
         }
-        return decoded
+        return decoded[...]
     }
 }

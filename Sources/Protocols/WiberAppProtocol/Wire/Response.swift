@@ -3,10 +3,15 @@ public import WiberJSON
 
 /// An HTTP response, without the fields that depend on its request or its connection.
 public struct Response: Sendable {
+    /// The size that the fields of a job's delivery stay below, in bytes.
+    private static let usualFieldBytes: Int = 448
+
     /// The status code.
     public let status: Int
     /// The content.
     public var body: [UInt8]
+    /// The media type of the content, unless it is among the ``fields``.
+    public var type: StaticString?
     /// The header fields, each with its line end.
     public private(set) var fields: [UInt8] = []
     /// The failure that the response describes, which another API words in its own way.
@@ -24,25 +29,73 @@ public struct Response: Sendable {
         var json = JSONWriter()
         json.object(write)
         self.init(status, body: json.bytes)
-        fields.reserveCapacity(64)
-        fields.appendLiteral("Content-Type: ")
-        fields.appendLiteral(type)
-        fields.appendLiteral("\r\n")
+        self.type = type
     }
 
     /// Adds a field, in whose value control characters become spaces.
-    public mutating func add(_ name: some UTF8Text, _ value: some Swift.Sequence<UInt8>) {
-        fields += name.utf8
-        fields.appendLiteral(": ")
-        for byte in value { fields.append(byte.isFieldText ? byte : 0x20) }
-        fields.appendLiteral("\r\n")
+    public mutating func add(_ name: StaticString, _ value: UnsafeRawBufferPointer) {
+        startField(name)
+        endField(value)
     }
 
     /// Adds a field with a text.
-    public mutating func add(_ name: String, text: String) { add(name, text.utf8) }
+    public mutating func add(_ name: StaticString, text: String) {
+        var text: String = text
+        text.withUTF8 { add(name, UnsafeRawBufferPointer($0)) }
+    }
 
-    /// Adds a field with a value in bytes, without the cost of a generic call.
-    public mutating func add(_ name: String, bytes: [UInt8]) { add(name, bytes) }
+    /// Adds a field with a value in bytes.
+    public mutating func add(_ name: StaticString, bytes: [UInt8]) {
+        bytes.withUnsafeBytes { add(name, $0) }
+    }
+
+    /// Adds a field with a number.
+    public mutating func add(_ name: StaticString, number: UInt64) {
+        startField(name)
+        fields.appendDecimal(number)
+        fields.appendLiteral("\r\n")
+    }
+
+    /// Adds the field with the subject of a stored message.
+    public mutating func add(subject: [UInt8]) {
+        let text: [UInt8] = Escaping.percent.encode(subject) { $0 > 0x20 && $0 < 0x7f }
+        add(Header.httpSubject.name, bytes: text)
+    }
+
+    /// Adds the field `ETag` for a revision of a key.
+    public mutating func addTag(of revision: UInt64) {
+        appendLines("ETag: \"")
+        fields.appendDecimal(revision)
+        fields.appendLiteral("\"\r\n")
+    }
+
+    /// Adds a field whose name is `prefix` and the escaped `name`.
+    mutating func add(
+        _ prefix: StaticString,
+        escaping name: UnsafeRawBufferPointer,
+        _ value: UnsafeRawBufferPointer
+    ) {
+        appendLines(prefix)
+        fields += Escaping.percent.encode(name) { $0.isToken }
+        fields.appendLiteral(": ")
+        endField(value)
+    }
+
+    /// Appends a constant part of the fields.
+    mutating func appendLines(_ text: StaticString) {
+        if fields.isEmpty { fields.reserveCapacity(Self.usualFieldBytes) }
+        fields.appendLiteral(text)
+    }
+
+    private mutating func startField(_ name: StaticString) {
+        appendLines(name)
+        fields.appendLiteral(": ")
+    }
+
+    private mutating func endField(_ value: UnsafeRawBufferPointer) {
+        ByteClass.controls.copy(value, to: &fields) { $1.append($0.isFieldText ? $0 : 0x20) }
+        fields.appendLiteral("\r\n")
+    }
 
     /// Appends the status line and the fields, but not the empty line that ends the head.
     public func writeStart(into output: inout [UInt8]) {
@@ -50,8 +103,12 @@ public struct Response: Sendable {
         output.appendDecimal(UInt64(status))
         output.append(0x20)
         output.appendLiteral(Self.phrase(of: status))
+        if let type {
+            output.appendLiteral("\r\nContent-Type: ")
+            output.appendLiteral(type)
+        }
         output.appendLiteral("\r\n")
-        output += fields
+        fields.withUnsafeBytes { output.appendBytes($0) }
     }
 
     /// The standard name of a status that the port uses (RFC 9110 §15).

@@ -15,8 +15,12 @@ extension Endpoint {
     public func subject(_ arguments: any UTF8Text...) -> String { root + path(with: arguments) }
 
     /// Returns the whole subject, for arguments that need not be valid UTF-8.
-    public func subject(bytes arguments: [some Collection<UInt8>]) -> [UInt8] {
-        var bytes = Array(root.utf8) + row.prefix.utf8
+    public func subject(bytes arguments: [[UInt8]]) -> [UInt8] {
+        let prefix: String = row.prefix
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(arguments.reduce(8 + prefix.utf8.count) { $0 + 1 + $1.count })
+        bytes += root.utf8
+        bytes += prefix.utf8
         for argument in arguments {
             bytes.append(UInt8(ascii: "."))
             bytes += argument

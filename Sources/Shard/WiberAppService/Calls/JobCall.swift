@@ -15,7 +15,7 @@ struct JobCall {
         self.exchange = exchange
         self.endpoint = endpoint
         queue = try QueueRequest(endpoint, call, exchange)
-        let id = call.arguments[1]
+        let id = call.arguments.second
         guard id.count <= JobIdentity.idLengthMax, id.withUnsafeBytes(UTF8Check.isValid) else {
             throw .malformed("Invalid job ID: use up to \(JobIdentity.idLengthMax) bytes of UTF-8.")
         }
@@ -52,10 +52,7 @@ struct JobCall {
         exchange.context.shard.work.charge(bytes: 8 * reply.count)
         guard let job = try RemoteMessage(response: reply) else { throw .messageNotFound }
         var response = MessageFields.response(headers: job.headers, payload: job.payload)
-        response.add(
-            Header.httpSubject,
-            Escaping.percent.encode(job.subject) { $0 > 0x20 && $0 < 0x7f }
-        )
+        response.add(subject: job.subject)
         exchange.client.didWriteMessage(bytes: job.payload.count)
         exchange.context.shard.work.charge(formatted: job.headers.count)
         exchange.respond(response)

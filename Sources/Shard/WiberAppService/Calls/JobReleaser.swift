@@ -53,11 +53,11 @@ final class JobReleaser {
 
     private func isJob(_ delivery: JetStreamReply, _ receipt: Receipt) -> Bool {
         guard let slot = slot(of: receipt) else { return delivery.value(of: .jobID) != nil }
-        return context.groups[slot].configuration.isJobQueue
+        return context.groups.withSettings(slot) { $0.isJobQueue }
     }
 
     private func slot(of receipt: Receipt) -> GroupSlot? {
-        context.groups.slot(named: receipt.topic, in: client.account)
+        receipt.topic.withUnsafeBytes { context.topics.slot(named: $0, in: client.account) }
     }
 
     private func release(_ receipt: Receipt) {

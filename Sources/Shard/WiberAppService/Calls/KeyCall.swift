@@ -32,7 +32,7 @@ final class KeyCall {
 
     private let exchange: Exchange
     private let route: Route
-    private let bucket: [UInt8]
+    private let bucket: ArraySlice<UInt8>
     private let key: [UInt8]
     private let topic: [UInt8]
     private let condition: Precondition
@@ -45,16 +45,17 @@ final class KeyCall {
 
     init(_ call: Call, _ body: UnsafeRawBufferPointer, _ exchange: Exchange) throws(Problem) {
         (self.exchange, route, value) = (exchange, call.route, Array(body))
-        (bucket, key) = (call.arguments[0], call.arguments[1])
-        let name = TopicKind.keyValue.topic(ByteString(bytes: bucket))
+        bucket = call.arguments.first
+        key = Array(call.arguments.second)
+        let name: ByteString = TopicKind.keyValue.topic(bytes: bucket)
         topic = name.utf8
         subject = TopicKind.subject(ofKey: ByteString(bytes: key), in: name).utf8
         condition = try Precondition(exchange.head)
         guard bucket.count <= 252,
-            bucket.allSatisfy({ $0.isAlphanumeric || "-_".utf8.contains($0) })
+            bucket.allSatisfy({ $0.isInPlainName })
         else { throw .malformed("Invalid bucket name: use letters, digits, `_` or `-`.") }
         guard key.count <= 2_048, key.withUnsafeBytes(Subject.isLiteral),
-            key.allSatisfy({ $0.isAlphanumeric || "-/_=.".utf8.contains($0) })
+            key.allSatisfy({ $0.isInPlainName || "./=".utf8.contains($0) })
         else {
             throw .malformed(
                 "Invalid key: use letters, digits and - / _ =, with dots between words."
@@ -96,18 +97,17 @@ final class KeyCall {
             }
             return
         }
-        let settings = exchange.context.groups[slot].configuration.stream
+        let groups: GroupTable = exchange.context.groups
         // A user may have the permission for only one of the two ways.
         isDirect =
-            settings.allowsDirectGet
-            && (exchange.mayPublish(readSubject(isDirect: true))
-                || !exchange.mayPublish(readSubject(isDirect: false)))
-        if route != .getKey, exchange.context.groups[slot].configuration.hasStoredSettings {
-            throw Problem(.copy, exchange.context.groups[slot].configuration.inertText)
+            groups.withSettings(slot) { $0.stream.allowsDirectGet }
+            && (mayRead(isDirect: true) || !mayRead(isDirect: false))
+        if route != .getKey, groups.withSettings(slot, { $0.hasStoredSettings }) {
+            throw Problem(.copy, groups[slot].configuration.inertText)
         }
-        guard let origin = settings.copying.mirror else { return }
+        guard let origin = groups.withSettings(slot, { $0.stream.copying.mirror }) else { return }
         guard route == .getKey else {
-            throw Problem(.copy, "Bucket \(bucket[...].shown) is a mirror. Write to its origin.")
+            throw Problem(.copy, "Bucket \(bucket.shown) is a mirror. Write to its origin.")
         }
         // A mirror has the subjects of its origin.
         if origin.transforms.isEmpty {
@@ -116,7 +116,7 @@ final class KeyCall {
     }
 
     private var noBucket: Problem {
-        let text = "Bucket \(bucket[...].shown) does not exist in this cluster. Create it."
+        let text = "Bucket \(bucket.shown) does not exist in this cluster. Create it."
         return Problem(404, "no_bucket", text)
     }
 
@@ -126,6 +126,10 @@ final class KeyCall {
         isDirect
             ? Endpoint.directGet.subject(bytes: [topic, subject])
             : Endpoint.messageGet.subject(bytes: [topic])
+    }
+
+    private func mayRead(isDirect: Bool) -> Bool {
+        !exchange.client.isRestricted || exchange.mayPublish(readSubject(isDirect: isDirect))
     }
 
     private func read(then body: @escaping (Entry?) throws(Problem) -> Void) throws(Problem) {
@@ -147,13 +151,11 @@ final class KeyCall {
             // The node appends its description of the message to the stored headers.
             let (number, stored) = reply.headers.withUnsafeBytes { block in
                 (
-                    NATSHeaders.values(of: .sequence, in: block, most: 64).last.map {
-                        Array($0)
-                    },
+                    NATSHeaders.values(of: .sequence, in: block, most: 64).last?.decimal,
                     NATSHeaders.rewritten(block, dropping: NATSHeaders.isDescription, adding: [])
                 )
             }
-            guard let sequence = number?[...].decimal else { throw Exchange.silence }
+            guard let sequence = number else { throw Exchange.silence }
             return Entry(sequence: sequence, headers: stored, payload: reply.payload)
         }
         exchange.context.shard.work.charge(bytes: 8 * reply.payload.count)
@@ -185,7 +187,7 @@ final class KeyCall {
             exchange.client.didWriteMessage(bytes: entry.payload.count)
             exchange.context.shard.work.charge(formatted: entry.headers.count)
         }
-        response.add("ETag", text: "\"\(revision)\"")
+        response.addTag(of: revision)
         exchange.respond(response)
     }
 
@@ -213,8 +215,9 @@ final class KeyCall {
     /// Stores the value or the marker, if the key's last message has the sequence `last`.
     private func write(after last: UInt64?) throws(Problem) {
         attemptCount += 1
-        let expected = last.map { "\(Header.expectedSubjectSequence): \($0)\r\n" } ?? ""
-        let headers = MessageFields.block(lines + expected.utf8)
+        var lines: [UInt8] = lines
+        if let last { lines += "\(Header.expectedSubjectSequence): \(last)\r\n".utf8 }
+        let headers: [UInt8] = MessageFields.block(lines)
         let outcome = value.withUnsafeBytes { payload in
             Result { () throws(Problem) in
                 try exchange.store(subject, headers: headers, payload: payload, completion: finish)
@@ -231,12 +234,11 @@ final class KeyCall {
                 json.field("revision", stored.sequence.rawValue)
                 if stored.isDuplicate { json.field("duplicate", true) }
             }
-            response.add("ETag", text: "\"\(stored.sequence.rawValue)\"")
+            response.addTag(of: stored.sequence.rawValue)
             exchange.respond(response)
         case .failure(let problem) where problem.status == 412:
             // The last message may be a marker, or another of the revisions that are accepted.
-            guard condition.onlyRevision == nil,
-                exchange.mayPublish(readSubject(isDirect: isDirect))
+            guard condition.onlyRevision == nil, mayRead(isDirect: isDirect)
             else { return exchange.fail(failedCondition) }
             exchange.later { [self] in
                 exchange.attempt { () throws(Problem) in try read(then: writeIfPermitted) }

@@ -29,7 +29,6 @@ struct PolledTopic {
     }
 
     private static func group(named name: [UInt8], _ exchange: Exchange) -> GroupID? {
-        let groups = exchange.context.groups
-        return groups.slot(named: name, in: exchange.client.account).map { groups[$0].id }
+        exchange.slot(named: name).map { exchange.context.groups[$0].id }
     }
 }

@@ -10,7 +10,7 @@ enum PublishCall {
         _ body: UnsafeRawBufferPointer,
         _ exchange: Exchange
     ) throws(Problem) {
-        let subject = call.arguments[0]
+        let subject = Array(call.arguments.first)
         guard subject.count <= NATSPublish.subjectMax, subject.withUnsafeBytes(Subject.isLiteral)
         else {
             throw .malformed(

@@ -8,7 +8,7 @@ import WiberReplica
 import WiberShardContext
 
 /// Pulls a consumer's next message as the content of a response, or several as a list in JSON.
-struct PullCall {
+final class PullCall {
     private static let standardWait = Instant.Span.seconds(10)
     private static let waitMax = Instant.Span.seconds(120)
 
@@ -21,14 +21,16 @@ struct PullCall {
     private var request = PullRequest()
 
     init(_ call: Call, _ exchange: Exchange) throws(Problem) {
-        (self.exchange, topic, consumer) = (exchange, call.arguments[0], call.arguments[1])
+        self.exchange = exchange
+        topic = Array(call.arguments.first)
+        consumer = Array(call.arguments.second)
         try Problem.check(name: topic, of: "topic")
         try Problem.check(name: consumer, of: "consumer")
         subject = Endpoint.pull.subject(bytes: [topic, consumer])
         isSingle = call.route == .next
         wait = try call.duration(.wait, atMost: Self.waitMax)
         request.batch = isSingle ? 1 : try call.number(.max, in: 1...1_000) ?? 10
-        request.group = ByteString(bytes: (call[.group] ?? []).prefix(64))
+        if let group = call[.group] { request.group = ByteString(bytes: group.prefix(64)) }
         request.pin = try call.number(.pin, in: 0...UInt64(Int64.max))
         request.lease = try call.lease()
         request.id = try call.name(.id, atMost: PullRequest.idLengthMax)
@@ -42,20 +44,22 @@ struct PullCall {
             throw Problem(409, "conflict", text)
         }
         guard !exchange.needsNoTopic(subject) else { return try pull(from: nil) }
-        exchange.withTopic(topic) { slot throws(Problem) in
+        exchange.withTopic(topic) { [self] slot throws(Problem) in
             guard let slot else { throw .noTopic(topic) }
-            let settings = exchange.context.groups[slot].configuration
-            guard settings.isJobQueue || request.lease == nil && request.id.isEmpty else {
+            let (isQueue, queue) = exchange.context.groups.withSettings(slot) { topic in
+                (topic.isJobQueue, topic.stream.queue)
+            }
+            guard isQueue || request.lease == nil && request.id.isEmpty else {
                 throw .needsQueue(request.lease == nil ? "a pull's `id`" : "`lease`", topic)
             }
-            try pull(from: settings.stream.queue)
+            try pull(from: queue)
         }
     }
 
     /// Whether the request would go through an import that drops all replies but the first one.
     private var hasSingleReply: Bool {
         let (context, account) = (exchange.context, exchange.client.account)
-        return context.groups.slot(named: topic, in: account) == nil
+        return exchange.slot(named: topic) == nil
             && subject.withUnsafeBytes { context.frontend.routing.isSingleReply($0, in: account) }
     }
 
@@ -72,7 +76,7 @@ struct PullCall {
                 from: (topic, consumer),
                 exchange,
                 convert: convert,
-                completion: { result in
+                completion: { [exchange] result in
                     exchange.attempt { () throws(Problem) in
                         exchange.respond(respond(try result.get()))
                     }
@@ -86,20 +90,19 @@ struct PullCall {
 
     private static func response(with message: JetStreamReply, _ receipt: Receipt) -> Response {
         var response = MessageFields.response(headers: message.headers, payload: message.payload)
-        response.add(Header.httpReceipt, receipt.text.utf8)
-        response.add(
-            Header.httpSubject,
-            Escaping.percent.encode(message.subject) { $0 > 0x20 && $0 < 0x7f }
-        )
-        response.add(Header.httpSequence, "\(receipt.delivery.sequence.rawValue)".utf8)
-        response.add(Header.httpDeliveries, "\(receipt.delivery.count)".utf8)
+        response.add(Header.httpReceipt.name, bytes: receipt.text.utf8)
+        response.add(subject: message.subject)
+        response.add(Header.httpSequence.name, number: receipt.delivery.sequence.rawValue)
+        response.add(Header.httpDeliveries.name, number: receipt.delivery.count)
         // The queue states the attempt only if it differs from the number of deliveries.
-        if message.value(of: .jobID) != nil, message.value(of: .attempt) == nil {
-            response.add(Header.attempt, "\(receipt.delivery.count)".utf8)
+        let lacksAttempt: Bool = message.headers.withUnsafeBytes { block in
+            NATSHeaders.value(of: .jobID, in: block) != nil
+                && NATSHeaders.value(of: .attempt, in: block) == nil
         }
+        if lacksAttempt { response.add(Header.attempt.name, number: receipt.delivery.count) }
         var time: [UInt8] = []
         receipt.delivery.time.appendRFC3339(to: &time)
-        response.add(Header.httpTime, time)
+        response.add(Header.httpTime.name, bytes: time)
         return response
     }
 

@@ -20,7 +20,7 @@ struct QueueRequest {
     init(_ endpoint: Endpoint, _ call: Call, _ exchange: Exchange) throws(Problem) {
         self.exchange = exchange
         self.endpoint = endpoint
-        queue = call.arguments[0]
+        queue = Array(call.arguments.first)
         try Problem.check(name: queue, of: "queue")
         let keys = call.values(of: .key)
         guard keys.allSatisfy({ JobIdentity.isValid(key: $0) }) else {

@@ -31,15 +31,19 @@ struct Receipt {
         (self.subject, topic, delivery) = (subject, parsed.0, parsed.1)
     }
 
-    init?(text: [UInt8]) {
-        guard let rest = Escaping.tilde.decode(text[...]) else { return nil }
-        self.init(subject: AckSubject.start + rest)
+    init?(text: some Collection<UInt8>) {
+        guard let rest = Escaping.tilde.unescaped(ArraySlice(text)) else { return nil }
+        var subject: [UInt8] = []
+        subject.reserveCapacity(AckSubject.start.count + rest.count)
+        subject += AckSubject.start
+        subject += rest
+        self.init(subject: subject)
     }
 
     var text: ByteString {
         let rest = subject.dropFirst(AckSubject.start.count)
         return ByteString(
-            bytes: Escaping.tilde.encode(rest) { $0.isAlphanumeric || "._-".utf8.contains($0) }
+            bytes: Escaping.tilde.encode(rest) { $0.isInPlainName || $0 == UInt8(ascii: ".") }
         )
     }
 
@@ -56,7 +60,7 @@ struct Receipt {
 }
 
 /// Passes on a worker's answer to a delivery, and reports its outcome once that is committed.
-struct ReceiptCall {
+final class ReceiptCall {
     private static let delayMax = Instant.Span.seconds(365 * 86_400)
 
     private let exchange: Exchange
@@ -64,7 +68,7 @@ struct ReceiptCall {
     private let answer: JobAnswer
 
     init(_ call: Call, _ body: UnsafeRawBufferPointer, _ exchange: Exchange) throws(Problem) {
-        guard let receipt = Receipt(text: call.arguments[0]) else {
+        guard let receipt = Receipt(text: call.arguments.first) else {
             throw .malformed("Invalid receipt. Use the one that came with the message.")
         }
         self.exchange = exchange
@@ -88,7 +92,7 @@ struct ReceiptCall {
 
     func start() throws(Problem) {
         guard !exchange.needsNoTopic(receipt.subject) else { return try send() }
-        exchange.withTopic(receipt.topic) { slot throws(Problem) in
+        exchange.withTopic(receipt.topic) { [self] slot throws(Problem) in
             guard let slot else { throw .noTopic(receipt.topic) }
             if let problem = exchange.inertRefusal(ofConsumersIn: receipt.topic) { throw problem }
             if let queueFeature, !exchange.context.groups[slot].configuration.isJobQueue {
@@ -113,7 +117,7 @@ struct ReceiptCall {
         var request: NodeRequest = exchange.request(receipt.subject, answer.payload)
         // A second copy would make the client believe that its receipt was stale.
         request.repetition = .never
-        exchange.send(request) { outcome throws(Problem) in
+        exchange.send(request) { [self] outcome throws(Problem) in
             guard case .reply(let reply) = outcome else {
                 let text = "The topic's leader has not confirmed the request. Send it again."
                 throw Problem(.unknown, text)

@@ -35,6 +35,10 @@ final class AppConnection: ClientCodec {
     /// Whether the last response is written, so that further input is ignored.
     private var isEnding = false
     private var awaitsOutput = false
+    /// The last value of `Authorization` that has had the session's credentials.
+    private var knownCredentials: Secret?
+    /// The last value of `Host` that has needed no credentials.
+    private var knownHost: [UInt8]?
 
     init(_ client: RoutedClient, _ context: AppContext) {
         (self.client, self.context) = (client, context)
@@ -141,7 +145,7 @@ final class AppConnection: ClientCodec {
     /// Passes on a request that has no signature for the session's access key.
     private func begin(unsigned head: RequestHead, body: UnsafeRawBufferPointer) throws(Problem) {
         // Signature Version 2 puts its credentials into the form, and must not pass as a guest.
-        if client.session.identity?.user != nil, head.isSQS, head["authorization"] == nil {
+        if client.session.hasUser, head.isSQS, !head.has("authorization") {
             context.shard.work.charge(bytes: 2 * body.count)
             let isForm = head["x-amz-target"] == nil
             if isForm, RequestSignature.hasParameters(in: body) { throw .signatureInParameters }
@@ -160,17 +164,22 @@ final class AppConnection: ClientCodec {
     ///
     /// That is never true of a signature, which is valid for only one request.
     private func hasLogin(of head: RequestHead, from forwardedIP: String?) -> Bool {
-        guard let identity = client.session.identity, let user = identity.user else { return true }
+        guard client.session.hasUser, let identity = client.session.identity else { return true }
         if Mutant.requestKeepsLogin.isOn { return true }
         // A JWT or an auth callout may admit the same credentials only from some addresses.
         if forwardedIP != client.session.forwardedIP, context.sessions.policy.tokens.isUsed {
             return false
         }
         let seconds = Int64(context.shard.time.wall.rawValue / 1_000_000_000)
-        guard user.token?.isExpired(at: seconds) != true,
-            let login = Login(head, context.sessions.policy)
+        guard identity.user?.token?.isExpired(at: seconds) != true else { return false }
+        // The credentials of SQS also depend on other parts of the request.
+        let field: ArraySlice<UInt8>? = head.isSQS ? nil : head["authorization"]
+        if let field, knownCredentials?.revealed.utf8[...] == field { return true }
+        guard let login = Login(head, context.sessions.policy),
+            identity.origin == .anonymous ? login.isEmpty : identity.origin == .login(login)
         else { return false }
-        return identity.origin == .anonymous ? login.isEmpty : identity.origin == .login(login)
+        knownCredentials = field.map { Secret(ByteString(bytes: $0)) }
+        return true
     }
 
     func announcedSize(of bytes: UnsafeRawBufferPointer) -> Int? {
@@ -228,11 +237,17 @@ final class AppConnection: ClientCodec {
     ///
     /// After such a DNS rebinding, the site's pages send no `Origin`. TLS would prevent it.
     private func checkHost(of head: RequestHead) throws(Problem) {
-        guard client.session.identity?.tlsVersion == nil, let field = head["host"] else { return }
+        guard let field = head["host"], knownHost?[...] != field else { return }
+        guard client.session.identity?.tlsVersion == nil, !SiteRule.isLocal(host: field),
+            !context.settings.sites.knows(host: field)
+        else {
+            knownHost = Array(field)
+            return
+        }
         // A signature is a credential too, and covers the host.
-        if signed != nil, client.session.identity?.user != nil { return }
-        guard !SiteRule.isLocal(host: field), !context.settings.sites.knows(host: field),
-            // A node without users ignores credentials, and a callout may admit a client without any.
+        if signed != nil, client.session.hasUser { return }
+        // A node without users ignores credentials, and a callout may admit a client without any.
+        guard
             !context.sessions.policy.isEnabled
                 || Login(head, context.sessions.policy)?.isEmpty != false
         else { return }
@@ -299,8 +314,9 @@ final class AppConnection: ClientCodec {
     }
 
     var memoryBytes: (publishes: Int, deliveries: Int, subscriptions: Int) {
+        let known: Int = (knownCredentials?.revealed.utf8.count ?? 0) + (knownHost?.count ?? 0)
         let heads = (head?.length ?? 0) + (exchange?.head.length ?? 0)
         // Unlike the publishes in flight, these bytes are freed if the client is disconnected.
-        return (0, 2 * (chunks?.bytes.count ?? 0) + (exchange?.heldBytes ?? 0), 2 * heads)
+        return (0, 2 * (chunks?.bytes.count ?? 0) + (exchange?.heldBytes ?? 0), 2 * heads + known)
     }
 }

@@ -173,13 +173,15 @@ final class Exchange {
         }
     }
 
+    /// Returns the slot of the account's topic, as far as this node knows it.
+    func slot(named name: [UInt8]) -> GroupSlot? {
+        name.withUnsafeBytes { context.topics.slot(named: $0, in: client.account) }
+    }
+
     /// Calls `body` with the slot of the account's topic, or with `nil` if there is no such topic.
     func withTopic(_ name: [UInt8], _ body: @escaping (GroupSlot?) throws(Problem) -> Void) {
-        let (groups, account) = (context.groups, client.account)
-        guard let slot = groups.slot(named: name, in: account) else {
-            return whenTopicsAreCurrent { () throws(Problem) in
-                try body(groups.slot(named: name, in: account))
-            }
+        guard let slot = slot(named: name) else {
+            return whenTopicsAreCurrent { [self] () throws(Problem) in try body(slot(named: name)) }
         }
         attempt { () throws(Problem) in try body(slot) }
     }
@@ -193,8 +195,7 @@ final class Exchange {
 
     /// The reason why the consumers of a topic do not run; `nil` if it is active or missing.
     func inertRefusal(ofConsumersIn topic: [UInt8]) -> Problem? {
-        guard let slot = context.groups.slot(named: topic, in: client.account),
-            context.groups[slot].configuration.isInert
+        guard let slot = slot(named: topic), context.groups.withSettings(slot, { $0.isInert })
         else { return nil }
         return .unavailable(context.groups[slot].configuration.inertText)
     }
@@ -237,13 +238,18 @@ final class Exchange {
     ) -> RequestTicket? {
         guard !isOver else { return nil }
         if request.patience != nil { (deadline, onDeadline) = (.distantFuture, nil) }
-        var isFirst: Bool = true
-        let ticket = context.requester.send(request, in: context.lane) { [self] copy in
-            if !isFirst, let check { attempt(check) }
-            isFirst = false
-            return pass(copy)
-        } then: { [self] outcome in
-            tickets.removeAll(where: \.hasEnded)
+        var sender: Requester.Sender = pass
+        if let check {
+            var isFirst: Bool = true
+            sender = { [self] copy in
+                if !isFirst { attempt(check) }
+                isFirst = false
+                return pass(copy)
+            }
+        }
+        let ticket = context.requester.send(request, in: context.lane, via: sender) {
+            [self] outcome in
+            tickets.removeAll { $0.hasEnded }
             if !isOver { attempt { () throws(Problem) in try handler(outcome) } }
         }
         if !ticket.hasEnded { tickets.append(ticket) }
@@ -276,13 +282,13 @@ final class Exchange {
         onReply = each
         requestNumber += 1
         context.shard.work.charge(steps: 32)
-        try (subject + reply + payload).withUnsafeBytes { parts in
-            let message = NATSPublish(
-                subject: .init(rebasing: parts.prefix(subject.count)),
-                reply: .init(rebasing: parts.dropFirst(subject.count).prefix(reply.count)),
-                payload: .init(rebasing: parts.suffix(payload.count))
-            )
-            return Result { () throws(Problem) in try admit(message) }
+        try subject.withUnsafeBytes { subject in
+            reply.withUnsafeBytes { reply in
+                payload.withUnsafeBytes { payload in
+                    let message = NATSPublish(subject: subject, reply: reply, payload: payload)
+                    return Result { () throws(Problem) in try admit(message) }
+                }
+            }
         }.get()
     }
 
@@ -463,7 +469,12 @@ extension Problem {
 
     /// Refuses a name that would change the meaning of a request's subject.
     static func check(name: [UInt8], of kind: String) throws(Problem) {
-        let isPlain = name.allSatisfy { $0 > 0x20 && $0 != 0x7f && !".*>/\\".utf8.contains($0) }
+        let isPlain: Bool = name.allSatisfy { byte in
+            switch Unicode.Scalar(byte) {
+            case ".", "*", ">", "/", "\\": false
+            case _: byte > 0x20 && byte != 0x7f
+            }
+        }
         guard isPlain, name.count <= 255 else {
             throw .malformed(
                 "Invalid \(kind) name: use up to 255 bytes without blanks or . * > / \\."

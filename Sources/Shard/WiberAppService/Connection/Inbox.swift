@@ -1,7 +1,7 @@
-import WiberAppProtocol
 import WiberBase
 import WiberFrontend
 import WiberShardContext
+import WiberSubject
 
 /// The private reply subjects of one connection's pulls, which no user can read or write.
 ///
@@ -14,7 +14,9 @@ final class Inbox {
     /// The start of the subjects of the subscription; empty while there is none.
     private var prefix: [UInt8] = []
     /// The number at the end of the current pull's reply subject.
-    private var current: UInt64 = 0
+    private var number: UInt64 = 0
+    /// That reply subject; empty while there is no subscription.
+    private var current: [UInt8] = []
 
     init(_ client: RoutedClient, prefix: [UInt8]) { (self.client, nodePrefix) = (client, prefix) }
 
@@ -24,21 +26,22 @@ final class Inbox {
             prefix = nodePrefix + "\(shard.token()).".utf8
             client.subscribe(sid: Self.sid, to: prefix + "*".utf8, queue: nil)
         }
-        current += 1
-        var subject = prefix
-        subject.appendDecimal(current)
-        return subject
+        number += 1
+        current.removeAll(keepingCapacity: true)
+        current += prefix
+        current.appendDecimal(number)
+        return current
     }
 
     /// Returns whether a reply subject is that of the current pull.
     func isCurrent(_ subject: UnsafeRawBufferPointer) -> Bool {
-        !prefix.isEmpty && subject.starts(with: prefix)
-            && Array(subject.dropFirst(prefix.count))[...].decimal == current
+        !current.isEmpty && current.withUnsafeBytes(subject.isEqual)
     }
 
     /// Withdraws a pull that the leader may still hold.
     func abandon() {
         client.unsubscribe(sid: Self.sid)
         prefix = []
+        current = []
     }
 }

@@ -9,6 +9,7 @@ final class ResponseWriter {
     private let settings: AppSettings
     private let shard: ShardContext
     private var date = (second: UInt64.max, text: [UInt8]())
+    private let descriptionPath: ArraySlice<UInt8> = ArraySlice(Route.describe.path.utf8)
     private lazy var description = OpenAPI.document(version: shard.configuration.version)
     private var counts = (all: UInt64(0), refused: UInt64(0), failed: UInt64(0))
 
@@ -27,16 +28,16 @@ final class ResponseWriter {
                 + " app.allowed_origins in the configuration."
             return Problem(403, "bad_origin", text).response
         }
-        if head.method.elementsEqual("OPTIONS".utf8) {
+        if head.verb == .options {
             var response = Response(204)
             response.add("Access-Control-Allow-Methods", text: "GET, HEAD, POST, PUT, DELETE")
             response.add("Access-Control-Max-Age", text: "7200")
             if let names = head["access-control-request-headers"] {
-                response.add("Access-Control-Allow-Headers", names)
+                response.add("Access-Control-Allow-Headers", bytes: Array(names))
             }
             return response
         }
-        guard head.path.elementsEqual(Route.describe.path.utf8) else { return nil }
+        guard head.path == descriptionPath else { return nil }
         do { _ = try Call(head) } catch { return error.response }
         return description
     }
@@ -51,7 +52,7 @@ final class ResponseWriter {
         else { return problem.response }
         let event = EventWriter.event("end", id: nil, problem.write)
         var response = Response(200, body: Array("retry: 1000\n".utf8) + event)
-        response.add("Content-Type", text: "text/event-stream")
+        response.type = "text/event-stream"
         return response
     }
 
@@ -62,9 +63,13 @@ final class ResponseWriter {
         closes: Bool,
         into output: inout [UInt8]
     ) {
-        var response = response
         if let problem = response.problem, let head, head.isSQS {
-            response = sqs.response(for: problem, to: head)
+            return write(
+                sqs.response(for: problem, to: head),
+                to: head,
+                closes: closes,
+                into: &output
+            )
         }
         writeStart(response, to: head, closes: closes, into: &output)
         if response.status != 204, response.status != 304 {
@@ -73,7 +78,7 @@ final class ResponseWriter {
             output.appendLiteral("\r\n")
         }
         output.appendLiteral("\r\n")
-        if head?.method.elementsEqual("HEAD".utf8) != true { output += response.body }
+        if head?.verb != .head { output += response.body }
         shard.work.charge(bytes: response.body.count + 4 * response.fields.count + 512)
     }
 

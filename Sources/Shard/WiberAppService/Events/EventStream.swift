@@ -53,7 +53,7 @@ final class EventStream {
     private var times = (written: Instant.zero, served: Instant.zero)
 
     init(_ call: Call, _ exchange: Exchange) throws(Problem) {
-        (self.exchange, topic) = (exchange, call.arguments[0])
+        (self.exchange, topic) = (exchange, Array(call.arguments.first))
         try Problem.check(name: topic, of: "topic")
         filters = Set(call.values(of: .subject)).sorted { $0.lexicographicallyPrecedes($1) }
         guard filters.allSatisfy({ $0.count <= 1_024 && $0.withUnsafeBytes(Subject.isValid) })

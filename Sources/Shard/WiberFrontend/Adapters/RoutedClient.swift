@@ -29,6 +29,8 @@ package final class RoutedClient {
     package var session: Session { client.session }
     /// `nil` if the client may use every subject.
     package var permissions: Permissions? { client.session.permit?.permissions }
+    /// Whether the client has ``permissions``.
+    package var isRestricted: Bool { client.session.permit != nil }
     package var isClosing: Bool { client.isClosing }
     /// The `max_payload` of the connection, in bytes.
     package var payloadMax: Int { client.session.limits.payloadMax(within: shard.limits.clients) }

@@ -31,11 +31,15 @@ extension NATSClient {
         }
         let worker = WorkerConnection(identity, in: space.name)
         session.worker = worker
+        session.workerName = name
         return worker
     }
 }
 
 extension RoutedClient {
     /// Names the worker that sends the next pull or progress report.
-    package func nameWorker(_ name: String) { client.becomeWorker(named: name, on: shard) }
+    package func nameWorker(_ name: String) {
+        guard session.workerName?.utf8.elementsEqual(name.utf8) != true else { return }
+        client.becomeWorker(named: name, on: shard)
+    }
 }

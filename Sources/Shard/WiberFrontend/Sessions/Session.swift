@@ -16,7 +16,7 @@ package final class Session {
     /// The IP address and the port of the connection's other end, which may be a proxy.
     package let peerAddress: String
     /// The IP address that a trusted proxy has stated for the current HTTP request.
-    package var forwardedIP: String?
+    package var forwardedIP: String? { didSet { if forwardedIP != oldValue { workerName = nil } } }
     /// It changes once, if the path of a WebSocket selects another protocol.
     package internal(set) var port: ClientPort
     package let channel: ReplyChannel
@@ -24,6 +24,8 @@ package final class Session {
     package let since: Instant
     /// `nil` for a read that another node has authorized and relays.
     package internal(set) var identity: ClientIdentity?
+    /// Whether ``identity`` has a user, which is much cheaper to read here.
+    package private(set) var hasUser: Bool = false
     /// The account of the user, or the one that a relayed read names.
     package var account = AccountName.global
     /// `nil` if the client may use every subject.
@@ -34,6 +36,8 @@ package final class Session {
     package var adapterState: AnyObject?
     /// Exists from the client's first pull or progress report.
     var worker: WorkerConnection?
+    /// The name for which ``worker`` is current; `nil` once the user or the address has changed.
+    var workerName: String?
 
     /// Unparsed input: an incomplete line, or requests that must wait.
     package var inbox: [UInt8] = []
@@ -87,6 +91,8 @@ package final class Session {
     /// Gives the connection a user, or none, and that user's permissions.
     func assign(_ user: User?) {
         identity?.user = user
+        hasUser = identity?.user != nil
+        workerName = nil
         account = user?.account ?? .global
         let id = identity?.clientID
         let filled = user.map { $0.permissions.filled(user: $0.name.utf8, clientID: id) }

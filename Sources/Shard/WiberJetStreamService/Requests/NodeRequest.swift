@@ -37,8 +37,8 @@ package struct NodeRequest {
     package var repetition: Endpoint.Repetition
     /// The time after which the request ends without a reply; `nil` if only its caller gives up.
     package var patience: Instant.Span?
-    /// The topic whose leader answers; `nil` if that is in another account.
-    package var topic: TopicName?
+    /// The place in ``subject`` of the topic whose leader answers; `nil` if that is in another account.
+    package var topic: Range<Int>?
     /// Tells whether a reply only asks for another try, in place of the usual rule.
     ///
     /// It runs in the middle of routing, and so must call no other component.
@@ -61,8 +61,12 @@ package struct NodeRequest {
         self.payload = payload
         self.account = account
         self.patience = patience
-        let parsed: (endpoint: Endpoint, topic: TopicName)? = subject.withUnsafeBytes { bytes in
-            JetStreamSubject(bytes).map { ($0.endpoint, TopicName(bytes: $0.stream, in: account)) }
+        let parsed: (endpoint: Endpoint, topic: Range<Int>)? = subject.withUnsafeBytes { bytes in
+            guard let parts = JetStreamSubject(bytes), let start = bytes.baseAddress else {
+                return nil
+            }
+            let offset: Int = (parts.stream.baseAddress ?? start) - start
+            return (parts.endpoint, offset..<(offset + parts.stream.count))
         }
         endpoint = parsed?.endpoint
         topic = parsed?.topic
@@ -74,7 +78,9 @@ package struct NodeRequest {
 
     /// Whether a reply says that no leader has answered a request that may be repeated.
     func isWorthRepeating(after reply: JetStreamReply) -> Bool {
-        repetition != .never && reply.payload.count <= Self.refusalBytesMax
+        // The reply to a direct get is a stored payload, which may look like any error.
+        repetition != .never && endpoint != .directGet
+            && reply.payload.count <= Self.refusalBytesMax
             && APIError(response: reply.payload)?.code == APIError.unavailable.code
     }
 }

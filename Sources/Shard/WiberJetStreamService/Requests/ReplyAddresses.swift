@@ -34,6 +34,8 @@ final class ReplyAddresses {
         }
     }
 
+    /// The size of a subject with two numbers of 20 digits, in bytes.
+    private static let lengthMax: Int = 45
     private static let directPrefix: [UInt8] = Array("_R_.".utf8)
 
     private let shard: ShardContext
@@ -46,10 +48,14 @@ final class ReplyAddresses {
     }
 
     func subject(of ticket: RequestTicket, for requester: Requester) -> [UInt8] {
-        var subject: [UInt8] =
-            ticket.request.isDirect
-            ? Self.directPrefix + "\(shard.selfID).".utf8
-            : inbox(of: ticket.request.account, for: requester).prefix
+        var subject: [UInt8] = []
+        subject.reserveCapacity(Self.lengthMax)
+        if ticket.request.isDirect {
+            subject += Self.directPrefix
+            subject += "\(shard.selfID).".utf8
+        } else {
+            subject += inbox(of: ticket.request.account, for: requester).prefix
+        }
         subject.appendDecimal(ticket.token)
         return subject
     }

@@ -25,6 +25,8 @@ package final class RequestTicket {
     var token: UInt64 = 0
     /// The topic to which the request is bound, so that it cannot reach a new one of the same name.
     var slot: GroupSlot?
+    /// The position among the requests that follow the topic's leader, while it is one of them.
+    var position: Int?
     /// The leader that has the newest copy; `nil` while that waits on this node for an election.
     var leader: Leader?
     var deadline: Instant = .distantFuture

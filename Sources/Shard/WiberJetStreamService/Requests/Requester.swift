@@ -21,9 +21,23 @@ package final class Requester {
     private final class Watch {
         /// The leader that all of them know.
         var leader: RequestTicket.Leader?
-        var tickets: [UInt64: RequestTicket] = [:]
+        private(set) var tickets: [RequestTicket] = []
 
-        var sorted: [RequestTicket] { tickets.sorted { $0.key < $1.key }.map(\.value) }
+        var sorted: [RequestTicket] { tickets.sorted { $0.token < $1.token } }
+
+        func insert(_ ticket: RequestTicket) {
+            guard ticket.position == nil else { return }
+            ticket.position = tickets.count
+            tickets.append(ticket)
+        }
+
+        func remove(_ ticket: RequestTicket) {
+            guard let position = ticket.position.take(), let last = tickets.popLast(),
+                last !== ticket
+            else { return }
+            last.position = position
+            tickets[position] = last
+        }
     }
 
     private static let silenceMax: Instant.Span = .seconds(1)
@@ -32,6 +46,7 @@ package final class Requester {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let topics: TopicFinder
     private let peers: PeerTable
     private let links: PeerTransport
     private let reports: TopicReports
@@ -44,12 +59,14 @@ package final class Requester {
         _ shard: ShardContext,
         _ transport: Transport,
         _ groups: GroupTable,
+        _ topics: TopicFinder,
         _ reports: TopicReports,
         _ publisher: Publisher,
         _ output: ClientOutput
     ) {
         self.shard = shard
         self.groups = groups
+        self.topics = topics
         self.reports = reports
         self.publisher = publisher
         peers = transport.peers
@@ -118,18 +135,21 @@ package final class Requester {
     }
 
     private func transmit(_ ticket: RequestTicket) {
-        let request: NodeRequest = ticket.request
         tickets[ticket.token] = ticket
         // The earlier refusal of a change says nothing about this copy.
-        if request.endpoint?.kind != .read { ticket.refusal = nil }
+        if ticket.request.endpoint?.kind != .read { ticket.refusal = nil }
         ticket.repeatAt =
-            request.repetition == .afterSilence
-            ? max(request.heldUntil, shard.now) + Self.silenceMax : .distantFuture
-        if request.repetition != .never { watch(ticket) }
+            ticket.request.repetition == .afterSilence
+            ? max(ticket.request.heldUntil, shard.now) + Self.silenceMax : .distantFuture
+        if ticket.request.repetition != .never { watch(ticket) }
         setTimer(of: ticket)
         shard.work.charge(steps: 32)
         let reply: [UInt8] = addresses.subject(of: ticket, for: self)
-        let copy = StoredRequest(subject: request.subject, reply: reply, payload: request.payload)
+        let copy = StoredRequest(
+            subject: ticket.request.subject,
+            reply: reply,
+            payload: ticket.request.payload
+        )
         guard let sender = ticket.caller?.send, !copy.withMessage(sender), ticket.phase != .ended
         else { return }
         finish(ticket, .silence(wasSent: ticket.mayBeRepeated))
@@ -170,8 +190,7 @@ package final class Requester {
     // MARK: Leaders
 
     private func watch(_ ticket: RequestTicket) {
-        guard let slot = ticket.slot ?? ticket.request.topic.flatMap({ groups.slotOfName[$0] })
-        else { return }
+        guard let slot = ticket.slot ?? findTopic(of: ticket) else { return }
         ticket.slot = slot
         ticket.leader = leader(of: slot)
         let watch: Watch = watches[slot] ?? Watch()
@@ -181,7 +200,13 @@ package final class Requester {
         } else if watch.leader != ticket.leader {
             watch.leader = nil
         }
-        watch.tickets[ticket.token] = ticket
+        watch.insert(ticket)
+    }
+
+    private func findTopic(of ticket: RequestTicket) -> GroupSlot? {
+        guard let place = ticket.request.topic else { return nil }
+        let account: AccountName = ticket.request.account
+        return ticket.request.subject[place].withUnsafeBytes { topics.slot(named: $0, in: account) }
     }
 
     private func leader(of slot: GroupSlot) -> RequestTicket.Leader? {
@@ -251,12 +276,13 @@ package final class Requester {
 
     /// Takes a reply in the middle of routing.
     func receive(_ reply: JetStreamReply, for ticket: RequestTicket) {
-        let request: NodeRequest = ticket.request
         shard.work.charge(bytes: reply.byteCount)
-        if request.takePart?(reply) == true { return }
+        if ticket.request.takePart?(reply) == true { return }
         let isHopeless: Bool = shard.isStopping || ticket.slot.map { groups[$0].isLost } == true
-        guard request.isTemporary?(reply) ?? (!isHopeless && request.isWorthRepeating(after: reply))
-        else { return finish(ticket, .reply(reply)) }
+        let isTemporary: Bool =
+            ticket.request.isTemporary?(reply)
+            ?? (!isHopeless && ticket.request.isWorthRepeating(after: reply))
+        guard isTemporary else { return finish(ticket, .reply(reply)) }
         ticket.refusal = reply
         repeatSoon(ticket, after: Self.pause)
     }
@@ -264,12 +290,14 @@ package final class Requester {
     // MARK: Ending
 
     private func finish(_ ticket: RequestTicket, _ outcome: NodeRequest.Outcome) {
-        let (request, caller) = (ticket.request, ticket.caller)
+        let complete: Completion? = ticket.caller?.complete
         end(ticket)
-        ticket.lane.steps.add(for: request.account) { caller?.complete(outcome) }
-        if Mutant.purgeRepeatedAfterResponse.isOn, request.awaitsNewestCopy,
-            let topic = request.topic, case .reply = outcome, !request.isDirect
+        ticket.lane.steps.add(for: ticket.request.account) { complete?(outcome) }
+        if Mutant.purgeRepeatedAfterResponse.isOn, case let request = ticket.request,
+            request.awaitsNewestCopy, let place = request.topic, case .reply = outcome,
+            !request.isDirect
         {
+            let topic = TopicName(bytes: request.subject[place], in: request.account)
             ticket.lane.steps.add(after: Self.silenceMax, for: request.account) { [unowned self] in
                 ask(
                     .queuePurge,
@@ -305,7 +333,7 @@ package final class Requester {
     private func forget(_ ticket: RequestTicket) {
         tickets[ticket.token] = nil
         guard let slot = ticket.slot, let watch = watches[slot] else { return }
-        watch.tickets[ticket.token] = nil
+        watch.remove(ticket)
         if watch.tickets.isEmpty { watches[slot] = nil }
     }
 }

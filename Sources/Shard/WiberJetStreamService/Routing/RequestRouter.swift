@@ -26,6 +26,7 @@ package final class RequestRouter {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let topics: TopicFinder
     private let lookups: StreamLookups
     private let publisher: Publisher
     private let responder: Responder
@@ -50,8 +51,6 @@ package final class RequestRouter {
     let moveTasks: MoveTaskGuard
     private let domain: [UInt8]
     private var lookupBytes = 0
-    /// The result of the last lookup by name, because acknowledgements come in long series.
-    private var lastFound: (name: TopicName, slot: GroupSlot, version: UInt64) = ("", .meta, 0)
 
     init(
         _ lower: JetStreamDependencies,
@@ -63,6 +62,7 @@ package final class RequestRouter {
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
+        topics = lower.topics
         lookups = lower.lookups
         publisher = lower.broker.publisher
         self.responder = responder
@@ -260,7 +260,7 @@ package final class RequestRouter {
 
     /// Whether a subject below `$JS.` names a stream that the account has.
     package func namesStream(_ subject: UnsafeRawBufferPointer, of account: AccountName) -> Bool {
-        JetStreamSubject(subject).flatMap { slot(named: $0.stream, in: account) } != nil
+        JetStreamSubject(subject).flatMap { topics.slot(named: $0.stream, in: account) } != nil
     }
 
     /// Routes a request of this node itself, and returns whether it addresses an endpoint.
@@ -317,7 +317,7 @@ package final class RequestRouter {
         _ access: TopicAccess?,
         by puller: Puller?
     ) {
-        if var slot = slot(named: subject.stream, in: account) {
+        if var slot = topics.slot(named: subject.stream, in: account) {
             if subject.endpoint == .directGet { slot = standIns.reader(for: slot, access) }
             return submit(message, subject.endpoint, slot, access, by: puller)
         }
@@ -426,21 +426,6 @@ package final class RequestRouter {
             request.worker = $0
             publisher.submit(request: request, slot)
         }
-    }
-
-    private func slot(named name: UnsafeRawBufferPointer, in account: AccountName) -> GroupSlot? {
-        if Mutant.lookupIgnoresAccount.isOn {
-            lastFound.name = TopicName(lastFound.name.name, in: account)
-        }
-        if lastFound.version == groups.topicsVersion, lastFound.name.account == account,
-            lastFound.name.name.utf8.isEqual(to: name)
-        {
-            return lastFound.slot
-        }
-        let key = TopicName(bytes: name, in: account)
-        guard let slot = groups.slotOfName[key] else { return nil }
-        lastFound = (key, slot, groups.topicsVersion)
-        return slot
     }
 
     var queueLimits: [QueueLimit] {

@@ -147,6 +147,7 @@ package final class GroupTable {
         let group = groups[slot]
         slotOfGroup[group.id] = nil
         if slotOfName[group.qualifiedName] == slot { slotOfName[group.qualifiedName] = nil }
+        invalidateNameCaches()
         groups[slot] = .vacant(dedupBudget)
         groups[slot].stepCount = group.stepCount &+ 1
         freeSlots.append(slot)

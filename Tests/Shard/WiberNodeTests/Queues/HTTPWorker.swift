@@ -37,10 +37,17 @@ struct HTTPWorker {
     }
 
     /// Sends a `POST` request to a path after `/v1/`.
-    func begin(_ path: String, _ body: String = "") {
-        client.rawInput = []
-        let fields = "Host: localhost\r\nContent-Length: \(body.utf8.count)"
-        harness.send(client, Array("POST /v1/\(path) HTTP/1.1\r\n\(fields)\r\n\r\n\(body)".utf8))
+    func begin(_ path: String, _ body: String = "") { begin("POST", path, body) }
+
+    /// Sends any request, and waits for its response.
+    func ask(
+        _ method: String,
+        _ path: String,
+        _ body: String = "",
+        fields: String = "Host: localhost"
+    ) -> Response {
+        begin(method, path, body, fields)
+        return finish()
     }
 
     func finish() -> Response {
@@ -61,6 +68,18 @@ struct HTTPWorker {
     /// Answers a delivery, and returns the summary of the response.
     func answer(_ delivery: Response, _ action: String, _ body: String = "") -> String {
         post("receipts/\(delivery.receipt)/\(action)", body).summary
+    }
+
+    private func begin(
+        _ method: String,
+        _ path: String,
+        _ body: String,
+        _ fields: String = "Host: localhost"
+    ) {
+        client.rawInput = []
+        let head =
+            "\(method) /v1/\(path) HTTP/1.1\r\n\(fields)\r\nContent-Length: \(body.utf8.count)"
+        harness.send(client, Array("\(head)\r\n\r\n\(body)".utf8))
     }
 
     private var response: Response? {

@@ -151,6 +151,14 @@ struct QueueWorkerTests {
         #expect(desk.roster.isEmpty && desk.info.noWorkerSince != nil)
     }
 
+    @Test func `each pull of a connection can name another worker`() {
+        let desk = JobDesk(Self.longLease) { $0.app = AppSettings() }
+        for id in ["a", "b"] { desk.add(id) }
+        let proxy = HTTPWorker(desk.harness)
+        for name in ["web-1", "web-2"] { #expect(proxy.next("worker=\(name)").status == 200) }
+        #expect(desk.roster.map { $0.prefix(5) }.sorted() == ["web-1", "web-2"])
+    }
+
     @Test func `a paused queue is marked, and misses no worker`() {
         let desk = JobDesk()
         desk.add("a")

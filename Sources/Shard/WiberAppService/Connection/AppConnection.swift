@@ -172,14 +172,20 @@ final class AppConnection: ClientCodec {
         }
         let seconds = Int64(context.shard.time.wall.rawValue / 1_000_000_000)
         guard identity.user?.token?.isExpired(at: seconds) != true else { return false }
-        // The credentials of SQS also depend on other parts of the request.
-        let field: ArraySlice<UInt8>? = head.isSQS ? nil : head["authorization"]
-        if let field, knownCredentials?.revealed.utf8[...] == field { return true }
+        if repeatsCredentials(head) { return true }
         guard let login = Login(head, context.sessions.policy),
             identity.origin == .anonymous ? login.isEmpty : identity.origin == .login(login)
         else { return false }
-        knownCredentials = field.map { Secret(ByteString(bytes: $0)) }
+        if !head.isSQS {
+            knownCredentials = head["authorization"].map { Secret(ByteString(bytes: $0)) }
+        }
         return true
+    }
+
+    /// Whether a request has ``knownCredentials``; those of SQS also depend on its other parts.
+    private func repeatsCredentials(_ head: RequestHead) -> Bool {
+        guard let knownCredentials, !head.isSQS else { return false }
+        return head["authorization"] == knownCredentials.revealed.utf8[...]
     }
 
     func announcedSize(of bytes: UnsafeRawBufferPointer) -> Int? {
@@ -238,6 +244,7 @@ final class AppConnection: ClientCodec {
     /// After such a DNS rebinding, the site's pages send no `Origin`. TLS would prevent it.
     private func checkHost(of head: RequestHead) throws(Problem) {
         guard let field = head["host"], knownHost?[...] != field else { return }
+        if repeatsCredentials(head), context.sessions.policy.isEnabled { return }
         guard client.session.identity?.tlsVersion == nil, !SiteRule.isLocal(host: field),
             !context.settings.sites.knows(host: field)
         else {

@@ -51,6 +51,18 @@ struct HTTPKeyTests {
         #expect(client.ask("GET", "buckets/b/keys/k").summary == "404 no_key")
     }
 
+    @Test func `each request of a connection acts as its own user`() {
+        harness.restrict(Permissions(publish: .allowing(["other"])))
+        let proxy = HTTPWorker(harness)
+        func put(as login: String) -> Int {
+            let pair = String(decoding: Base64.encode(Array(login.utf8)), as: UTF8.self)
+            let fields = "Host: site.example\r\nAuthorization: Basic \(pair)"
+            return proxy.ask("PUT", "buckets/b/keys/k", "x", fields: fields).status
+        }
+        let logins = ["root:pw", "root:pw", "bob:pw", "bob:pw", "root:pw", "root:px"]
+        #expect(logins.map(put) == [200, 200, 403, 403, 200, 401])
+    }
+
     @Test func `each request of a connection needs a known host`() {
         for host in ["127.0.0.1", "127.0.0.1", "site.example", "site.example", "localhost"] {
             let response = client.ask("GET", "buckets/b/keys/k", fields: "Host: \(host)")

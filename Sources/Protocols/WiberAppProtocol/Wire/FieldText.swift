@@ -159,17 +159,32 @@ public struct Escaping: Sendable {
     public func unescaped(_ text: ArraySlice<UInt8>) -> ArraySlice<UInt8>? {
         let first: Int? = text.withUnsafeBytes { ByteSearch.firstIndex(of: mark, in: $0, from: 0) }
         guard first != nil else { return text }
-        var (rest, decoded) = (text, [UInt8]())
-        while let byte = rest.popFirst() {
-            guard byte == mark else {
-                decoded.append(byte)
-                continue
+        return text.withUnsafeBytes { decode($0, space: 0x20) }?[...]
+    }
+
+    /// The same as ``decode(_:)``, for a text in which `space` stands for a space, as `+` does in a form.
+    public func decode(_ text: UnsafeRawBufferPointer, space: UInt8) -> [UInt8]? {
+        let special: ByteClass = ByteClass(mark, space)
+        var offset: Int = 0
+        let decoded = [UInt8](unsafeUninitializedCapacity: text.count) { output, count in
+            while offset < text.count {
+                if text[offset] == mark {
+                    guard offset + 2 < text.count, let high = text[offset + 1].hexadecimalValue,
+                        let low = text[offset + 2].hexadecimalValue
+                    else { return }
+                    output[count] = high << 4 | low
+                    (offset, count) = (offset + 3, count + 1)
+                } else if text[offset] == space {
+                    output[count] = 0x20
+                    (offset, count) = (offset + 1, count + 1)
+                } else {
+                    let end: Int = special.endOfRun(in: text, from: offset)
+                    let rest = UnsafeMutableBufferPointer(rebasing: output[count...])
+                    UnsafeMutableRawBufferPointer(rest).copyMemory(from: text.part(offset..<end))
+                    (offset, count) = (end, count + end - offset)
+                }
             }
-            guard let high = rest.popFirst()?.hexadecimalValue,
-                let low = rest.popFirst()?.hexadecimalValue
-            else { return nil }
-            decoded.append(high << 4 | low)
         }
-        return decoded[...]
+        return offset == text.count ? decoded : nil
     }
 }
